@@ -16,7 +16,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// Results maps each job to its outputs, with paths relative to the job's directory. A check may leave Made.Local empty.
+// Results maps each job to its outputs, with paths relative to the job's directory. A caller that only verifies a release
+// may leave Made.Local empty.
 type Results map[*jobfile.Job][]upload.Made
 
 // Action is the action of one job, with its digest.

@@ -16,7 +16,7 @@ import (
 
 const (
 	attributesName = ".gitattributes"
-	// maxAttributesBytes is enough for a line for each of 100,000 files.
+	// maxAttributesBytes limits the size of a .gitattributes file. It allows one line each for 100,000 files.
 	maxAttributesBytes = 16 << 20
 	// maxAttributesLineBytes is git's limit: git ignores lines of this length or more.
 	maxAttributesLineBytes = 2048
@@ -25,7 +25,6 @@ const (
 // attributeState matches NAME, -NAME, !NAME and NAME=VALUE.
 var attributeState = regexp.MustCompile(`^[-!]?([\w.][\w.-]*)(=|$)`)
 
-// attributeFile is a parsed .gitattributes file.
 type attributeFile struct {
 	lines  []attributeLine
 	macros map[string][]string // only the macros in the repository's top-level file apply
@@ -93,7 +92,8 @@ func (w *walk) attributesIn(dir string) (*attributeFile, error) {
 }
 
 // hasLFSFilter reports whether a file in the commit has the attribute filter=lfs. For each attribute, the nearest
-// .gitattributes wins, and within that file the last matching line. A macro is expanded only where it is set.
+// .gitattributes wins, and within that file the last matching line wins. A macro is expanded for NAME, but not for -NAME,
+// !NAME or NAME=VALUE.
 func (w *walk) hasLFSFilter(p string) (bool, error) {
 	top, err := w.attributesIn(".")
 	if err != nil {

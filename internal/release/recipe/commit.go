@@ -31,9 +31,10 @@ var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release
 type Commit struct {
 	Tag, ID string
 	File    string // the path of its gavel.toml
-	Named   bool   // File was passed to OpenFile, not found from the user's directory
+	Named   bool   // true if the caller passed File to OpenFile; false if a search found it
 	*jobfile.Release
-	// Version is the recipe version that Prepare uses: the one that the commit names, or else the newest. Use changes it.
+	// Version is the recipe version that Prepare uses. It is the version that the commit names, or else the newest. Call
+	// Commit.Use to change it.
 	Version uint8
 	// All lists the released jobs and their dependencies. Each job comes after its dependencies.
 	All []*jobfile.Job
@@ -45,10 +46,10 @@ type Commit struct {
 	top      string // the project's directory in the commit, or "."
 	seconds  string // the commit time, in Unix seconds
 	temp     string
-	trees    map[string]*directory   // caches filesOf by directory; Use resets it
-	prepared map[*jobfile.Job]*Job   // caches Prepare; Use resets it
+	trees    map[string]*directory   // the cache of c.filesOf, by directory; c.Use resets it
+	prepared map[*jobfile.Job]*Job   // the cache of c.Prepare; c.Use resets it
 	inputs   string                  // the directory with copies of packages and Git LFS files, or empty
-	unpack   map[string]func() error // extracts the named subdirectory of inputs from the archive
+	unpack   map[string]func() error // by subdirectory of c.inputs: a function that extracts it from the archive
 }
 
 // Open reads the commit of a tag. An empty tag means the tag at HEAD. Open uses the commit's gavel.toml in dir, or in
@@ -99,7 +100,7 @@ func (c *Commit) Use(version uint8) error {
 }
 
 // Close removes the temporary copies of the commit's files.
-func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // on an error, the system cleans up later
+func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // if removal fails, the system cleans up its temporary directory later
 
 // Locate prefixes err with the path of the gavel.toml and the tag.
 func (c *Commit) Locate(err error) error { return fmt.Errorf("%s of %s: %w", c.File, c.Tag, err) }

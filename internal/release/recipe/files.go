@@ -58,7 +58,7 @@ type directory struct {
 	// dir is a temporary copy on disk, from which lock files and scripts are read. Names, modes and links come only
 	// from git's objects, because a file system may not support all of them.
 	dir     string
-	root    *os.Root // dir, opened while the copy is written
+	root    *os.Root // a handle on dir, open while the copy is written
 	entries []tree.Entry
 	open    map[cas.Digest]opener
 	leftOut []string     // the topmost paths that a .gavelignore excludes, and links that point outside the tree
@@ -68,7 +68,6 @@ type directory struct {
 	bytes int64
 }
 
-// filesOf reads a directory of the commit.
 func (c *Commit) filesOf(ctx context.Context, dir string) (f *directory, err error) {
 	if f = c.trees[dir]; f != nil {
 		return f, nil
@@ -100,10 +99,9 @@ type walk struct {
 
 	dir        string                    // the commit's directory that the build gets
 	blobs      map[string]copied         // the copies of the build's files, by blob id
-	attributes map[string]*attributeFile // caches attributesIn, by directory
+	attributes map[string]*attributeFile // the cache of w.attributesIn, by directory
 }
 
-// copied is a local file that holds the content of a git blob.
 type copied struct {
 	name      string
 	sizeBytes int64
@@ -218,7 +216,7 @@ func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ign
 	}
 	if isDir && !leftOut {
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Dir})
-		_ = f.root.Mkdir(p, 0o700) // create handles a missing directory
+		_ = f.root.Mkdir(p, 0o700) // if Mkdir fails, f.create puts the directory's files elsewhere
 	}
 	t := checkout.Tracked{Path: e.Name, ID: e.ID, Mode: e.Mode, Unchanged: leftOut, Absent: leftOut}
 	switch {
@@ -269,7 +267,7 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	}
 	d, open := cas.OfSum([32]byte(sum.Sum(nil)), size), onDisk(out.Name())
 	pointer := lfsPointer.FindSubmatch(head[:n])
-	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 resolves every pointer, whatever .gitattributes says
+	if t.Unchanged = pointer != nil; t.Unchanged && f.commit.Version >= 2 { // recipe 1 treats every pointer file as Git LFS, whatever .gitattributes says
 		if t.Unchanged, err = w.hasLFSFilter(path.Join(w.dir, t.Path)); err != nil {
 			return err
 		}

@@ -61,7 +61,7 @@ func (c *Commit) KeepLFS() error {
 func (c *Commit) TakeInputs(folder string) {
 	if c.inputs = filepath.Join(folder, InputsDir); c.Flat {
 		c.inputs = filepath.Join(c.temp, InputsDir)
-		for _, dir := range []string{packagesDir, lfsDir} { // separately, because a check needs no Git LFS files
+		for _, dir := range []string{packagesDir, lfsDir} { // extract each separately, because verification needs no Git LFS files
 			c.unpack[dir] = sync.OnceValue(func() error { return extractFile(filepath.Join(folder, InputsArchive), dir, c.inputs) })
 		}
 	}
@@ -93,7 +93,8 @@ func extractFile(archive, dir, to string) error {
 	return nil
 }
 
-// extract extracts the files in the archive's directory dir into `to`. It writes at most leftBytes, the archive's size.
+// extract copies the files of the archive's directory `dir` into the directory `to`. It writes at most leftBytes, which the
+// caller sets to the archive's size.
 func extract(archive io.Reader, leftBytes int64, dir, to string) error {
 	in := tar.NewReader(archive)
 	for range MaxInputs + 1 {
@@ -107,7 +108,7 @@ func extract(archive io.Reader, leftBytes int64, dir, to string) error {
 		if h.Typeflag != tar.TypeReg || above != dir+"/" || !copyName.MatchString(name) {
 			continue
 		}
-		if leftBytes -= h.Size; leftBytes < 0 { // possible with a sparse file
+		if leftBytes -= h.Size; leftBytes < 0 { // a sparse file can be larger than its archive
 			return fmt.Errorf("its file %s is larger than the archive", h.Name)
 		}
 		if err := writeCopy(filepath.Join(to, dir, name), in); err != nil {
@@ -131,8 +132,8 @@ func (c *Commit) lfsCopy(d cas.Digest) string {
 	return filepath.Join(c.inputs, lfsDir, "sha256-"+d.Hash)
 }
 
-// inLFS returns an opener for a Git LFS file. Only a build calls the opener; a check does not. The opener uses the
-// first file with digest d that it finds in the clone's LFS store, the work tree or the release's inputs.
+// inLFS returns a function that opens a Git LFS file. Building a release calls that function, but verifying does not. The
+// function opens the first file with digest d in the clone's LFS store, the work tree or the release's inputs.
 func (c *Commit) inLFS(ctx context.Context, clone, p string, d cas.Digest) opener {
 	fits := func(name string) bool {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() != d.Size {

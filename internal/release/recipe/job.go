@@ -28,7 +28,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// These are a job's default limits. They are part of the action, not left to the sandbox, because a build can see them.
+// These are a job's default limits. The action states them, instead of using the sandbox's defaults, because a command can
+// read its limits.
 const (
 	memoryBytes = 2 << 30
 	diskBytes   = 4 << 30
@@ -60,7 +61,8 @@ func Image(j *jobfile.Job) (image string, pinned bool) {
 	return image, sandbox.ValidRoot(image)
 }
 
-// Prepare reads a job's files and fetches its packages. config is its image's configuration, or nil if it has no image.
+// Prepare reads a job's files and fetches its packages. `config` is the configuration of the job's image, or nil if the job
+// has no image.
 func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j *Job, err error) {
 	if image, _ := Image(of); image != sandbox.HostRoot && image != cas.Of(config).OCI().String() {
 		return nil, fmt.Errorf("the configuration of image %.100q is not available", image)
@@ -97,7 +99,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 		return err
 	}
 	a := &j.Order.Action
-	// This salt makes the action unique to the tag, commit and job, even if others have the same files and command.
+	// The salt makes the action unique to this tag, commit and job, even if another job has the same files and command.
 	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", c.Version, j.Name, c.File, c.ID, c.Tag)
 	a.LaterInputs, j.own = true, slices.Clone(a.Env)
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
@@ -167,7 +169,7 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	}
 	unread := c.unpacked(packagesDir)
 	if _, err := os.Stat(c.Packages.Copies); err == nil && c.Packages.Foreign {
-		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // later checks must not get the folder's Go modules in place of the registry's
+		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // use a temporary cache, so that later checks do not get this untrusted folder's Go modules instead of the registry's
 	}
 	web := fetch.New(cache)
 	web.Release = new(c.Packages)
@@ -176,7 +178,7 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 		if o.Action.Root != sandbox.HostRoot {
 			_ = json.Unmarshal(config, &image) // j.command has already parsed config
 		}
-		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // a commit does not name its farm's architecture
+		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // assume amd64 without an image, because a commit does not name its farm's architecture
 	}
 	if at := slices.IndexFunc(o.Action.Env, func(v attest.EnvVar) bool { return v.Name == "PYTHON_VERSION" }); at >= 0 {
 		web.Release.Python = o.Action.Env[at].Value // the official Python images set this variable

@@ -20,8 +20,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// checkAttached checks a file that the proof lists as attached. That list is unsigned, so checkAttached also checks
-// that the bundle and the key belong to the farm.
+// checkAttached checks a file that the proof lists as attached. That list is unsigned, so checkAttached also verifies that
+// the attached Sigstore bundle and public key come from the farm.
 func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name string, d fs.DirEntry) error {
 	if a.Name == InputsArchive || a.Name == InputsName {
 		return checkInputs(name, d, &a.SHA256)
@@ -43,7 +43,8 @@ func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name stri
 	return nil
 }
 
-// signerOf reads a bundle file and calls CheckBundle. It accepts only a regular file, because the folder is untrusted.
+// signerOf verifies a bundle file with CheckBundle, and returns the signer's key. It accepts only a regular file, because
+// the folder is untrusted.
 func (c *Checked) signerOf(of *lineage.Proof, name string) (key []byte, _ error) {
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
 		return nil, errNoFile
@@ -93,7 +94,7 @@ func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte,
 		released = append(released, f.Digest.Hash)
 	}
 	if slices.Sort(released); !slices.Equal(released, slices.Sorted(slices.Values(claims.Files))) {
-		return nil, errors.New("its subjects are not the released files")
+		return nil, errors.New("the signed statement's subjects are not the released files")
 	}
 	return claims.PKIX, nil
 }

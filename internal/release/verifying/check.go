@@ -1,6 +1,6 @@
-// Package verifying checks a release. Package check first verifies the evidence. This package then compares each step
-// with the action that package recipe computes from the user's clone. Only the commit and the user decide whom to
-// trust. Nothing in a proof or its folder can make the check less strict.
+// Package verifying checks a release. First the package internal/proof/check verifies the evidence. Then this package
+// compares each step with the action that the package recipe computes from the user's clone. Only the commit and the user
+// decide whom to trust. Nothing in a proof or its folder can make the check less strict.
 package verifying
 
 import (
@@ -27,7 +27,7 @@ const (
 	ProofName  = "release.proof"
 	SumsName   = "SHA256SUMS"
 	InputsName = recipe.InputsDir
-	// InputsArchive takes the place of InputsName in a flat folder.
+	// InputsArchive replaces the directory InputsName in a flat folder, which has no subdirectories.
 	InputsArchive = recipe.InputsArchive
 )
 
@@ -40,12 +40,11 @@ func ImageDir(image string) string {
 type Wanted struct {
 	check.Options // if Cluster is nil, the commit names the farm
 	File          lineage.Sum
-	Name          string   // the file's path, with slashes; the check fails if it ends in another released file's name
+	Name          string   // the file's path, with slashes; the check fails if the path names a different released file
 	Whole         bool     // check all released files, and ignore File and Name
 	Account       build.ID // the account that must have submitted the builds; if zero, the commit names it
 }
 
-// inquiry is the state of one check.
 type inquiry struct {
 	Wanted
 	commit  *recipe.Commit
@@ -121,7 +120,6 @@ func (q *inquiry) refuseOthers() {
 	}
 }
 
-// buildOf returns the evidence that a proof has for a job, or nil.
 func buildOf(p *lineage.Proof, j *jobfile.Job) *lineage.Build {
 	for _, claimed := range p.Release.Jobs {
 		if at := slices.IndexFunc(p.Builds, func(b lineage.Build) bool { return b.ID == claimed.Build }); at >= 0 && claimed.Name == j.Name {
@@ -195,7 +193,7 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 		wrong("cannot have run as the commit describes it: %v", err)
 	} else if want.Digest.Sum() != step.Action {
 		for _, difference := range differences(want, step.Action, lineage.NewBlobs(q.proof.Blobs)) {
-			wrong("is not the commit's recipe: %s", difference)
+			wrong("does not match the commit's recipe: %s", difference)
 		}
 	}
 	return nil

@@ -6,29 +6,29 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Clock counts the validators that built one job with a different clock. A single validator's finding can neither fail
-// nor pass a release, because nobody can check that finding.
+// Clock counts the validators that rebuilt one job with their clock set to a different date. One validator alone can neither
+// fail nor pass a release, because nobody can check its finding.
 type Clock struct {
-	Asked     bool // the build's terms vary the clock
+	Asked     bool // the build's terms ask the validators to use a different date
 	Same      int  // validators that got the same result
-	Dependent int  // validators that found that the clock alone changes the result
+	Dependent int  // validators that found that the date alone changes the result
 }
 
-// Dated reports whether the result depends on the clock.
+// Dated reports whether enough validators found that the result depends on the date.
 func (c Clock) Dated() bool { return c.Dependent >= Validators }
 
 // Doubt says why a rebuild on another day may differ. It returns "" if nothing suggests that.
 func (c Clock) Doubt() string {
-	const follows = ", so a rebuild on another day may give other bytes"
+	const follows = ", so a rebuild on another day may give different bytes"
 	switch {
 	case !c.Asked:
-		return "the clock was not varied" + follows
+		return "no validator was asked to build with a different date, so it is unknown whether a later rebuild gives the same bytes"
 	case c.Dated():
-		return "validators found that a result depends on the clock" + follows
+		return "validators found that a result depends on the date" + follows
 	case c.Dependent > 0:
-		return "one validator found that a result depends on the clock" + follows
+		return "one validator found that a result depends on the date" + follows
 	case c.Same < Validators:
-		return "validators could not show that the results are independent of the clock" + follows
+		return "validators could not show that the results are independent of the date" + follows
 	}
 	return ""
 }
@@ -46,8 +46,8 @@ func clockOf(b *build.Build) Clock {
 	return c
 }
 
-// checkClock fails if the commit sets vary-clock, and either the clock was not varied or the result depends on the
-// clock. Any other doubt becomes a note.
+// checkClock adds a failure if the commit sets vary-clock, but the build did not ask for a different date or its result
+// depends on the date. In all other cases it adds the text of Clock.Doubt, if any, to the report's notes.
 func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...any)) {
 	switch c, about := clockOf(b), q.report.Release; {
 	case q.commit.VaryClock && !c.Asked:

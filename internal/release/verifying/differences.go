@@ -15,7 +15,8 @@ import (
 // maxDifferences limits how many differences are listed for one job.
 const maxDifferences = 6
 
-// comparison lists how a build's action differs from the commit's action. It only explains a mismatch of their digests.
+// comparison lists how a build's action differs from the commit's action. The list decides nothing: it explains why the two
+// digests differ.
 type comparison struct {
 	other string        // names the other side in messages, such as "the commit"
 	blobs lineage.Blobs // the blobs of both actions
@@ -23,7 +24,7 @@ type comparison struct {
 	git   []string // differences in .git; listed last, because any change to a commit changes its .git too
 }
 
-// differences describes how two actions differ, in at least one sentence.
+// differences describes how two actions differ. It always returns at least one sentence.
 func differences(want *recipe.Action, got lineage.Sum, blobs lineage.Blobs) []string {
 	r, err := blobs.Recipe(got)
 	var a *action.Action

@@ -186,7 +186,7 @@ func (f *folder) checkSums(name string, d fs.DirEntry) error {
 	for is[line] == should[line] { // stays in range, because the contents differ in some line
 		line++
 	}
-	return fmt.Errorf("does not follow from the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])
+	return fmt.Errorf("does not match the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])
 }
 
 // checkProof accepts a proof file that this check has used. For another proof of the release, it adds a note that the
@@ -208,6 +208,6 @@ func (f *folder) checkProof(c *Checked, name string, d fs.DirEntry) error {
 	if err != nil {
 		return fmt.Errorf("is not a proof of this release: %w", err)
 	}
-	f.note("%s was not checked. Give it with --proof, and name its farm in the release_farms of a policy", d.Name())
+	f.note("%s was not checked. To check it, pass it with --proof, and list its farm in your policy's release_farms", d.Name())
 	return nil
 }

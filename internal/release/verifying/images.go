@@ -43,12 +43,13 @@ func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
 	return all
 }
 
-// FollowAddresses resolves each of the commit's addresses with a digest to a pinned image. configs holds the pinned
-// images' configurations, by digest. get returns the manifest or index of an address.
+// FollowAddresses checks that each image address with a digest in the commit resolves to a pinned image, and returns the
+// pairs of address and image. `configs` holds the pinned images' configurations, by digest. The function `get` returns the
+// manifest or index of an address.
 func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociimage.Reference) ([]byte, error)) (all []check.ImageAddress, _ error) {
 	pinned := slices.Sorted(maps.Keys(configs))
 	for _, ref := range withDigest(c) {
-		has := digest.Digest(ref.Digest) // the digest may already be the image's own
+		has := digest.Digest(ref.Digest) // the address may name the pinned image's digest directly
 		for i := 0; i < len(pinned) && configs[has.String()] == nil; i++ {
 			var image struct{ Architecture string } // use the image's architecture, not this machine's
 			err := json.Unmarshal(configs[pinned[i]], &image)
@@ -58,7 +59,7 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 				})
 			}
 			if err != nil {
-				return nil, fmt.Errorf("cannot confirm that the address %s has a pinned image: %w", ref.Source(), err)
+				return nil, fmt.Errorf("cannot confirm that the address %s leads to a pinned image: %w", ref.Source(), err)
 			}
 		}
 		switch {
@@ -67,7 +68,7 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 		case has == "":
 			return nil, fmt.Errorf("%w: %s has no image for the architecture of %s", ErrOtherImage, ref.Source(), strings.Join(pinned, " and "))
 		case configs[has.String()] == nil:
-			return nil, fmt.Errorf("%w: %s has %.100s, but the release's jobs run in %s", ErrOtherImage, ref.Source(), has, strings.Join(pinned, " and "))
+			return nil, fmt.Errorf("%w: %s leads to the image %.100s, but the release's jobs run in %s", ErrOtherImage, ref.Source(), has, strings.Join(pinned, " and "))
 		}
 		all = append(all, check.ImageAddress{Image: has.String(), Address: ref.Source()})
 	}

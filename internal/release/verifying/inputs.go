@@ -36,8 +36,8 @@ func SumOfInputs(dir string) (lineage.Sum, error) {
 	return lineage.Sum(list.Sum(nil)), err
 }
 
-// checkInputs checks the archive or the directory of inputs. listed is the digest that the proof lists. It is nil for
-// recipe 1, which lists none.
+// checkInputs checks the archive or the directory of inputs against `listed`, the digest in the proof. `listed` is nil for
+// recipe 1, whose proofs have no such digest.
 func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	sum, err := digestOf(name, d)
 	if d.Name() == InputsName {
@@ -49,9 +49,9 @@ func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	return err
 }
 
-// blameInputs checks whether modified release inputs explain an error, such as a missing package. If so, and a whole
-// folder is checked, it turns the error into a failed report. For a single file it still returns an error, because that
-// check does not require the folder's inputs to be intact.
+// blameInputs checks whether the error `cause`, such as a missing package, comes from missing or modified inputs in the
+// release's folder. If so, a check of the whole folder gets a failed report instead of the error. A check of a single file
+// still gets an error, because it does not require the folder's inputs to be intact.
 func (c *Checked) blameInputs(w Wanted, cause error) error {
 	p, err := c.first()
 	if err != nil || p.Release == nil {

@@ -68,7 +68,7 @@ func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 	return all, nil
 }
 
-// layoutOf is Layout for a proof that has passed Check.
+// layoutOf calls Layout with the results in a proof. The proof must have passed Check.
 func layoutOf(c *recipe.Commit, p *lineage.Proof) ([]Placed, error) {
 	results := recipe.Results{}
 	for _, j := range c.Jobs {

@@ -13,7 +13,8 @@ import (
 // maxLinks limits the length of a chain of symlinks. Linux has the same limit.
 const maxLinks = 40
 
-// findOutputs records in the report which released file the user's file is. For a whole folder, it lists all files.
+// findOutputs finds the released file that matches the user's file, and records it in the report. For a whole folder, it
+// lists all released files.
 func (q *inquiry) findOutputs() {
 	layout, err := Layout(q.commit, q.results)
 	about, files := q.report.Release, Files(layout)

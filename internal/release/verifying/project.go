@@ -12,8 +12,8 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// openProject opens the project that contains the directory `source`. If that project has a release, the proof may not
-// choose another project of the commit. The choice matters, because a vendored project has its own farm and account.
+// openProject opens the project that contains the directory `source`. Only if that project has no release does it open the
+// project that the proof names. The choice matters, because a vendored project has its own farm and account.
 func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {
@@ -30,8 +30,8 @@ func openProject(ctx context.Context, source, tag string, proof proofFile) (*rec
 	return recipe.OpenFile(ctx, source, tag, file)
 }
 
-// foreignDirs are the usual directories for vendored projects. A proof may not choose a project there, because that
-// project's authors could get any file signed for the commit.
+// foreignDirs are the usual directories for vendored projects. openProject refuses a proof that names a project there,
+// because that project's authors could get any file signed for the commit.
 var foreignDirs = []string{"vendor", "vendored", "node_modules", "third_party", "third-party", "thirdparty", "3rdparty", "external", "extern", "deps", "subprojects", "testdata"}
 
 // claimedFile returns the path of the gavel.toml that a proof's actions name, or "".
@@ -52,9 +52,9 @@ func sameProject(c *recipe.Commit, p *lineage.Proof) error {
 	return nil
 }
 
-// noteProject adds a note to the report if the proof, not the user, chose the project.
+// noteProject adds a note to the report if the project was taken from the proof, not from the user's directory.
 func (q *inquiry) noteProject() {
 	if q.commit.Named {
-		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s, which names the farm and the account. To require a particular project, run the check in its directory", q.commit.File))
+		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s, and that file decides which farm and account are trusted. To require a particular project, run the check in its directory", q.commit.File))
 	}
 }

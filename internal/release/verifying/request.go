@@ -28,7 +28,8 @@ type Request struct {
 	dossier.Request
 	Tag, Source string
 	Proofs      []string // if empty, the proof in the file's folder is used
-	// Online requires each farm's recent status list, fetched from Logs or else from the log that the commit names.
+	// Online makes the check require a recent status list of each farm. The lists are fetched from Logs, or else from the
+	// log that the commit names.
 	Online bool
 	Logs   []string
 }
@@ -139,7 +140,7 @@ func adviseRecipe(none error) error {
 	return fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", none)
 }
 
-// lacksRecipe returns an error if the user names a tag whose commit has no recipe, which explains why a proof is missing.
+// lacksRecipe returns an error if the user names a tag whose commit has no recipe. That error explains a missing proof.
 func (r *Request) lacksRecipe(ctx context.Context) error {
 	c, err := recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag)
 	if err == nil {
@@ -171,7 +172,6 @@ func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
 	return proofs, err
 }
 
-// tagOf returns the tag that a proof claims.
 func tagOf(proof proofFile) (string, error) {
 	p, err := proof()
 	if err != nil {
@@ -281,7 +281,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 func (out *Checked) join(p *lineage.Proof, report *check.Report, whole bool) {
 	for _, j := range out.Commit.Jobs {
 		if differences := DifferingJob(out.Proof, j, ResultOf(p, j)); whole && len(differences) > 0 {
-			report.Failures = append(report.Failures, "its farm got other results than the first farm: "+strings.Join(differences, "; "))
+			report.Failures = append(report.Failures, "this proof's farm got different results from the first farm: "+strings.Join(differences, "; "))
 		}
 	}
 	about := out.Report.Release
@@ -301,7 +301,7 @@ func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, 
 		return nil, nil, err
 	}
 	if len(farms) > 0 {
-		var says build.ID // unverified; it only selects one of the policy's farms, and Check verifies it later
+		var says build.ID // the farm that the proof claims; it only selects one of the policy's farms, and Check verifies it later
 		if g, err := dossier.ReadGenesis(p.Genesis); err == nil {
 			says = g.Digest()
 		}

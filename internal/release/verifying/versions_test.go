@@ -42,7 +42,7 @@ func TestACommitWithoutARecipeAcceptsEachKnownOne(t *testing.T) {
 		}
 	}
 	proofs[1].Release.Recipe = 2
-	names(t, "a wrong claim", p.check(c, proofs[1], "the app"), "is not the commit's recipe")
+	names(t, "a wrong claim", p.check(c, proofs[1], "the app"), "does not match the commit's recipe")
 }
 
 func TestACommitThatNamesItsRecipeAcceptsNoOther(t *testing.T) {

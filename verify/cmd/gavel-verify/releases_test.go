@@ -68,7 +68,7 @@ func releaseTable() map[string]evidenceRow {
 		"a flat download":   {order: releasetest.Order{Release: releasetest.Flat}, says: "3 files of the recipe"},
 		"two outvote one":   {order: releasetest.Order{Forged: forged}, wrong: withClone, says: "is disputed"},
 		"many outvote one":  {order: releasetest.Order{Forged: forged, Script: priced}, says: "dissent: in job build"},
-		"no clock varied":   {says: "note: the clock was not varied"},
+		"no clock varied":   {says: "note: no validator was asked to build with a different date"},
 		"the clock skipped": {order: releasetest.Order{Release: "vary-clock = true"}, wrong: withClone, says: "without varying the clock"},
 		"a fork": {wrong: withClone, says: "but the proof is for commit", after: func(p *published) {
 			theirs := releasetest.New(p.T, p.project.Farm)
@@ -76,7 +76,7 @@ func releaseTable() map[string]evidenceRow {
 			p.clone = theirs.Clone
 		}},
 		"debug copied over": {after: write(map[string]string{"out/linux/app": "with symbols"}), wrong: withClone, says: `"out/linux/app" has the content of the released file "out/debug/app"`},
-		"script and list replaced": {wrong: inFolder, says: `"SHA256SUMS" does not follow from the proof: its line 2`, after: func(p *published) {
+		"script and list replaced": {wrong: inFolder, says: `"SHA256SUMS" does not match the proof: its line 2`, after: func(p *published) {
 			sum := func(text string) string { return cas.Of([]byte(text)).Hash }
 			list := strings.Replace(string(p.read(verifying.SumsName)), sum("the script"), sum("a backdoor"), 1)
 			write(map[string]string{"out/install.sh": "a backdoor", verifying.SumsName: list})(p)

@@ -42,7 +42,7 @@ func TestOnlyTwoValidatorsStopAReleaseForItsClock(t *testing.T) {
 
 func TestAReleaseThatCannotVaryItsClockSaysSo(t *testing.T) {
 	r, job, said := clockRun(false)
-	if err := r.varyClock(job); err != nil || job.order.Vary != 0 || !strings.Contains(said.String(), "warning: the clock was not varied") {
+	if err := r.varyClock(job); err != nil || job.order.Vary != 0 || !strings.Contains(said.String(), "warning: no validator was asked to build with a different date") {
 		t.Errorf("without vary-clock: %v, %q", err, said)
 	}
 	r, job, _ = clockRun(true)
