@@ -15,7 +15,7 @@ import (
 // ResultOf returns a job's result in a proof that has passed Check.
 func ResultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 	m := new(build.Manifest)
-	_ = wire.Decode(buildOf(p, j).Manifest, m) // cannot fail: Check has decoded it
+	_ = wire.Decode(buildOf(p, j).Manifest, m) // cannot fail, because Check has already decoded the manifest
 	return m
 }
 
@@ -31,7 +31,7 @@ func ProfileOf(p *lineage.Proof, j *jobfile.Job) build.Profile {
 
 func transcriptOf(p *lineage.Proof, j *jobfile.Job) *build.Transcript {
 	t := new(build.Transcript)
-	_ = wire.Decode(buildOf(p, j).Transcript, t) // cannot fail: Check has decoded it
+	_ = wire.Decode(buildOf(p, j).Transcript, t) // cannot fail, because Check has already decoded the transcript
 	return t
 }
 
@@ -43,7 +43,7 @@ func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
 	return all
 }
 
-// DifferingJob compares a job's result with the one in a proof that has passed Check.
+// DifferingJob lists the differences between the result `got` and job j's result in p. The proof has passed Check.
 func DifferingJob(p *lineage.Proof, j *jobfile.Job, got *build.Manifest) []string {
 	if got.Status != build.StatusExited || got.ExitCode != 0 {
 		return []string{fmt.Sprintf("job %s failed: %v %d", j.Name, got.Status, got.ExitCode+got.Signal)}

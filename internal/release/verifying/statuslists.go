@@ -18,17 +18,15 @@ import (
 )
 
 const (
-	// fetchPatience is the timeout for fetching one status list.
 	fetchPatience = 30 * time.Second
-	// recent is the maximum age of a current status list. A farm signs a list each minute, but the user's clock may be
-	// wrong by a few minutes.
+	// recent is the age up to which a status list counts as current. A farm signs a list each minute, but the user's clock may
+	// be wrong by a few minutes.
 	recent = 15 * time.Minute
 )
 
 // ErrOffline says that an online check could not get a recent status list.
-var ErrOffline = errors.New("later withdrawals are unknown, so nothing was verified")
+var ErrOffline = errors.New("nothing was verified, because it is unknown whether the farm has since withdrawn a result")
 
-// statusLists holds the status lists of all farms in a check.
 type statusLists struct {
 	online bool
 	all    []statusList
@@ -46,7 +44,7 @@ func (l *statusList) of(farm build.ID) bool {
 	return err == nil && f.Says.Origin == evidence.StatusOrigin(tlog.Origin(farm))
 }
 
-// SortAddresses moves URLs from Status and MoreStatus to Logs. It refuses a URL unless Online is set.
+// SortAddresses moves the URLs in r.Status and r.MoreStatus to r.Logs. It refuses a URL unless r.Online is set.
 func (r *Request) SortAddresses() error {
 	paths := append([]string{r.Status}, r.MoreStatus...)
 	r.Status, r.MoreStatus = "", nil
@@ -58,7 +56,7 @@ func (r *Request) SortAddresses() error {
 		}
 	}
 	if len(r.Logs) > 0 && !r.Online {
-		return errors.New("--status names an address, but the check is offline: add --online")
+		return errors.New("--status names a URL, but the check is offline: add --online")
 	}
 	return nil
 }
@@ -90,12 +88,12 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 	return nil
 }
 
-// take returns a farm's status lists. An online check fetches one from the log that the commit names, unless a list of that
-// farm was already fetched.
+// take returns a farm's status lists, and marks them as used. In an online check, if no list of that farm has been fetched
+// yet, it first fetches one from the log address in the commit.
 func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
 	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
 		if farm != c.Farm || c.Log == "" {
-			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL has its list. Ask the project for the log's address", ErrOffline, farm)
+			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL serves that farm's status list. Ask the project for the log's address", ErrOffline, farm)
 		} else if err := s.fetch(ctx, c.Log); err != nil {
 			return nil, err
 		} else if !s.all[len(s.all)-1].of(farm) {
@@ -110,12 +108,12 @@ func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID)
 	return lists, nil
 }
 
-// age checks the age of the status list in the verified report r at the time `now`. If the list is old, age adds a note
-// to `shown`. In an online check it returns an error instead, because anybody can serve an old copy.
+// age checks how old the status list in the verified report r is at the time `now`. If the list is old or undated, an
+// offline check adds a note to the report `shown`. An online check fails instead, because anybody can serve an old copy.
 func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
 	if !r.Verified() || !shown.Verified() {
 		return nil
-	} else if today := time.Now(); now.After(today) { // --as-of means the end of a day
+	} else if today := time.Now(); now.After(today) { // --as-of sets `now` to the end of a day, which may be in the future
 		now = today
 	}
 	list, old := fmt.Sprintf("the list of withdrawals and revoked keys of the farm %.12s", r.Farm.Cluster), now.Sub(r.Log.StatusAt)

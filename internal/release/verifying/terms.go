@@ -15,7 +15,7 @@ import (
 // Validators is the minimum number of machines that must rebuild each job.
 const Validators = 2
 
-// checkTerms refuses terms that let the requester choose the builder, or weaken the checking of the result.
+// checkTerms refuses a build whose terms let the requester choose the builder, or weaken the verification.
 func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format string, args ...any)) {
 	order := assurance.Strict()
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
@@ -25,10 +25,10 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	case len(t.Warm) > 0:
 		wrong("was ordered with warm directories, but a release is built cold")
 	case t.SamplePPM != draw.PPM:
-		wrong("was ordered with sampling, so it had only a chance of being built again")
+		wrong("was ordered with sampling, so it had only a chance of being validated, but a release must always be validated")
 	case errors.Is(err, assurance.ErrTooFew) && len(step.Dissenters) > 0:
 		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d confirmations besides the first result, but this job has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
-	case err != nil && !errors.Is(err, assurance.ErrFailed): // package check reports a failed job
+	case err != nil && !errors.Is(err, assurance.ErrFailed): // ErrFailed is skipped, because package check already reports failed jobs
 		wrong("is not verified well enough for a release: %v", err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// listLFS adds a job's Git LFS files to the report.
 func (q *inquiry) listLFS(j *recipe.Job) {
 	about := q.report.Release
 	for _, p := range j.FromLFS() {
@@ -19,7 +18,7 @@ func (q *inquiry) listLFS(j *recipe.Job) {
 	about.LFS = slices.Compact(about.LFS)
 }
 
-// checkVersion runs the checks that need recipe 2. For recipe 1, it adds a note that says which checks are missing.
+// checkVersion runs the checks that were added in recipe version 2. For version 1, it adds a note about the skipped checks.
 func (q *inquiry) checkVersion() {
 	about := q.report.Release
 	if q.commit.Version >= 2 {
@@ -28,7 +27,7 @@ func (q *inquiry) checkVersion() {
 	}
 	var open []string
 	if len(about.LFS) > 0 {
-		open = append(open, "whether the commit's .gitattributes enables Git LFS for "+words.Paths(about.LFS)+", whose bytes came through a pointer and are not in the commit")
+		open = append(open, "whether the commit's .gitattributes enables Git LFS for "+words.Paths(about.LFS)+", whose bytes came through a pointer to LFS storage and are not in the commit")
 	}
 	for _, ref := range withDigest(q.commit) {
 		open = append(open, "whether "+ref.Source()+" has the pinned image")
