@@ -14,7 +14,7 @@ func (s *State) dispatch() {
 	}
 	pools := s.markets.all()
 	for _, pool := range pools {
-		if s.groupKeys.draining() { // during a handover, running builds finish and no new build starts
+		if s.groupKeys.draining() { // while the coordinators hand over their group key, no new build starts
 			s.seal(pool)
 		} else if pool.Lane != build.LaneRate {
 			s.dispatchPool(pool)
@@ -27,10 +27,9 @@ func (s *State) dispatch() {
 	}
 }
 
-// dispatchRates gives the waiting builds of a rate pool to free workers. A rate pool can fill a slot in
-// the same entry that frees it, so other pools with the same workers could starve. To prevent that, rate
-// pools are dispatched last. They also leave one slot free while such a pool holds an auction or draws a
-// builder.
+// dispatchRates gives the waiting builds of a rate pool to free workers. A rate pool can refill a slot in the same Raft
+// entry that frees it, so other pools with the same workers could starve. To prevent that, rate pools are dispatched last.
+// They also leave one slot free while one of those other pools holds an auction or draws a builder.
 func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	waiting := s.builds.waiting(pool.Name)
 	if len(waiting) == 0 {
@@ -44,11 +43,11 @@ func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	}
 	e, done := s.env(pool)
 	e.Market.Award(e, waiting, s.builds.auctioned(pool.Name), spared)
-	done() // done updates the queue only now, because Award iterates over it
+	done() // updates the queue; this must come after Award, which iterates over the queue
 }
 
-// seal groups the builds of a batch pool whose builders have committed to a result, and requests one
-// beacon signature for the group. The validators of all these builds are drawn from that signature.
+// seal requests one beacon signature for all builds of a batch pool whose builders have committed to a result. The
+// validators of all these builds are drawn from that signature.
 func (s *State) seal(pool *build.Pool) {
 	if committed := s.builds.committed(pool.Name); pool.Lane == build.LaneBatch && len(committed) > 0 {
 		e, done := s.env(pool)
@@ -68,7 +67,7 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	if len(waiting) == 0 {
 		return
 	}
-	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // leased counts workers by lease holder
+	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // `leased` counts idle leased workers by holder
 	for _, w := range s.participants.everyWorker() {
 		switch {
 		case !w.In(pool) || !w.Idle() || s.standsBy(pool, w):
@@ -108,7 +107,7 @@ func (s *State) dispatchBatch(pool *build.Pool) {
 		if allotted := s.builds.allotted(pool.Name); len(allotted) > 0 {
 			e, done := s.env(pool)
 			e.Market.Begin(e, allotted)
-			done() // done updates the queue
+			done() // updates the queue
 		}
 	}
 	begin() // builds that cannot begin go back to the queue

@@ -27,7 +27,7 @@ type FSM struct {
 // fn must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
 
-// Inspect is like Observe, but sets a second function, which also gets the state after the entry.
+// Inspect is like Observe, but fn also gets the state after the entry. It does not replace the function set by Observe.
 func (f *FSM) Inspect(fn func(*State, *Applied)) { f.inspect = fn }
 
 // New returns a cluster's state machine with no entries applied.
@@ -109,8 +109,8 @@ func (f *FSM) Snapshot() (index uint64, raw []byte) {
 	return f.state.index, wire.Encode(snapshot{f.state})
 }
 
-// SnapshotWith is like Snapshot, but also calls the given function on the same
-// state, before any further entry is applied.
+// SnapshotWith is like Snapshot, but first calls `also` with the state. No entry is applied between that call and the
+// snapshot.
 func (f *FSM) SnapshotWith(also func(*State)) (index uint64, hash ID, raw []byte) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()

@@ -86,7 +86,7 @@ func (ms *membership) roomInChain() build.Outcome {
 // so no other account can choose it.
 func (ps *participants) openCoordinator(id ID, key []byte, name, operator string) build.Outcome {
 	var former *Account
-	for _, a := range ps.accounts { // at most one account has the name, so the order does not matter
+	for _, a := range ps.accounts { // at most one account has the name, so the iteration order does not matter
 		if a.Name == name && a.Role == escrow.Coordinator {
 			former = a
 			a.Name = fmt.Sprintf("%.51s~%x", name, a.ID[:6])
@@ -146,7 +146,7 @@ func (s *State) removeMember(m *build.Remove) build.Outcome {
 	return build.Outcome{Subject: m.Member}
 }
 
-// maySpare refuses to remove a member if the cluster could not continue without that member.
+// maySpare refuses a member's removal if the cluster could not continue without that member.
 func (s *State) maySpare(member *Member) build.Outcome {
 	stays := func(m Member) bool { return m.Standing == StandingMember && m.ID != member.ID }
 	left := count(s.membership.all(), stays)

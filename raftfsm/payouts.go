@@ -24,8 +24,8 @@ type Payout struct {
 	Number  uint64
 	Amount  escrow.Credits
 	State   build.PayoutState
-	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits until the
-	// worker's builds among those have settled. If later builds delayed it too, a busy worker would never be paid.
+	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits only for
+	// its builds with a Sequence below Before to settle. If it waited for later builds too, a busy worker would never be paid.
 	Before     uint64
 	WallMillis int64 // when the payout was requested
 	SentBy     ID    // the treasurer that sent the payout to the bank, or zero
@@ -98,8 +98,8 @@ func (bs *builds) oldestParts() map[ID]uint64 {
 	return oldest
 }
 
-// waits returns the reason why a held payout cannot be sent yet, or "". It need
-// not check loans, because an account with a loan cannot have a payout.
+// waits returns the reason why a held payout cannot be sent to the bank yet, or "". It does not check for loans, because an
+// account with a loan cannot have a payout.
 func (bk *treasuryBooks) waits(p *Payout, oldest map[ID]uint64) string {
 	sequence, engaged := oldest[p.Account]
 	switch debt := bk.participants.owed(p.Account); {
@@ -206,7 +206,7 @@ func (bk *treasuryBooks) step(sender ID, m *build.PayoutStep) build.Outcome {
 
 func (bk *treasuryBooks) mayStep(sender ID, p *Payout, to build.PayoutState) build.Outcome {
 	switch sent := p.State == build.PayoutSent; {
-	case sent && to == build.PayoutSent && p.SentBy != sender: // the treasurer has changed, and sending again through the new treasurer's bank would pay twice
+	case sent && to == build.PayoutSent && p.SentBy != sender: // a former treasurer sent it; a second bank would pay it again
 		return build.Refuse(build.CodeWrongState, "the former treasurer %s has sent this payout: ask that treasurer's bank, then confirm or return the payout", bk.participants.name(p.SentBy))
 	case p.State == to:
 	case !p.State.Open():

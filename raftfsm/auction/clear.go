@@ -44,7 +44,7 @@ func (b *Bid) Code(c *wire.Coder) {
 // Ranked is a bid with its score and tie-breaker.
 type Ranked struct {
 	Bid
-	Score escrow.Credits // the value at the finish time minus the price; a bid with a negative score cannot win
+	Score escrow.Credits // the result's value at the promised finish time, minus the price; must be at least 0 to win
 	Tie   [32]byte       // the hash of the beacon signature and the operator key; the lowest wins a tie
 }
 
@@ -64,9 +64,9 @@ func (o Outcome) Winner() (Ranked, bool) {
 	return o.Ranking[o.drawn], true
 }
 
-// Clear ranks bids by score. It breaks ties by the lowest hash of sigma and the operator key, and then by the lowest
-// worker id. The order of bids does not matter. If a winner defaults, call Clear again without that bid. Clear fails if
-// a bid is invalid or a worker bids twice, because the caller should have refused such a bid earlier.
+// Clear ranks bids by score. It breaks ties by the lowest hash of sigma (the beacon signature) and the operator key, and
+// then by the lowest worker id. The order of bids does not matter. If a winner defaults, call Clear again without that bid.
+// Clear fails if a bid is invalid or a worker bids twice, because the caller should have refused such a bid earlier.
 func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 	if len(bids) > MaxAsks {
 		return Outcome{}, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)

@@ -75,7 +75,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	return out
 }
 
-// drawAuctioneer picks a coordinator at random. If one of its operator's workers has bid, the next coordinator is tried.
+// drawAuctioneer picks a coordinator at random. It prefers one whose operator owns none of the workers that have bid.
 func (b *Build) drawAuctioneer(e *Env, seed [32]byte) ID {
 	n := len(e.Coordinators)
 	first := int(draw.NewStream(seed).Below(uint64(n)))
@@ -154,8 +154,8 @@ func (b *Build) open(e *Env) {
 	b.watchCrowding(e)
 }
 
-// requeue returns the build to the queue, and retires this auction's transfers in the ledger. A build fails after too
-// many auctions. Otherwise bidders who never honour their bids could delay it for ever.
+// requeue returns the build to the queue, and removes this auction's finished transfers from the ledger. After too many
+// auctions it ends the build instead, so that bidders who never honour their bids cannot delay it for ever.
 func (b *Build) requeue(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)
@@ -166,7 +166,7 @@ func (b *Build) requeue(e *Env) {
 		b.conclude(e, NoBids, "too many auctions ended without a worker that keeps its promise")
 		return
 	}
-	var held []escrow.TransferID // these holds stay, because their fines are taken at the settlement
+	var held []escrow.TransferID // stake that stays on hold, because fines are taken from it at the settlement
 	for i := range b.Attempts {
 		if hold := b.Attempts[i].Hold; hold != noHold {
 			held = append(held, hold)
@@ -187,8 +187,9 @@ func (b *Build) requeue(e *Env) {
 	b.Draws = nil
 }
 
-// appoint gives a build to a worker without an auction, at a price that the lane sets. If that is not possible now, nothing
-// changes and begun is false. able is false if the worker is not eligible for the build, so waiting will not help.
+// appoint gives a build to a worker without an auction, at a price that the lane sets. If that is not possible now, it
+// changes nothing and returns begun == false. It also returns able == false if the worker is not eligible for the build, in
+// which case waiting will not help.
 func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bool) {
 	f := e.kindField(b)
 	if !f.ok {
@@ -354,9 +355,9 @@ func (b *Build) standing(e *Env) []auction.Bid {
 	return bids
 }
 
-// award clears the auction and gives the build to the winner. It skips a winner that lacks free stake, has no free slot
-// any more, or asks more than the ceiling, and then clears again. award also collects the penalties of earlier winners
-// that defaulted, because a penalty depends on the new winner's bid.
+// award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its price is
+// above b.Ceiling, award clears the auction again without that bid. It also collects the penalties of earlier winners that
+// defaulted, because a penalty depends on the new winner's bid.
 func (b *Build) award(e *Env) {
 	for i := range b.Bids {
 		if b.Bids[i].Revealed {
@@ -425,8 +426,8 @@ func (b *Build) unawarded(e *Env, busy bool) {
 	b.conclude(e, NoBids, "no bid was at or below what the build is worth")
 }
 
-// payPenalties makes each winner that defaulted pay the requester for the extra cost of the next winner. The penalty is
-// the difference between their reference scores, and at most the build's stake.
+// payPenalties makes each winner that defaulted compensate the requester for the extra cost of the next winner. The penalty
+// is the fall in the runner-up's score (Reference) between the two awards, and at most the build's stake.
 func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	for i := range b.Penalties {
 		p := &b.Penalties[i]

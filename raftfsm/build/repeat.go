@@ -11,9 +11,9 @@ import (
 // This file has the rules for disputes since RulesRepeat: who is slashed, who is fined for a differing result, and
 // which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, has the reasons and the odds.
 
-// RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. The worker stops
-// at the first result that differs from its original, and commits to the new one. Three runs protect honest workers
-// from a slash: a race that shows in one of eight runs will hardly ever show three more times in a row.
+// RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. If a run differs from
+// the worker's first result, the worker stops and commits to the new result. Three runs protect honest workers from a slash,
+// because a race condition that shows in one of eight runs will hardly ever show three more times in a row.
 const RecheckRuns = 3
 
 // rechecks returns the maximum number of runs for one worker in a round.
@@ -47,12 +47,13 @@ func alike(parties []*Attempt) bool {
 	return true
 }
 
-// JudgeRepeat replaces Judge since RulesRepeat. limited is the set of results that hit a time or memory limit.
+// JudgeRepeat decides a dispute from the results of the first round and of the panel. It replaces Judge since RulesRepeat.
+// The argument `limited` is the set of results that hit a time or memory limit.
 //
-// Results that hit a limit do not vote. A result wins if it has two thirds of the votes and more than half of the
-// panel. It must also be one of the first results, unless exactly one of those stayed within the limits. If two thirds
-// of the panel hit a limit, the build is judged to exceed its limits. The judged result is then the earliest entry of
-// `first` that hit a limit.
+// Results that hit a limit do not vote. A result wins if it has two thirds of the votes and more than half of the panel. The
+// winner must also be in `first`, unless exactly one entry of `first` stayed within the limits. If two thirds of the panel
+// hit a limit, the build is judged to exceed its limits. The judged result is then the earliest entry of `first` that hit a
+// limit.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	if len(panel) < 3 {
 		return Judgement{Verdict: Unverified}
@@ -94,7 +95,6 @@ func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	return Judgement{Verdict: EnvironmentDependent}
 }
 
-// judgement compares the first results with the panel's revealed results.
 func (b *Build) judgement() Judgement {
 	limited := map[ID]bool{}
 	results := func(list []*Attempt) (out []ID) {
@@ -130,7 +130,7 @@ func (b *Build) changes(a *Attempt) bool {
 	return r != nil && a.State == AttemptOpened && r.Result() != a.Result() && !r.limited() && !a.limited()
 }
 
-// random reports whether any worker's recheck differs from its own first result.
+// random reports whether the build seems non-deterministic: some worker's recheck differs from its own first result.
 func (b *Build) random() bool { return slices.ContainsFunc(b.parties(), b.changes) }
 
 // strays reports whether an attempt differs from the judged result without having hit a limit.
@@ -161,7 +161,6 @@ func (b *Build) convict(judged ID) {
 	}
 }
 
-// judgedReason returns the Reason text for a build that a panel has judged.
 func (b *Build) judgedReason(judged ID, opened int) string {
 	guilty := 0
 	for i := range b.Attempts {
@@ -194,13 +193,13 @@ func (b *Build) flaky(otherwise string) string {
 	return fmt.Sprintf("flaky: %d runs of the same command gave %d different results", runs, len(results))
 }
 
-// oddFees is the highest fine for a validator or panel member with a differing result, in validator fees. The fine is
-// high enough that a worker loses money if it commits to a made-up result. It is low enough that an honest worker loses
-// less than one fee on average, even with the worst builds (TestFineIsBearable).
+// oddFees limits the fine for a validator or panel member with a differing result, as a multiple of the validator fee. The
+// fine is high enough that a worker loses money if it commits to a made-up result. It is low enough that an honest worker
+// loses less than one fee on average, even with the worst builds (TestFineIsBearable).
 const oddFees = 3
 
-// fine returns the fine for a wrong result that is not slashed. A builder pays twice a forger's expected gain, which is
-// computed from the same odds as the stake.
+// fine returns the fine for a wrong result that does not lead to a slash. For a builder, the fine is twice the gain that a
+// forger could expect. That gain is computed with the same probabilities as the required stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	fees := b.oddFine()
 	if b.oddTwice(a) {
@@ -217,7 +216,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// ends returns the judged result. It returns false if there is none, if that result hit a limit, or before RulesRepeat.
+// ends returns the judged result, if its run stayed within the limits. Otherwise, and before RulesRepeat, it returns false.
 func (b *Build) ends() (ID, bool) {
 	if !b.Rules.Has(RuleOddResultFined) {
 		return ID{}, false
@@ -242,8 +241,8 @@ func (b *Build) judged() (ID, bool) {
 	return j.Result, j.Verdict == Judged
 }
 
-// confirmed reports whether other workers also got the delivered result: either all first results are alike, or a panel
-// chose it. A failed upload of the result does not change the answer.
+// confirmed reports whether other workers also got the delivered result: either all first-round results agree, or a panel
+// chose this result. A failed upload of the result does not change the answer.
 func (b *Build) confirmed() bool {
 	if b.Sampling == SampledOut || b.Delivered == (ID{}) {
 		return false
@@ -282,8 +281,8 @@ func (b *Build) limits(result ID) bool {
 	return false
 }
 
-// seenElsewhere reports whether another worker's result, in any round, equals this attempt's except for the contents of
-// files. One match is enough, because a flaky test sometimes changes more than contents on every machine.
+// seenElsewhere reports whether another worker, in any round, got the same result as attempt a, ignoring file contents. One
+// such worker is enough, because a flaky test can differ in more than file contents on any machine.
 func (b *Build) seenElsewhere(a *Attempt) bool {
 	for i := range b.Attempts {
 		o := &b.Attempts[i]

@@ -5,7 +5,8 @@ import (
 )
 
 // sample decides whether the build gets validators. The seed is a beacon signature made after the builder's commitment. A
-// build across worker classes always gets validators, because a builder could claim other tools and so avoid any fine.
+// build that mixes workers of several classes is always sampled. Otherwise a builder could avoid any fine by claiming to
+// have different tools.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
@@ -53,7 +54,7 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 // suspended worker joins a panel only as a last resort.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
-	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // a leased worker validates for every requester
+	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // since RuleLeasedValidateForAll, a leased worker validates for any requester
 		return false
 	}
 	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {
@@ -71,7 +72,7 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 func (b *Build) silentSeat(e *Env, a *Attempt) {
 	round, seat := a.Round, a.Seat
 	b.forfeitSilence(e, a)
-	// A panel that checks a kind of machine replaces its silent workers later, when its votes are counted.
+	// A panel that tests whether a result is specific to a machine kind replaces silent workers later, at the vote count.
 	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // fillSeat may reallocate b.Attempts, so `a` is invalid now
 	if !filled && round == RoundFirst && !b.awaitSeats(e) {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
@@ -80,7 +81,7 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// forfeitSilence fines a worker that did not answer in time. A fine that depends on the paid run time is taken later.
+// forfeitSilence fines a worker that did not answer in time. If the fine depends on the paid run time, it is taken later.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
 	if !b.finesByTime(e) {
 		b.fineLapse(e, a)
@@ -136,7 +137,7 @@ func (b *Build) advance(e *Env) {
 	}
 }
 
-// deciding returns the build's current round. It returns false until the round's seats are assigned.
+// deciding returns the build's current round. The bool is false if there is none, or its seats are not yet assigned.
 func (b *Build) deciding() (Round, bool) {
 	switch b.State {
 	case Drawn, Validating, Unsealing:
@@ -168,7 +169,7 @@ func (b *Build) OpenNow() []*Attempt {
 	return sealed
 }
 
-// opens returns the attempt of an assignment. It refuses if the attempt's result may not be revealed now.
+// opens returns the attempt that belongs to an assignment, or a refusal if its result may not be revealed now.
 func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 	for _, a := range b.OpenNow() {
 		if a.Lease(b.ID) == lease {
@@ -198,8 +199,8 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 	return Outcome{Subject: m.Lease}
 }
 
-// Mismatch records that a threshold of coordinators found that a sealed result does not match its commitment. The
-// worker is slashed, and its result counts as different from all others. The caller has checked the signatures.
+// Mismatch records that a sealed result does not match its commitment, as signed by a threshold of coordinators. The worker
+// is slashed, and its result counts as different from all others. The caller has checked the signatures.
 func (b *Build) Mismatch(e *Env, m *Vouched) Outcome {
 	a, out := b.opens(m.Lease)
 	if a == nil {
@@ -228,7 +229,7 @@ func (b *Build) slash(worker ID) {
 // parties returns the builder and the validators of the first round, in seat order.
 func (b *Build) parties() []*Attempt {
 	var out []*Attempt
-	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // since RulesSecured, one extra seat can replace the builder
+	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // since RulesSecured, an extra validator can replace the builder
 		for _, a := range b.Round(RoundFirst) {
 			if a.Seat == seat && a.State != AttemptSilent && a.State != AttemptLimited {
 				out = append(out, a)
@@ -270,7 +271,7 @@ func (b *Build) decideFirst(e *Env) {
 }
 
 // decideUnsampled accepts the builder's result unchecked. Since RulesOperated, a run that hit a limit gets validators
-// anyway. Such a run is never fined, so a builder could otherwise claim a timeout and be paid without building.
+// instead. Otherwise a builder could claim a timeout, which is never fined, and be paid without building.
 func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:
@@ -354,7 +355,6 @@ func (b *Build) noPanel(e *Env) {
 	b.conclude(e, Unverified, "results differ, and fewer than three other workers could decide")
 }
 
-// seatPanel assigns the panel's seats.
 func (b *Build) seatPanel(e *Env) {
 	b.Panelled, b.Deadline = true, 0
 	seated := uint32(0)

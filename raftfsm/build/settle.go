@@ -56,7 +56,7 @@ func (b *Build) settle(e *Env) {
 	b.Payment = price
 	if price > 0 && !b.Priced { // batch pools and rate pools have already recorded their prices
 		e.quote(QuotePaid, price, 1)
-		if b.Ceiling == 0 { // skip capped prices, or each would raise the next ceiling
+		if b.Ceiling == 0 { // do not record capped prices, because each would raise the next auction's price cap
 			e.sold(b.Builder().Worker, price)
 		}
 	}
@@ -77,7 +77,7 @@ func (b *Build) settle(e *Env) {
 	b.closeBooks(e)
 }
 
-// closeBooks releases all holds, refunds and closes the escrow account, and retires the build's ledger transfers.
+// closeBooks releases all holds, refunds and closes the escrow account, and removes the build's transfers from the ledger.
 func (b *Build) closeBooks(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)
@@ -106,8 +106,8 @@ func (b *Build) leftover(e *Env) escrow.Credits {
 	return a.Available - b.Terms.Priority
 }
 
-// fees lists the build's fees: the auctioneer's, the validators' by round and seat, and the uploader's. Slashed stake
-// pays them in this order. A worker that loses stake in this build gets no fee.
+// fees lists the build's fees in the order in which slashed stake pays them: first the auctioneer, then the validators by
+// round and seat, and last the uploader. A worker that loses stake in this build gets no fee.
 func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	if e.house() || b.toolsDiffer() {
 		return nil
@@ -131,7 +131,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	unearned := b.sparedFees(e) // fees that no validator earned; the requester still owes them
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
-			// Pay no fee for a run that reports a limit if the panel stayed within it, because that worker may not have built at all.
+			// A worker that reports hitting a limit gets no fee if the judged run hit none, because it may not have built at all.
 			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
 			paidByPrice := round == RoundFirst && a.Seat == 0
 			fee := b.seatRuns(round, a.Seat) * b.fee(e, a)
@@ -225,8 +225,8 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice returns the price that the lane sets. After an auction, the price is the result's value minus the reference
-// score, limited to ± the reserve price.
+// lanePrice returns the price that the lane sets. After an auction, the price is the result's value minus the runner-up's
+// score (b.Reference), limited to ± the reserve price.
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 {
 		return price
