@@ -41,8 +41,8 @@ type Spec struct {
 	// Root selects the command's root file system: HostRoot, or an image's config
 	// digest ("sha256:" and 64 hex digits).
 	Root string
-	// Profile is the sandbox behaviour that the command needs. Run refuses a profile that is not in Description.Profiles.
-	// With HostRoot, only the profile's number must match.
+	// Profile is the sandbox behaviour that the command needs. Run refuses a profile that is not in Description.Profiles. If
+	// Root is HostRoot, only Profile.Number must match.
 	Profile Profile
 	// Argv is the command. If Argv[0] has no slash, it is looked up in the sandbox's PATH.
 	Argv []string
@@ -60,8 +60,8 @@ type Spec struct {
 	// OutputDir is an existing empty host directory. Run copies the outputs
 	// there, under the same relative paths.
 	OutputDir string
-	// InlineBytes, unless 0, lets Run return small output files in Result.Inline instead of OutputDir. It limits their
-	// total size. After a timeout, Run returns no outputs inline.
+	// InlineBytes is the maximum total size of the small output files that Run may return in Result.Inline, instead of writing
+	// them to OutputDir. Nothing is returned inline if InlineBytes is 0, or after a timeout.
 	InlineBytes int64
 	// Log receives stdout and stderr as they are written. If they exceed Limits.LogBytes, Log gets the
 	// first part at once and the last part when the command has ended; see CappedLog.
@@ -69,13 +69,13 @@ type Spec struct {
 	// Stdout and Stderr, unless nil, also receive the two streams separately, in full and without the sandbox's
 	// own messages. Set both or neither. If a writer fails, the rest of its stream is dropped.
 	Stdout, Stderr io.Writer
-	// Optional says that declared outputs may be absent. The status is then MissingOutput only if the sandbox refuses an
-	// output.
+	// Optional says that declared outputs may be absent. The status is then MissingOutput only if an output exists but cannot
+	// be collected, or if the working directory is unusable.
 	Optional bool
-	// Test says that outputs never change the command's status. A refused entry of an output directory is skipped, and
-	// Result.Detail names it.
+	// Test says that the command is a test, so missing or refused outputs never change its status. If the sandbox refuses a
+	// file in an output directory, the file is skipped and named in Result.Detail.
 	Test bool
-	// Reports lists the optional paths among Outputs. They never change the command's status.
+	// Reports lists those paths in Outputs that are optional. A missing report never changes the command's status.
 	Reports []string
 	// OnDisk puts WorkRoot and /tmp on one file system of Limits.DiskBytes on the machine's disk, so that files do not
 	// count as memory. A runner that cannot create such a file system keeps the files in memory, and says so in
@@ -87,9 +87,9 @@ type Spec struct {
 	// OutputsAtRoot says that Outputs are relative to WorkRoot and not to WorkDir. "." is then all of WorkRoot.
 	// It cannot be combined with Anew.
 	OutputsAtRoot bool
-	// Wide allows more declared outputs. It also allows output symlinks whose target has ".." after a name,
-	// such as "a/../b", if the target stays inside the tree. Earlier releases refuse both. So leave Wide
-	// unset if their workers may rebuild the command and must get the same result.
+	// Wide raises the limit on the number of declared outputs. It also allows output symlinks whose target has ".." after a
+	// name, such as "a/../b", if the target stays inside the tree. Earlier releases of Gavel refuse both. So leave Wide unset
+	// if a worker of such a release may rebuild the command and must get the same result.
 	Wide bool
 	// Grace is the time between SIGTERM and SIGKILL when the command reaches its time limit. If Grace is not 0,
 	// the outputs are still collected after a timeout. The status is Timeout, no matter how the command exits.
@@ -107,8 +107,8 @@ type Spec struct {
 	// Lost returns how long other load on the machine has delayed the command so far. The runner extends the
 	// time limit by that amount. Lost may be nil.
 	Lost func() time.Duration
-	// Started, unless nil, is called when the command starts. `first` is the host's process id for the root of the
-	// command's process tree. A runner that cannot find that process does not call Started. Started must not block.
+	// Started, unless nil, is called when the command starts. Its argument is the host PID of the root of the command's process
+	// tree. A runner that cannot find that process does not call Started. Started must not block.
 	Started func(first int)
 	// Yield, unless nil, makes the command run at the lowest priority until this context ends. A runner without cgroups
 	// cannot raise the priority again.
@@ -117,8 +117,8 @@ type Spec struct {
 	Network bool
 	// Variation changes parts of the fixed environment. Its zero value changes nothing.
 	Variation Variation
-	// Anew says that an output that already exists among the inputs counts as made only if the command writes, replaces
-	// or links it, or changes one of its attributes.
+	// Anew applies to declared outputs that already exist among the inputs. If Anew is set, such an output counts as missing
+	// unless the command writes, replaces or links it, or changes one of its attributes.
 	Anew bool
 
 	before map[string]mark // the outputs that existed before the command, by path below WorkDir; see Observed
@@ -179,9 +179,9 @@ type Result struct {
 	// LeftOut counts such files inside output directories. See Spec.Anew.
 	Untouched []string
 	LeftOut   []LeftOut
-	// Detail is a human-readable explanation of why a command ended abnormally. For example, it names
-	// the limit that was hit, a missing output and similar files, or the reason for refusing an
-	// output. It is never used to compare results.
+	// Detail is a human-readable explanation of why a command ended abnormally. For example, it names the limit that was hit, a
+	// missing output (and files with similar names), or the reason why an output was refused. It is never used to compare
+	// results.
 	Detail string
 	// SetupNanos is the time until the command started, and RunNanos is how long
 	// it ran. Both use the monotonic clock.
@@ -242,7 +242,8 @@ type Description struct {
 	Notes []string
 }
 
-// InputsTrier is a Runner that can test whether it can use an input directory that only this process can see.
+// InputsTrier is a Runner that can test whether its sandboxes work with an input directory that is visible only to this
+// process.
 type InputsTrier interface {
 	// TryInputs builds a sandbox with the inputs in dir, and runs nothing in it.
 	TryInputs(ctx context.Context, dir string) error

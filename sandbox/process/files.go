@@ -20,7 +20,8 @@ var tools = []string{
 // devices lists the device files that a command may read and write.
 var devices = []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"}
 
-// readable returns the paths in tools that exist on this machine, with symlinks resolved, and the Go installation.
+// readable returns the host paths that commands may read: the existing matches of `tools`, with symlinks resolved, and
+// GOROOT.
 func readable() (paths []string) {
 	for _, pattern := range tools {
 		found, _ := filepath.Glob(pattern) // the patterns are constants and well-formed
@@ -36,7 +37,7 @@ func readable() (paths []string) {
 	return paths
 }
 
-// treeWith returns the directory in trees that contains dir, or "".
+// treeWith returns the element of `trees` that contains dir, or "".
 func treeWith(trees []string, dir string) string {
 	for _, tree := range trees {
 		if strings.HasPrefix(dir+"/", tree+"/") {

@@ -18,9 +18,9 @@ const (
 // These are sets of Landlock's file access rights.
 const (
 	mayRead = unix.LANDLOCK_ACCESS_FS_EXECUTE | unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_READ_DIR
-	// ofFiles are the rights that a rule for a single file may have.
+	// ofFiles are the access rights that apply to a single file, as opposed to a directory.
 	ofFiles = unix.LANDLOCK_ACCESS_FS_EXECUTE | unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_WRITE_FILE | unix.LANDLOCK_ACCESS_FS_TRUNCATE
-	// firstRights are all rights of version 1.
+	// firstRights are all access rights of Landlock ABI version 1.
 	firstRights = unix.LANDLOCK_ACCESS_FS_MAKE_SYM<<1 - 1
 	makeDevices = unix.LANDLOCK_ACCESS_FS_MAKE_CHAR | unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK
 )
@@ -31,7 +31,7 @@ func landlockVersion() (int, error) {
 	case 0:
 		return int(version), nil
 	case unix.EOPNOTSUPP:
-		return 0, errors.New("this kernel has Landlock switched off: add landlock to lsm= on its command line")
+		return 0, errors.New("this kernel has Landlock switched off: add landlock to the kernel's boot parameter lsm=")
 	}
 	return 0, fmt.Errorf("this kernel or container has no Landlock, which came with Linux 5.13 and Docker 20.10.18: %w", errno)
 }

@@ -20,7 +20,7 @@ import (
 
 // launch drops this process's privileges and execs the command. It returns only if that fails.
 func launch() report {
-	runtime.LockOSThread() // the restrictions apply only to this thread; its execve ends all other threads
+	runtime.LockOSThread() // the restrictions apply per thread, so this thread must call execve, which ends the others
 	var p plan
 	err := gob.NewDecoder(os.NewFile(planFD, "plan")).Decode(&p)
 	if err == nil {

@@ -13,13 +13,13 @@ const (
 	launcherName   = "gavel-process-launcher"
 )
 
-// self is the path of the running executable. It stays valid after an upgrade has replaced the file.
+// self is the path of the running executable. The path stays valid even after an upgrade has replaced the file.
 const self = "/proc/self/exe"
 
 // These are the file descriptors that the helpers inherit. The launcher gets only the first two.
 const (
-	planFD   = 3 + iota // the plan, from the runner to the launcher
-	reportFD            // reports, to the runner
+	planFD   = 3 + iota // carries the plan from the runner to the launcher
+	reportFD            // carries the helpers' reports to the runner
 	leashFD             // a byte from the runner starts the grace period; EOF kills the command
 )
 
@@ -31,8 +31,8 @@ type plan struct {
 	Landlock           int
 }
 
-// report says how a command ended. The runner reads only the first report, so a launcher's own error report overrides
-// the supervisor's later report of the launcher's exit.
+// A report says how a command ended. The runner reads only the first report. So if the launcher reports an error, the
+// supervisor's later report of the launcher's exit is ignored.
 type report struct {
 	Setup    string          // why the sandbox failed
 	Launch   unix.Errno      // why the program could not be started

@@ -27,7 +27,7 @@ type Runner struct {
 	readable []string // the machine's files that commands may read
 	landlock int      // the kernel's version of Landlock
 
-	mu      sync.Mutex // guards closed, and running.Add while closed is checked
+	mu      sync.Mutex // guards `closed`; held during running.Add, so that no run starts after Close
 	closed  bool
 	running sync.WaitGroup
 }
@@ -55,7 +55,7 @@ func New(scratch string) (*Runner, error) {
 	owner := sha256.Sum256([]byte(scratch))
 	r := &Runner{prefix: filepath.Join(temporary, fmt.Sprintf("gavel-build-%x-", owner[:6])), readable: readable(), landlock: version}
 	if tree := treeWith(r.readable, scratch); tree != "" {
-		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys beside %s. Choose a directory outside that tree", tree, scratch))
+		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys stored next to the worker's directory %s. Choose a directory outside that tree", tree, scratch))
 	}
 	for _, dir := range r.directories() {
 		_ = rootfs.Remove(dir) // ignore errors: the directory may belong to another user
@@ -63,7 +63,6 @@ func New(scratch string) (*Runner, error) {
 	return r, nil
 }
 
-// directories returns the directories of this runner's commands.
 func (r *Runner) directories() (dirs []string) {
 	parent, prefix := filepath.Split(r.prefix)
 	entries, _ := os.ReadDir(parent) // if parent is unusable, Run reports that later
@@ -78,7 +77,7 @@ func (r *Runner) directories() (dirs []string) {
 // Describe implements sandbox.Runner. The notes list the protections that the sandbox lacks on this kernel.
 func (r *Runner) Describe() sandbox.Description {
 	notes := []string{
-		"builds run as your user, without namespaces: they have no /build, /tmp or loopback, and a result that records its path does not reproduce",
+		"builds run as your user, without namespaces: they have no /build, /tmp or loopback, and an output that contains the build directory's path is not reproducible",
 		"a build can see your other processes and the names of your files, and can change the modes and times of your files. Limits on memory, processes and disk are enforced by polling, and CPU is not bounded",
 	}
 	if r.landlock < landlockSignals {
@@ -96,7 +95,7 @@ func (r *Runner) Describe() sandbox.Description {
 	}
 }
 
-// profiles has a profile for each kind of file ownership. The two behave alike, because this runner has no images.
+// profiles lists the supported profiles, with and without OneUser. Both behave alike, because this runner has no images.
 var profiles = []sandbox.Profile{{Number: 1, OneUser: true}, {Number: 1}}
 
 // Roots implements sandbox.Runner.
@@ -128,7 +127,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 	return r.run(ctx, s)
 }
 
-// lacking names a feature that the Spec needs and that only a full sandbox has, or returns "".
+// lacking returns the name of a feature that s needs and this sandbox does not support, or "".
 func lacking(s sandbox.Spec) string {
 	switch {
 	case s.Root != sandbox.HostRoot:

@@ -20,12 +20,12 @@ import (
 	"gavel/sandbox/rootfs"
 )
 
-// logPatience is how long the log's pipe may stay open after the supervisor has ended. It stays open only if the
-// supervisor was killed.
+// logPatience is how long the runner waits for the log's pipe to close after the supervisor has ended. The pipe stays open
+// only if the supervisor was killed.
 const logPatience = 30 * time.Second
 
-// run runs a valid Spec in a new directory with a random path. A build that records the path therefore differs on each
-// run, so the farm blames the build and not a worker.
+// run runs a valid Spec in a new directory with a random path. If a build records that path, its result differs on every
+// run, even on one worker. The farm then finds the build non-deterministic, and blames no worker.
 func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, err error) {
 	began := time.Now()
 	dir, err := os.MkdirTemp(filepath.Split(r.prefix))
@@ -63,18 +63,18 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, e
 	return res, nil
 }
 
-// environment returns the command's variables, with root in place of WorkRoot. It turns off Git's system configuration,
-// because Git would find that file and fail to read it.
+// environment returns the command's environment, with the directory `root` in place of WorkRoot. It turns off Git's system
+// configuration file, because Git would find the file but could not read it.
 func environment(s sandbox.Spec, root, tmp string) []string {
 	fixed := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch})
 	moved := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch, Env: s.Env, Variation: sandbox.Variation{WorkRoot: root}})
 	s.Env = []string{"PATH=" + hostgo.Path(sandbox.SearchPath), "HOME=" + tmp, "TMPDIR=" + tmp, "GIT_CONFIG_NOSYSTEM=1"}
-	// Drop variables that have their fixed value, even if the command sets them. Those values are wrong in this sandbox.
+	// Drop each variable that has its default value, even if the command sets it, because some defaults are wrong here.
 	s.Env = append(s.Env, slices.DeleteFunc(moved, func(v string) bool { return slices.Contains(fixed, v) })...)
 	return sandbox.Environment(s)
 }
 
-// copyInputs creates the command's directories root and tmp, copies the inputs into root, and opens root.
+// copyInputs creates the directories `root` and `tmp`, copies the inputs into `root`, and returns that directory opened.
 func copyInputs(s sandbox.Spec, root, tmp string) (*os.File, error) {
 	if err := errors.Join(os.Mkdir(root, 0o755), os.Mkdir(tmp, 0o700)); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (r report) result(s sandbox.Spec, log *sandbox.CappedLog) sandbox.Result {
 		if s.Apart() {
 			return sandbox.Result{Status: sandbox.Exited, ExitCode: code, Detail: sandbox.LaunchDetail(line)}
 		}
-		_, _ = log.Write([]byte(line)) // a CappedLog never fails
+		_, _ = log.Write([]byte(line)) // writes to a CappedLog never fail
 		return sandbox.Result{Status: sandbox.Exited, ExitCode: code}
 	case r.Status.Signaled():
 		return sandbox.Result{Status: sandbox.Signaled, Signal: int(r.Status.Signal())}

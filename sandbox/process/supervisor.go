@@ -25,7 +25,7 @@ func supervise() report {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return report{Setup: "adopting orphans: " + err.Error()}
 	}
-	runtime.LockOSThread() // the command is killed when this thread ends
+	runtime.LockOSThread() // Pdeathsig kills the command when this thread ends, so keep the thread
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, unix.SIGTERM, unix.SIGINT, unix.SIGHUP)
 	command, err := syscall.ForkExec(self, []string{launcherName}, &syscall.ProcAttr{
@@ -46,7 +46,7 @@ func supervise() report {
 		if n, _ := leash.Read(make([]byte, 1)); n > 0 {
 			inGrace.Store(true)
 			descendants.Signal(os.Getpid(), unix.SIGTERM)
-			_, _ = io.Copy(io.Discard, leash) // wait for EOF; an error means the same
+			_, _ = io.Copy(io.Discard, leash) // wait for EOF, and treat a read error as EOF
 		}
 		killAll()
 	}()
@@ -54,12 +54,12 @@ func supervise() report {
 	for {
 		var status unix.WaitStatus
 		switch pid, err := unix.Wait4(-1, &status, unix.WALL, nil); {
-		case err == unix.ECHILD && signalled.Load(): // report no status, because other machines would not reproduce it
+		case err == unix.ECHILD && signalled.Load(): // a sandbox failure, because other machines would not get this exit status
 			return report{Setup: "another process sent the command's supervisor a signal to terminate"}
 		case err == unix.ECHILD:
 			r.CPUNanos = cpus.ChildrenNanos()
 			return r
-		case pid == command && !status.Stopped(): // a child that calls PTRACE_TRACEME has its stops reported here, too
+		case pid == command && !status.Stopped(): // Wait4 also reports stops of a child that called PTRACE_TRACEME
 			if r.Status = status; !inGrace.Load() {
 				go killAll()
 			}

@@ -23,11 +23,11 @@ const (
 	// the pause is pollShare times the poll's duration, which limits the CPU time that polling uses.
 	pollInterval = 25 * time.Millisecond
 	pollShare    = 5
-	// entryBytes is the minimum size that a file counts against the disk limit.
+	// entryBytes is the minimum number of bytes that each file counts towards the disk limit.
 	entryBytes = 512
 )
 
-// watch ends a command that reaches a limit.
+// A watch monitors a command, and kills it when it reaches a limit.
 type watch struct {
 	spec       sandbox.Spec
 	dir        string // holds all of the command's files
@@ -48,7 +48,7 @@ func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.Fil
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() {
 		leash.Close()
-		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can stop the supervisor; an error means that it has exited
+		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can suspend the supervisor; fails only if that has exited
 	})
 	inTime := w.spec.AtTimeLimit(func() {
 		w.note(&sandbox.Result{Status: sandbox.Timeout, Detail: w.spec.TimeoutDetail()})
@@ -73,7 +73,7 @@ func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.Fil
 	}
 }
 
-// poll calls look repeatedly, and returns its first non-nil result. It returns nil when ctx ends.
+// poll calls the function `look` repeatedly, and returns its first non-nil result. It returns nil when ctx ends.
 func poll(ctx context.Context, look func() *sandbox.Result) *sandbox.Result {
 	for pause := pollInterval; ; {
 		select {
@@ -97,8 +97,8 @@ func (w *watch) note(res *sandbox.Result) {
 	}
 }
 
-// judge returns the command's result. That is `own`, unless the command reached a limit. judge measures the disk once
-// more, so that a quick command gets the same result on every machine.
+// judge returns the result for the first limit that the command reached, or else `own`. It measures disk usage once more, so
+// that a command that ends between two polls gets the same result on every machine.
 func (w *watch) judge(own sandbox.Result) sandbox.Result {
 	w.note(w.disk())
 	w.mu.Lock()
@@ -112,7 +112,8 @@ func (w *watch) judge(own sandbox.Result) sandbox.Result {
 func (w *watch) processes(supervisor int) *sandbox.Result {
 	var pids []int
 	var threads int64
-	// Do not count the launcher. List the processes again afterwards, because the first list may predate the exec.
+	// The launcher must not count against the limits, so wait until it has exec'd the command. The processes are then listed
+	// again, because the first list may predate the exec.
 	if !w.launched {
 		all := descendants.Of(supervisor)
 		if w.launched = len(all) > 1 || len(all) == 1 && !isLauncher(all[0].ID); !w.launched {
@@ -131,8 +132,7 @@ func (w *watch) processes(supervisor int) *sandbox.Result {
 	return nil
 }
 
-// isLauncher reports whether a process still runs this executable. Its threads and memory then do not count as the
-// command's.
+// isLauncher reports whether a process is the launcher before its exec, that is, whether it still runs this executable.
 func isLauncher(pid int) bool {
 	own, err := os.Stat(self)
 	theirs, theirErr := os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
@@ -152,7 +152,7 @@ func killed(detail string) *sandbox.Result {
 
 // diskBytes returns the disk usage of the files below dir. It skips files that vanish or cannot be listed.
 func diskBytes(dir string) (total int64) {
-	const blockBytes = 512 // the unit of stat(2)
+	const blockBytes = 512 // stat(2) counts blocks of this size
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return nil
