@@ -66,8 +66,8 @@ func newBundle(statement, sig []byte, pub crypto.PublicKey) (*bundlepb.Bundle, e
 		return nil, err
 	}
 	id := keys.ID(pkix)
-	// The signature's key id field stays empty. The Sigstore specification would allow a copy of the public
-	// key hint in that field, but releases up to c321ea6 refuse such a bundle.
+	// The signature's key id field stays empty. The Sigstore specification allows a copy of the public key hint there, but
+	// Gavel releases up to commit c321ea6 refuse such a bundle.
 	return &bundlepb.Bundle{
 		MediaType: mediaType,
 		VerificationMaterial: &bundlepb.VerificationMaterial{Content: &bundlepb.VerificationMaterial_PublicKey{

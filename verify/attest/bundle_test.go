@@ -175,7 +175,7 @@ func TestReportSaysWhatIsNotProven(t *testing.T) {
 	}
 	text := r.String()
 	for _, says := range []string{
-		"proven:\n  - the owner of key " + r.Key, "its subject bin/app (of 2)", "SIMULATED", "as validator of build " + r.InvocationID,
+		"proven:\n  - the owner of key " + r.Key, "subject bin/app (subjects in total: 2)", "SIMULATED", "as validator of build " + r.InvocationID,
 		"from 2023-11-14T22:13:20Z to 2023-11-14T22:13:32Z", "not proven:", "public log: the bundle carries no log entry",
 		"auction or draw", "anyone else built it", "is harmless", "belongs to the expected signer",
 	} {

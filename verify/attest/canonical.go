@@ -8,10 +8,10 @@ import (
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 )
 
-// canonicalJSON returns v as RFC 8785 JSON. It avoids package jsoncanonicalizer, which is ten times slower than
-// encoding/json. This package's structs declare their fields in alphabetical order, so encoding/json is almost
-// canonical. There are two exceptions: it escapes U+2028 and U+2029, and it sorts map keys as UTF-8, not UTF-16. Set
-// plain if all map keys are ASCII (see isPlain), because both orders then agree.
+// canonicalJSON returns v as RFC 8785 JSON. Where possible it uses only encoding/json, because jsoncanonicalizer is ten
+// times slower. This package's structs declare their fields in alphabetical order, so encoding/json departs from the RFC in
+// only two ways: it escapes U+2028 and U+2029, and it sorts map keys as UTF-8, not UTF-16. Pass plain == true if all map
+// keys are ASCII (see isPlain), because both orders then agree.
 func canonicalJSON(v any, plain bool) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)

@@ -28,7 +28,7 @@ const gitTreeBesideRule = "gavel:git-tree-beside-dependencies/v1"
 
 const (
 	packageURLPrefix = "pkg:"
-	// maxPackageURLBytes limits a package URL. No registry allows a name and version of this total length.
+	// maxPackageURLBytes limits the length of a package URL. No registry allows names and versions that long.
 	maxPackageURLBytes = 1 << 10
 )
 
@@ -62,7 +62,7 @@ func CompareDependencies(a, b Dependency) int {
 	return slices.Compare(a.Digest.SHA256[:], b.Digest.SHA256[:])
 }
 
-// packages returns the dependencies as entries of resolvedDependencies.
+// packages converts the dependencies to entries of SLSA's resolvedDependencies.
 func (p *Provenance) packages() []dependency {
 	out := make([]dependency, len(p.Dependencies))
 	for i, d := range p.Dependencies {

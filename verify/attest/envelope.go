@@ -21,9 +21,8 @@ type rawSignature struct {
 	Sig   []byte `json:"sig"`
 }
 
-// Envelope returns a signed statement as a raw DSSE envelope in RFC 8785 JSON, the input format of
-// slsa-verifier's verify-vsa. A summary identifies each input attestation by the SHA-256 of this envelope.
-// The signature is not checked.
+// Envelope returns a signed statement as a raw DSSE envelope in RFC 8785 JSON, which `slsa-verifier verify-vsa` reads. A
+// verification summary refers to each input attestation by the SHA-256 of this envelope. The signature is not checked.
 func Envelope(statement, sig []byte) ([]byte, error) {
 	if len(statement) == 0 || len(sig) == 0 {
 		return nil, errors.New("creating envelope: the statement or signature is missing")

@@ -12,12 +12,12 @@ import (
 type Form uint32
 
 const (
-	// FormFirst uses URLs below gavel.dev, a DNS name that no farm owns. Its summaries say PASSED for every reproduced
-	// result.
+	// FormFirst uses URLs below gavel.dev, a DNS name that no farm owns. In this form, a summary says PASSED for every result
+	// that was reproduced.
 	FormFirst Form = 0
-	// FormStated uses URIs of the scheme gavel:, so nobody has to own a DNS name. It is also safer for verifiers that read
-	// only SLSA's standard fields. A summary says FAILED if the command failed or an output differs from a published
-	// digest. A simulated farm has its own verifier id.
+	// FormStated uses URIs of the scheme "gavel:", so nobody has to own a DNS name. It is also safer for verifiers that read
+	// only SLSA's standard fields, in two ways. A summary says FAILED if the command failed or an output differs from a
+	// published digest. And a simulated farm has its own verifier id.
 	FormStated Form = 1
 )
 
@@ -49,8 +49,8 @@ var forms = [...]formURIs{
 	},
 }
 
-// Accepted returns the forms that a worker may sign when f is expected, newest first. Older forms are
-// accepted because a worker of an earlier release does not know the newer ones.
+// Accepted returns f and all older forms, newest first. A worker may sign any of them when f is expected, because a worker
+// of an earlier release does not know the newer forms.
 func (f Form) Accepted() []Form {
 	out := make([]Form, 0, f+1)
 	for ; f > FormFirst; f-- {
@@ -61,7 +61,7 @@ func (f Form) Accepted() []Form {
 
 func (f Form) known() bool { return int(f) < len(forms) }
 
-// BuildType returns buildDefinition.buildType in this form. The constant BuildType documents its meaning.
+// BuildType returns this form's URI for SLSA's buildDefinition.buildType. See the constant BuildType for its meaning.
 func (f Form) BuildType() string { return forms[f].buildType }
 
 // GitTreeRule returns this form's URI for the rule that turns a commit into an input root. See the constant

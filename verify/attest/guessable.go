@@ -8,10 +8,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Guessable lists the runs in m that produced no output bytes. In a shift, each row is one run, and ends must
-// be the content of the shift's ends file. Any other build has only run 0. A validator can guess the result
-// of such a run without building. Salted output digests cannot detect the guess, because there are no bytes
-// to hash. Every test is guessable, because test reports are not part of the result.
+// Guessable lists the runs in m that produced no output bytes. A validator can guess the result of such a run without
+// building. Salted output digests cannot detect the guess, because there are no bytes to hash. Every test is guessable,
+// because test reports are not part of the result. In a shift, each row is one run, and `ends` must be the shift's file that
+// records how each row ended. Any other build has only run 0.
 func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 	left := make([]bool, max(1, strings.Count(string(ends), "\n")))
 	for i := range m.Outputs {
@@ -34,7 +34,7 @@ func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 // Guessed returns a warning if a validator could have guessed the named subjects without building them (see
 // Guessable). Otherwise it returns "".
 func (s *Summary) Guessed(names []string) string {
-	const because = "left no output with any bytes, so a validator could guess the result without building: rebuilds prove little"
+	const because = "left no output, or only empty files, so rebuilds prove little: a validator could guess the result without building"
 	switch {
 	case len(s.Guessable) == 0:
 		return ""

@@ -15,7 +15,7 @@ import (
 // ErrLeaf says that an entry of the log is not a hashedrekord leaf.
 var ErrLeaf = errors.New("not a hashedrekord 0.0.2 entry")
 
-// These are the kind and version of log entries, and the algorithm names in them.
+// These constants are the kind and version of a log entry, and the algorithm names that an entry uses.
 const (
 	leafKind    = "hashedrekord"
 	leafVersion = "0.0.2"
@@ -70,8 +70,8 @@ type Record struct {
 	PKIX      []byte // the key in PKIX DER
 }
 
-// Leaf returns the log's entry about a signed statement: the canonical body of a hashedrekord
-// 0.0.2, as in Rekor 2. The signature is not checked.
+// Leaf returns the log entry for a signed statement: a canonical hashedrekord 0.0.2 body, as in Rekor 2. It does not check
+// the signature.
 func Leaf(statement, sig, pkix []byte) ([]byte, error) {
 	details, algorithm, digest, err := payloadDigest(statement, pkix)
 	if err != nil {

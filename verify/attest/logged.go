@@ -29,11 +29,12 @@ type LogEntry struct {
 	LogID [32]byte // the result of LogID for the log's origin and key
 	Index uint64   // the leaf's index
 	Body  []byte   // the leaf, as returned by Leaf
-	// Size and Root describe the tree. Proof is the leaf's RFC 6962 inclusion proof in that tree.
+	// Size and Root are the size and root hash of the log's Merkle tree. Proof is the leaf's RFC 6962 inclusion proof in that
+	// tree.
 	Size  uint64
 	Root  [32]byte
 	Proof [][32]byte
-	// Checkpoint is the signed note over that tree.
+	// Checkpoint is the log's signed note for the tree that Size and Root describe.
 	Checkpoint []byte
 }
 

@@ -12,7 +12,7 @@ import (
 var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
 
 // cutPayload splits a large bundle into its base64 payload and the frame, which is everything else. A small bundle stays
-// whole. The split saves memory, because protojson needs up to 100 times the size of its input, and runs before the
+// whole. Only the frame then goes to protojson, which needs up to 100 times its input size in memory and runs before the
 // signature is checked.
 func cutPayload(raw []byte) (frame, payload []byte, _ error) {
 	if raw = bytes.TrimRight(raw, " \t\r\n"); len(raw) <= maxFrameBytes {
@@ -40,7 +40,7 @@ func decodePayload(text []byte) ([]byte, error) {
 		encoding = encoding.WithPadding(base64.NoPadding)
 	}
 	payload, err := encoding.AppendDecode(nil, text)
-	if err != nil || has('\n') || has('\r') { // package base64 skips line ends
+	if err != nil || has('\n') || has('\r') { // encoding/base64 would silently skip line breaks
 		return nil, errors.New("its payload is not base64")
 	}
 	return payload, nil

@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ErrProvenance says that the build or its result contains something that a provenance statement cannot express.
+// ErrProvenance says that a build or its result cannot be written as a provenance statement.
 var ErrProvenance = errors.New("the provenance cannot be written")
 
 // Role is the role of a statement's author in the build. Panel members sign as validators, because they must not know that
@@ -66,15 +66,15 @@ type Provenance struct {
 	// is zero unless the input root consists of SourceDir and DependenciesDir.
 	Dependencies   []Dependency
 	DependencyRoot Digest
-	// Withheld is set if the requester keeps the command secret. It is a salted hash that replaces Command,
-	// Argv and Env, which are then empty.
+	// Withheld is a salted hash of the command, set if the requester keeps the command secret. Command, Argv and Env are then
+	// empty.
 	Withheld        *[32]byte
 	Outputs         []string // declared output paths
 	TimeoutMillis   int64
 	SourceDateEpoch int64 // seconds since 1970
 	Network         bool
 	Limits          Limits
-	// Test says that only the exit status is compared. The outputs are reports, which are not part of Result.
+	// Test says that the build is a test: only its exit status is compared, and its outputs are not part of Result.
 	Test bool
 	// OutputsAtRoot says that Outputs are relative to the input root, and not to WorkingDirectory.
 	OutputsAtRoot bool
@@ -89,8 +89,8 @@ type Provenance struct {
 	StartedMillis, FinishedMillis int64
 }
 
-// hostRoot is the platform that uses the machine's own root directory. That directory has no digest, so a
-// statement identifies the directory by the worker's machine class instead.
+// hostRoot is the platform of a build that uses the machine's own root file system instead of an image. That file system has
+// no digest, so a statement records the worker's class instead.
 const hostRoot = "host"
 
 // maxWallMillis is 9999-12-31T23:59:59.999Z, the latest time in a protobuf Timestamp.

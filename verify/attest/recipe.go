@@ -73,7 +73,6 @@ func (isSummary) Unwrap() error { return ErrStatement }
 
 const bundleSuffix = ".sigstore.json"
 
-// dsseEnvelope is a raw DSSE envelope.
 type dsseEnvelope struct {
 	Payload     []byte `json:"payload"`
 	PayloadType string `json:"payloadType"`
@@ -180,7 +179,7 @@ func (r *Recipe) readExternal(x *externalParameters) error {
 	return errors.Join(r.readSource(x.Source), r.readCommand(x), readBlob("action", x.Action, &r.Action), readBlob("input root", x.InputRoot, &r.InputRoot))
 }
 
-// readCommand reads the command's digest, or the commitment that replaces a withheld command.
+// readCommand reads the command's digest or, if the requester keeps the command secret, its salted hash.
 func (r *Recipe) readCommand(x *externalParameters) error {
 	if x.Withheld == "" {
 		if len(x.Arguments) == 0 {
@@ -204,7 +203,7 @@ func (r *Recipe) readSource(x *sourceOf) error {
 			return err
 		}
 	} else if beside || !isGitTreeRule(x.Rule) {
-		return fmt.Errorf("its source uses the rule %s, but this version supports only %s", printable(x.Rule), FormStated.GitTreeRule())
+		return fmt.Errorf("its source commit is converted to inputs by the rule %s, but this version supports only %s", printable(x.Rule), FormStated.GitTreeRule())
 	}
 	r.Source = x.URI
 	_, _, err := ParseSource(x.URI)
@@ -236,7 +235,8 @@ func (r *Recipe) readInternal(x *internalParameters, run *runDetails) error {
 		readDigest("result", x.Result.Digest, &r.ResultDigest), readDigest("build", run.Metadata.InvocationID, &r.Build))
 }
 
-// readFiles reads the subjects. If the result has no files, its manifest is the only subject.
+// readFiles reads the result's files from the statement's subjects. A result without files has its manifest as the only
+// subject.
 func (r *Recipe) readFiles(subjects, byproducts []descriptor) error {
 	if len(byproducts) != 1 || byproducts[0].Name != ManifestSubject {
 		return fmt.Errorf("it must list %s as its only byproduct", ManifestSubject)

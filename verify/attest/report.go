@@ -24,8 +24,8 @@ type Report struct {
 	Subjects  []string `json:"subjects"`  // the file's names in the statement
 	SHA256    string   `json:"sha256"`    // the file's digest, in hex
 	Key       string   `json:"key"`       // the fingerprint of the key that signed
-	// BuilderID, BuildType and InvocationID are the signer's claims in a provenance. In Gavel's
-	// statements the invocation is the build's id.
+	// BuilderID, BuildType and InvocationID are the signer's claims in a provenance statement. In Gavel's statements,
+	// InvocationID is the build's id.
 	BuilderID    string `json:"builder_id,omitempty"`
 	BuildType    string `json:"build_type,omitempty"`
 	InvocationID string `json:"invocation_id,omitempty"`
@@ -38,7 +38,7 @@ type Report struct {
 	Result      string   `json:"result,omitempty"`
 	Levels      []string `json:"levels,omitempty"`
 	Simulated   bool     `json:"simulated"`   // whether the signer claims to be part of a simulated farm
-	LogEntries  int      `json:"log_entries"` // number of log entries in the bundle, unchecked
+	LogEntries  int      `json:"log_entries"` // the number of log entries in the bundle; they are not verified
 	// Proven lists facts that are certain if SHA-256 and the signature scheme are secure.
 	// Claimed lists statements that rest on the signer's word. NotProven lists things that a
 	// reader might wrongly assume.
@@ -106,8 +106,8 @@ func parseOwnSummary(payload []byte) *parsedStatement {
 	}}
 }
 
-// parseVerification decodes a verification summary. It is strict with a Gavel cluster's
-// summary, and uses SLSA's rules for any other.
+// parseVerification decodes a verification summary. A Gavel cluster's summary must be in canonical form. Any other summary
+// only has to follow SLSA's rules.
 func parseVerification(st *intoto.Statement, payload []byte) (*parsedStatement, error) {
 	v := new(vsa.VerificationSummary)
 	if err := decodePredicate(st, v); err != nil {
@@ -170,7 +170,7 @@ func (r *Report) prove(kind string, subjects int) {
 	}
 	r.Proven = []string{
 		fmt.Sprintf("the owner of key %s signed this %s", r.Key, kind),
-		fmt.Sprintf("the file with SHA-256 %s is its subject %s (of %d)", r.SHA256, strings.Join(quoted, ", "), subjects),
+		fmt.Sprintf("the file with SHA-256 %s is the statement's subject %s (subjects in total: %d)", r.SHA256, strings.Join(quoted, ", "), subjects),
 	}
 }
 
@@ -182,7 +182,7 @@ func (r *Report) claim(run *slsa.RunDetails, role string) {
 		r.Claimed = append(r.Claimed, "the invocation was "+printable(r.InvocationID))
 	}
 	if started, finished := run.GetMetadata().GetStartedOn(), run.GetMetadata().GetFinishedOn(); started != nil && finished != nil {
-		r.Claimed = append(r.Claimed, "the signer built from "+stamp(started)+" to "+stamp(finished)+" by its own clock")
+		r.Claimed = append(r.Claimed, "the signer ran the build from "+stamp(started)+" to "+stamp(finished)+" by its own clock")
 	}
 }
 
