@@ -14,7 +14,6 @@ import (
 // is genuine, but gives no reason to trust the file.
 func (r *Report) Failed() bool { return r.Result == resultFailed }
 
-// claimVerification adds the claims of a verification summary.
 func (r *Report) claimVerification(v *vsa.VerificationSummary) {
 	levels := make([]string, len(v.VerifiedLevels))
 	for i, level := range v.VerifiedLevels {
@@ -22,7 +21,7 @@ func (r *Report) claimVerification(v *vsa.VerificationSummary) {
 	}
 	r.Claimed = append(r.Claimed,
 		"the verifier was "+printable(r.VerifierID),
-		fmt.Sprintf("its verification of %s %s, at %s", printable(r.ResourceURI), r.Result, strings.Join(levels, ", ")))
+		fmt.Sprintf("the verification of %s %s, with the level %s", printable(r.ResourceURI), r.Result, strings.Join(levels, ", ")))
 	if t := v.GetTimeVerified(); t != nil {
 		r.Claimed = append(r.Claimed, "the verifier made its check at "+stamp(t)+" by its own clock")
 	}
@@ -46,7 +45,7 @@ func (r *Report) claimSummary(s *Summary) {
 	case build.Agreed, build.Judged:
 		claim("the verdict was %v: %d parties, counted by %s name, got this result: %s", s.Verdict, len(domains), kind, strings.Join(domains, ", "))
 	case build.Unsampled:
-		claim("nobody built it again, because it was not drawn for verification (%v)", s.Verdict)
+		claim("nobody built it again, because the build was not drawn for verification (%v)", s.Verdict)
 	default:
 		claim("the verdict was %v: the result is contested", s.Verdict)
 	}
@@ -59,7 +58,7 @@ func (r *Report) claimSummary(s *Summary) {
 			claim("%d of the %d workers that got this result share one machine: %s", len(g), len(s.Agreed), strings.Join(names, ", "))
 		}
 	}
-	claim("%d validators were asked for, to be drawn among %d eligible parties", s.Validators, s.Domains)
+	claim("%d validators were asked for, to be drawn among %d eligible operators or machines", s.Validators, s.Domains)
 	if s.Status != build.StatusExited || s.ExitCode != 0 {
 		claim("the command did not succeed: %v, exit code %d, signal %d", s.Status, s.ExitCode, s.Signal)
 	}
@@ -75,7 +74,7 @@ func (r *Report) claimSummary(s *Summary) {
 	}
 }
 
-// doubtVerification lists the facts that a summary alone cannot prove.
+// doubtVerification returns the facts that a verification summary alone cannot prove.
 func (r *Report) doubtVerification() []string {
 	if r.Summary == nil {
 		return []string{

@@ -28,7 +28,6 @@ const (
 // Ends is the content of a shift's ends file (EndsSubject). It has a line for each row, such as "0007 exited 1".
 type Ends string
 
-// succeededLine returns the line of a row whose command succeeded.
 func succeededLine(row int) string { return fmt.Sprintf("%04d exited 0\n", row) }
 
 // Succeeded reports whether the command of a row succeeded.
@@ -37,9 +36,9 @@ func (e Ends) Succeeded(row int) bool {
 	return strings.HasPrefix(string(e), line[1:]) || strings.Contains(string(e), line)
 }
 
-// FindEnds returns the content of the ends file that has this SHA-256, or "" if no content matches. If all
-// rows succeeded, the content depends only on the number of rows. So FindEnds first tries that content for
-// every possible number of rows, and then tries the candidates.
+// FindEnds returns the content of the ends file that has this SHA-256, or "" if it finds none. If all rows succeeded, the
+// content depends only on the number of rows. So FindEnds first generates that content for every possible number of rows. If
+// no digest matches, it tries the contents in the argument candidates.
 func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	var all []byte
 	h := sha256.New()

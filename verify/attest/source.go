@@ -55,7 +55,7 @@ func ParseSource(source string) (repository, commit string, err error) {
 // dependency is an entry of resolvedDependencies, which lists the build's inputs.
 type dependency struct {
 	Digest dependencyDigest `json:"digest,omitzero"`
-	Name   string           `json:"name,omitempty"` // packages have none
+	Name   string           `json:"name,omitempty"` // empty for a package
 	URI    string           `json:"uri,omitempty"`
 }
 
@@ -64,14 +64,13 @@ type dependencyDigest struct {
 	SHA256    string `json:"sha256,omitempty"`
 }
 
-// hostURI is the URI prefix for a machine's own root directory. The directory's content has no digest, so the
-// prefix is followed by the machine class that the worker declared. The class ends with a digest of the
-// distribution, libc and toolchain, and may also include a stamp of the machine's tools.
+// hostURI is the URI prefix for the root file system of a build without an image. That file system has no digest, so the
+// worker's declared class follows the prefix instead. The class ends with a digest of the distribution, libc and toolchain,
+// and may also include a stamp of the machine's tools.
 const hostURI = "gavel:host/"
 
-// dependencies lists the build's inputs: the REAPI messages, the input tree, the source commit, the
-// platform's root and the packages. An image is identified by its digest. A machine's own root is
-// identified by the machine's class.
+// dependencies lists the build's inputs: the REAPI messages, the input tree, the source commit, the root file system and the
+// packages. The root file system is identified by the image's digest, or, without an image, by the worker's class.
 func (p *Provenance) dependencies() []dependency {
 	out := []dependency{{Name: "action", Digest: dependencyDigest{SHA256: hexDigest(p.Action.SHA256)}}}
 	if p.Withheld == nil {
@@ -88,7 +87,7 @@ func (p *Provenance) dependencies() []dependency {
 		out = append(out, dependency{Name: "platformRoot", URI: hostURI + strings.Join(components, "/")})
 	}
 	if p.Source != "" {
-		_, commit, _ := ParseSource(p.Source) // checked by validate
+		_, commit, _ := ParseSource(p.Source) // p.validate has already checked the source
 		out = append(out, dependency{Name: "source", URI: p.Source, Digest: dependencyDigest{GitCommit: commit}})
 	}
 	return append(out, p.packages()...)

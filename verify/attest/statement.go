@@ -23,9 +23,9 @@ const PredicateSLSA = "https://slsa.dev/provenance/v1"
 // This is the name in FormFirst. Form.BuildType returns the name in any form.
 const BuildType = "https://gavel.dev/build/v1"
 
-// These are the prefixes of runDetails.builder.id in FormFirst. The author's key id follows in hex. Simulated
-// farms have their own prefix, so a policy that requires BuilderIDPrefix never accepts their builds.
-// Form.BuilderID returns the builder id in any form.
+// These are the prefixes of runDetails.builder.id in the first statement format (FormFirst). The signing worker's key id
+// follows in hex. Simulated farms have their own prefix, so a policy that requires BuilderIDPrefix never accepts their
+// builds. Form.BuilderID returns the builder id for any format.
 const (
 	BuilderIDPrefix          = "https://gavel.dev/worker/v1/"
 	SimulatedBuilderIDPrefix = "https://gavel.dev/simulated-worker/v1/"
@@ -92,7 +92,7 @@ type externalParameters struct {
 
 // sourceOf says from which commit the requester made the input root, and by which rule.
 type sourceOf struct {
-	Dependencies blob   `json:"dependencies,omitzero"` // DependenciesDir, if the rule is gitTreeBesideRule
+	Dependencies blob   `json:"dependencies,omitzero"` // digest of the directory DependenciesDir; only with gitTreeBesideRule
 	Rule         string `json:"rule"`
 	URI          string `json:"uri"`
 }
@@ -123,7 +123,7 @@ type worker struct {
 }
 
 type result struct {
-	Digest   string `json:"digest"` // the result digest that the author committed to
+	Digest   string `json:"digest"` // the result digest that the signing worker committed to
 	ExitCode uint32 `json:"exitCode"`
 	Signal   uint32 `json:"signal"`
 	Status   string `json:"status"`
@@ -145,8 +145,8 @@ type metadata struct {
 	StartedOn    string `json:"startedOn"`
 }
 
-// Statement returns p as an in-toto Statement v1 in RFC 8785 JSON. The author signs these bytes,
-// and every coordinator derives them again. Errors wrap ErrProvenance.
+// Statement returns p as an in-toto Statement v1 in RFC 8785 JSON. The worker signs these bytes, and every coordinator
+// derives them again. Errors wrap ErrProvenance.
 func (p *Provenance) Statement() ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProvenance, err)

@@ -34,16 +34,16 @@ func SubjectsOf(m *build.Manifest) []Subject {
 	return out
 }
 
-// Agreement is a party whose run produced the delivered result.
+// Agreement describes a worker whose run produced the delivered result.
 type Agreement struct {
 	Domain   string // operator or machine that counts as one party
 	Operator string
 	Worker   [32]byte   // SHA-256 of the worker's key in PKIX DER
-	Host     build.Host // as reported by the worker; 0 before rules version 9
+	Host     build.Host // the machine, as the worker reported it; 0 before rules version 9
 	Warm     bool       // the worker reports that it used a cache from earlier builds
 }
 
-// ByHost groups parties by host, in order of first appearance. It skips parties that have no host.
+// ByHost groups the workers by the machine that they report, in order of first appearance. It skips workers with no Host.
 func ByHost(parties []Agreement) (groups [][]Agreement) {
 	for _, a := range parties {
 		if i := slices.IndexFunc(groups, func(g []Agreement) bool { return g[0].Host == a.Host }); i >= 0 {
@@ -55,7 +55,7 @@ func ByHost(parties []Agreement) (groups [][]Agreement) {
 	return groups
 }
 
-// LeftOut is a party that produced the delivered result, but whose provenance is not among the summary's inputs.
+// LeftOut names a worker that produced the delivered result, but whose provenance is missing from Summary.Inputs.
 type LeftOut struct {
 	Worker [32]byte
 	Why    string
@@ -71,10 +71,10 @@ type Expectation struct {
 // Summary is the content of a verification summary (VSA), which is the cluster's statement
 // about a delivered result. The VSA's result and levels are derived from these fields.
 type Summary struct {
-	Form           Form // FormUnder(rules), for the rules in force when the build was submitted
+	Form           Form // the statement's format, set by the rules in force at the build's submission
 	Cluster, Build [32]byte
 	Simulated      bool
-	WallMillis     int64 // time of settlement, since 1970; for information only
+	WallMillis     int64 // time of settlement, in Unix milliseconds; for information only
 
 	Pool         string
 	PolicySHA256 [32]byte // digest of the build's policy: its pool and parameters, canonically encoded
@@ -95,23 +95,23 @@ type Summary struct {
 	Result           [32]byte  // the result digest that the workers committed to
 	Manifest         [32]byte  // SHA-256 of the canonical manifest
 	Subjects         []Subject // the delivered files, as in each provenance
-	// Ends is set for a shift under rules version 9 or later. Subjects then omits the files of failed rows.
+	// Ends says how each row of a shift ended. It is set since rules version 9. Subjects then omits failed rows' files.
 	Ends Ends
-	// Tests lists the rows that are tests. A test that ran alone is row 0. Only a test's exit status is compared.
+	// Tests lists the rows that are tests. A test outside a shift is row 0. Workers compare only a test's exit status.
 	Tests []uint32
-	// Guessable lists the rows that produced no output bytes. A command that ran alone is row 0. The field
-	// is set only under RuleSaltedOutputs.
+	// Guessable lists the rows that produced no output bytes, so that a validator could guess their result. A command outside a
+	// shift is row 0. The field is set only if the build's rules include RuleSaltedOutputs.
 	Guessable []uint32
 
-	GroupKey    [96]byte // the beacon's key, compressed, in G2
+	GroupKey    [96]byte // the beacon's public key: a compressed point of the BLS group G2
 	Draws       []build.DrawProof
 	Transcript  [32]byte
 	Certificate build.Certificate
 	Expected    []Expectation // sorted by path
 }
 
-// Reproduced returns the k in GAVEL_REPRODUCED_k: the number of parties, apart from the first, that
-// produced the delivered result. It returns 0 unless the verdict confirms the result.
+// Reproduced returns the number of independent parties that produced the delivered result, minus one. This is the k in the
+// level GAVEL_REPRODUCED_k. Reproduced returns 0 unless the verdict confirms the result.
 func (s *Summary) Reproduced() int {
 	if s.Verdict.Assured() != assurance.Reproduced {
 		return 0
@@ -138,8 +138,8 @@ func (s *Summary) onlyWarm() bool {
 	return len(s.Agreed) > 0 && !slices.ContainsFunc(s.Agreed, func(a Agreement) bool { return !a.Warm })
 }
 
-// These are the verified levels. LevelUnsampled means that the build was not drawn for verification, so
-// nobody built it again. LevelWarm replaces the other levels if every party used a cache from earlier builds.
+// These are the values of a summary's verifiedLevels field. LevelUnsampled means that no validator was drawn, so nobody
+// rebuilt the result. LevelWarm replaces the other levels if every party used a cache from earlier builds.
 const (
 	LevelWarm             = "GAVEL_WARM"
 	LevelReproducedPrefix = "GAVEL_REPRODUCED_"
@@ -160,7 +160,7 @@ func (s *Summary) Shortcoming() string {
 	}
 	switch {
 	case s.Status != build.StatusExited:
-		return fmt.Sprintf("the command did not end by itself: %v", s.Status)
+		return fmt.Sprintf("the command did not exit normally: %v", s.Status)
 	case s.ExitCode != 0:
 		return fmt.Sprintf("the command failed with exit code %d", s.ExitCode)
 	}
@@ -203,7 +203,7 @@ func (s *Summary) validate() error {
 		return fmt.Errorf("the verdict is %v, so no result was delivered", s.Verdict)
 	}
 	if s.DomainKind != build.DomainOperator && s.DomainKind != build.DomainMachine {
-		return fmt.Errorf("unknown kind of independent party %d", s.DomainKind)
+		return fmt.Errorf("unknown kind of independent party %d, want operator or machine", s.DomainKind)
 	}
 	if s.WallMillis < 0 || s.WallMillis > maxWallMillis {
 		return fmt.Errorf("the summary's time is %d ms since 1970, want 0 to %d", s.WallMillis, int64(maxWallMillis))

@@ -300,7 +300,7 @@ func TestReportOnASummary(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	for _, says := range []string{
-		"signed this verification summary", "subject bin/app (subjects in total: 2)", "PASSED, at GAVEL_REPRODUCED_2", "SIMULATED",
+		"signed this verification summary", "subject bin/app (subjects in total: 2)", "PASSED, with the level GAVEL_REPRODUCED_2", "SIMULATED",
 		"agreed: 3 parties, counted by operator name, got this result: ada, bob, cyd", "2 validators were asked for, to be drawn among 7",
 		"is left out: its signature does not verify", "bin/app matches a digest that somebody else published", "log does NOT match the digest that somebody else published",
 		"not proven:", "the draw's signatures (2) were not checked", "their 2 provenance statements were not checked", "no log entry", "is harmless",

@@ -50,7 +50,7 @@ func VerifyBundle(bundleJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 	return verifyBundle(bundleJSON, &artifact, pub)
 }
 
-// VerifyFirstSubject is like VerifyBundle, but takes the statement's first subject as the file.
+// VerifyFirstSubject is like VerifyBundle, but needs no file digest: it reports on the statement's first subject.
 func VerifyFirstSubject(bundleJSON []byte, pub crypto.PublicKey) (*Report, error) {
 	return verifyBundle(bundleJSON, nil, pub)
 }
@@ -115,7 +115,7 @@ func VerifyEnvelope(dsseJSON []byte, artifact [32]byte, pub crypto.PublicKey) (*
 	return r, nil
 }
 
-// reportOn reports on a statement whose signature was checked. A nil artifact stands for the first subject.
+// reportOn builds the Report for a statement whose signature is verified. If artifact is nil, it uses the first subject.
 func reportOn(payload, sig, pkix []byte, artifact *[32]byte) (*Report, error) {
 	st, err := parseStatement(payload)
 	if err != nil {
@@ -136,7 +136,6 @@ func reportOn(payload, sig, pkix []byte, artifact *[32]byte) (*Report, error) {
 	return r, nil
 }
 
-// parseBundle parses a bundle and checks its form.
 func parseBundle(raw []byte) (*bundlepb.Bundle, error) {
 	b, payload, err := parseFrame(raw)
 	if err == nil && payload != nil {
@@ -145,7 +144,7 @@ func parseBundle(raw []byte) (*bundlepb.Bundle, error) {
 	return b, err
 }
 
-// parseFrame is parseBundle, but it leaves the payload of a large bundle in base64.
+// parseFrame is like parseBundle, but does not decode the payload of a large bundle: it returns the base64 text.
 func parseFrame(raw []byte) (_ *bundlepb.Bundle, payload []byte, err error) {
 	if len(raw) > MaxBundleBytes {
 		return nil, nil, fmt.Errorf("it has %d bytes, but the limit is %d", len(raw), MaxBundleBytes)
@@ -259,7 +258,7 @@ func (st *parsedStatement) firstSubject() (digest [32]byte, _ error) {
 	return digest, fmt.Errorf("%w: no subject has a SHA-256 digest", ErrStatement)
 }
 
-// matchSubject returns the file's names in the statement.
+// matchSubject returns the names of the statement's subjects that have the artifact's digest.
 func matchSubject(st *parsedStatement, artifact [32]byte) ([]string, error) {
 	want := hex.EncodeToString(artifact[:])
 	var names []string

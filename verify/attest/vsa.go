@@ -20,8 +20,8 @@ import (
 // PredicateVSA is the predicate type of a verification summary.
 const PredicateVSA = "https://slsa.dev/verification_summary/v1"
 
-// VerifierIDPrefix is the prefix of verifier.id in FormFirst; the cluster's id in hex follows.
-// Form.VerifierID returns the ids of all forms.
+// VerifierIDPrefix is the prefix of verifier.id in the first statement format (FormFirst). The cluster's id follows in hex.
+// Form.VerifierID returns the id for any format.
 const VerifierIDPrefix = "https://gavel.dev/cluster/v1/"
 
 // These are the URI prefixes that a summary uses for a build, for a pool's rules and for an attestation.
@@ -37,7 +37,7 @@ const (
 	resultFailed = "FAILED"
 )
 
-// slsaVersion is the SLSA version whose rules for custom levels this package follows.
+// slsaVersion is the version of the SLSA specification. Gavel's own verified levels follow that version's rules.
 const slsaVersion = "1.1"
 
 type summaryStatement struct {
@@ -206,7 +206,7 @@ func parseSummary(raw []byte) (*Summary, error) {
 	return s, nil
 }
 
-// hexReader reads fields and keeps the first error.
+// hexReader decodes the fields of a statement, and remembers the first error.
 type hexReader struct{ err error }
 
 func (r *hexReader) fail(format string, args ...any) {
@@ -244,8 +244,8 @@ func (r *hexReader) after(prefix, text string) string {
 	return rest
 }
 
-// summary reads the fields of a statement. It skips the derived fields: the type, the levels and the draws' messages.
-// The caller checks those by encoding the summary again and comparing the bytes.
+// summary converts a parsed statement to a Summary. It skips the derived fields: the type, the levels and the draws'
+// messages. The caller checks those by encoding the Summary again and comparing the bytes.
 func (r *hexReader) summary(st *summaryStatement) *Summary {
 	p := &st.Predicate
 	form, cluster, ours := clusterOf(p.Verifier.ID)

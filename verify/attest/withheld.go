@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrWithheld says that a file reveals no withheld command, or reveals the wrong command.
+// ErrWithheld says that a file is not a valid Withheld file, or holds a different command than the one that ran.
 var ErrWithheld = errors.New("the file does not reveal the withheld command")
 
 // WithheldType is the type of the file that reveals a withheld command.
@@ -20,7 +20,7 @@ const WithheldType = "gavel.withheld/v1"
 // provenance then has only a salted hash of the command (the commitment). With this secret, anybody can
 // recompute the hash and so confirm which command ran.
 type Withheld struct {
-	Salt    [32]byte // random; it is also in the action, so that the action's digest does not reveal the command
+	Salt    [32]byte // random; the action includes the salt too, so that its digest does not reveal the command
 	Command []byte   // the encoded REAPI Command
 }
 
