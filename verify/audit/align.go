@@ -9,9 +9,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// An aligner compares a segment's leaves with the expected leaves from the replay, which the type slot describes. A leaf is
-// in place if it belongs to the longest common subsequence of leaves and slots. All other leaves are missing, added,
-// repeated, out of order or changed.
+// An aligner compares a segment's leaves with the leaves that the replay expects. Each expected leaf is called a slot. A
+// leaf is "in place" if it belongs to the longest common subsequence of leaves and slots. All other leaves are missing,
+// added, repeated, out of order or changed.
 type aligner struct {
 	a      *auditor
 	slots  []slot
@@ -80,7 +80,7 @@ func (a *auditor) alignPrefix(ctx context.Context, items []raftfsm.Item, leaves 
 	return n, nil
 }
 
-// key returns the key of leaf j, or zero if the leaf is not valid in a farm's log.
+// key returns the lookup key of leaf j (see keyOf), or zero if the leaf is not valid in a farm's log.
 func (l *aligner) key(j int) [32]byte {
 	if l.leaves[j].of == nil {
 		return [32]byte{}
@@ -153,7 +153,7 @@ func distance(a, b int) int { return max(a-b, b-a) }
 // subsequence whose slot indexes increase (Fredman, "On computing the length of longest increasing
 // subsequences", Discrete Mathematics 1975).
 func (l *aligner) leavesInOrder() (leaves []int) {
-	var tails []int // tails[n] is the leaf with the lowest slot that ends a subsequence of length n+1
+	var tails []int // tails[n] is the last leaf of the subsequence of length n+1 that ends at the lowest slot
 	before := make([]int, len(l.leaves))
 	for j, i := range l.slotOf {
 		if i < 0 {
@@ -199,7 +199,7 @@ func (l *aligner) gap(i, n, j, m int) {
 	}
 	var slots, leaves []int
 	for ; i < n; i++ {
-		if l.leafOf[i] < 0 { // otherwise the slot's leaf is elsewhere in the log
+		if l.leafOf[i] < 0 { // a slot whose leaf is elsewhere in the log is not missing
 			slots = append(slots, i)
 		}
 	}
@@ -241,7 +241,6 @@ func (l *aligner) beside(i int, at uint64) {
 	}
 }
 
-// repeats reports whether leaf j is a copy of another leaf.
 func (l *aligner) repeats(j int) bool {
 	x := &l.leaves[j]
 	if x.of == nil {

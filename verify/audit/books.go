@@ -27,7 +27,7 @@ func (l *ledger) reportBooks(r *Report) {
 	total := l.total()
 	r.Books = &Books{Deposits: int64(l.deposits), Payouts: int64(l.payouts), Balances: int64(total)}
 	if total != l.deposits-l.payouts || l.minted != l.deposits {
-		r.deviateOutsideLeaves("sum of all accounts", fmt.Sprintf("deposits of %v less payouts of %v, and nothing minted", l.deposits, l.payouts), fmt.Sprintf("%v, with %v minted", total, l.minted-l.deposits))
+		r.deviateOutsideLeaves("sum of all accounts", fmt.Sprintf("deposits (%v) minus payouts (%v), and no other credits minted", l.deposits, l.payouts), fmt.Sprintf("%v, and %v other credits minted", total, l.minted-l.deposits))
 	}
 }
 

@@ -41,14 +41,14 @@ func (c *certifiedBuild) fault(field, want, got string) {
 	c.faults = append(c.faults, Deviation{Field: field, Want: want, Got: got})
 }
 
-// file is one of the files that accompany the log. err is set if the file is absent.
+// file holds a transcript, manifest or summary from the log's directory. err is set if the file could not be read.
 type file struct {
 	path string
 	raw  []byte
 	err  error
 }
 
-// newCertified removes item's build from the builds that wait for a certificate, and returns the build.
+// newCertified returns the certifiedBuild for item, and removes that build from a.waiting and a.transcripts.
 func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 	c := &certifiedBuild{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
 	delete(a.transcripts, item.Transcript)
@@ -59,7 +59,7 @@ func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	errs := make([]error, len(builds))
 	for _, c := range builds {
-		if c.raw == nil { // the build settled before the audited Period; ReadTranscript checks the digest
+		if c.raw == nil { // the build settled before the audited month, so read its file; ReadTranscript verifies it
 			var err error
 			if c.raw, err = a.read(ctx, evidence.TranscriptPath(c.item.Transcript), tlog.MaxFileBytes); err != nil {
 				return fmt.Errorf("%w: reading the transcript of %s: %w", ErrUnusable, c.name, err)
@@ -98,7 +98,7 @@ func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 // check collects the faults in the build's files. reportFileFaults reports them later, when the leaf's index is known.
 func (c *certifiedBuild) check() {
 	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
-		c.fault(f.path, "the transcript whose digest is its name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
+		c.fault(f.path, "a transcript whose digest matches the file name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
 	}
 	if c.content == nil {
 		return
@@ -126,7 +126,7 @@ func (c *certifiedBuild) has(f file) bool {
 func (c *certifiedBuild) checkManifest(path string, raw []byte) {
 	m := new(build.Manifest)
 	if got := hexOf(sha256.Sum256(raw)); got != hexOf(*c.content) {
-		c.fault(path, "the manifest whose SHA-256 is its name", fmt.Sprintf("%d bytes with SHA-256 %s", len(raw), got))
+		c.fault(path, "a manifest whose SHA-256 matches the file name", fmt.Sprintf("%d bytes with SHA-256 %s", len(raw), got))
 		return
 	}
 	if err := wire.Decode(raw, m); err != nil {
@@ -164,7 +164,7 @@ func (c *certifiedBuild) checkSummary() {
 		c.fault(evidence.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
-	of.Ends = c.summary.Ends // safe to copy: evidence uses Ends only if it matches the digest in the manifest
+	of.Ends = c.summary.Ends // the copy is safe, because package evidence checks Ends against the manifest's digest
 	logged := c.loggedAttempts()
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.fault("predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
@@ -174,7 +174,7 @@ func (c *certifiedBuild) checkSummary() {
 	// reasons why statements were left out. So copy both parts from the summary.
 	want, err := of.Summary(c.summary.Inputs, c.summary.LeftOut).Statement()
 	if err != nil {
-		c.fault(evidence.SummaryPath(c.item.Build), "a summary that can be written as a statement", err.Error())
+		c.fault(evidence.SummaryPath(c.item.Build), "a build from which a valid verification summary can be derived", err.Error())
 		return
 	}
 	if !bytes.Equal(want, c.statement) {
@@ -189,7 +189,7 @@ func (c *certifiedBuild) leftOut(logged int) {
 	b := &c.transcript.Build
 	agreeing := b.Agreeing()
 	if len(agreeing) != logged+len(c.summary.LeftOut) {
-		c.fault("predicate.gavel_left_out", fmt.Sprintf("the %d workers that agree, minus the %d whose provenance is in the log", len(agreeing), logged), fmt.Sprint(len(c.summary.LeftOut)))
+		c.fault("predicate.gavel_left_out", fmt.Sprintf("the number of agreeing workers (%d) minus the number of logged provenances (%d)", len(agreeing), logged), fmt.Sprint(len(c.summary.LeftOut)))
 		return
 	}
 	next := 0

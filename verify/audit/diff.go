@@ -82,7 +82,6 @@ func (d *differ) balances(want, got *raftfsm.Entry) {
 	}
 }
 
-// name returns an account's name and the beginning of its id.
 func (d *differ) name(id raftfsm.ID) string {
 	return fmt.Sprintf("%s %x", d.a.replay.State().Name(id), id[:8])
 }

@@ -1,15 +1,14 @@
 package audit
 
-// Outvoted describes a worker whose direct answers were contradicted by a verdict or a refutation. A direct
-// answer is a result that a worker gives before the farm has verified it. A wrong answer is not a violation,
-// because the log records the event correctly.
+// Outvoted describes a worker whose direct answers were contradicted by a verdict, or refuted. A direct answer is a
+// result that a worker gives before the farm has verified it. A wrong answer is not a violation, because the log records the
+// event correctly.
 type Outvoted struct {
 	Worker string `json:"worker"`
-	Builds uint32 `json:"builds"` // counted since the admin last reinstated the worker
+	Builds uint32 `json:"builds"` // builds with a contradicted answer since the admin last reinstated the worker
 	Last   string `json:"last_build"`
 }
 
-// outvoted lists the outvoted workers in the state after the replay.
 func (a *auditor) outvoted() (out []Outvoted) {
 	s := a.replay.State()
 	for _, w := range s.Workers() {

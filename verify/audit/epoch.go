@@ -14,9 +14,9 @@ import (
 	"gavel/verify/evidence"
 )
 
-// epochEntries reads an epoch's entries. The result `there` is false if the entries are not published (yet).
-// If the epoch's file is invalid, epochEntries returns nil entries and reports one violation at leaf `at`,
-// which records the epoch.
+// epochEntries reads an epoch's entries. The result `there` is false if the entries are not published (yet). The argument
+// `at` is the index of the epoch's leaf. If the epoch's file is invalid, epochEntries reports one violation at that leaf and
+// returns nil entries.
 func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries evidence.EpochEntries, there bool, err error) {
 	if a.lastRead.number == number {
 		return a.lastRead.entries, a.lastRead.there, nil
@@ -34,7 +34,7 @@ func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries 
 	default:
 		there = true
 		if err := wire.Decode(raw, &entries); err != nil {
-			a.report.deviate(at, path, "the canonical entries of the epoch", err.Error())
+			a.report.deviate(at, path, "the epoch's entries in canonical encoding", err.Error())
 			entries, a.ledgerSpoiled = nil, true
 		}
 	}
@@ -71,7 +71,7 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		}
 		ends := slices.ContainsFunc(left, func(x raftfsm.Item) bool { return x.Epoch != nil })
 		if last := i == len(entries)-1; ends != last {
-			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("exactly one entry that ends the epoch, as the last one (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
+			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("the last entry, and no other, to end the epoch (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
 			a.stop("at entry %d of epoch %d", entries[i].Index, number)
 			return items, nil
 		}
@@ -86,9 +86,9 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
-// stopIfReplayedOtherEntries ends the replay if the segment's last epoch differs from its leaf in both the chain hash and
-// the state hash. That means that a file of entries was changed, so every later epoch would differ too. If only one hash
-// differs, the leaf is wrong, and the replay continues.
+// stopIfReplayedOtherEntries compares the replay of the segment's last epoch with that epoch's leaf. If both the chain hash
+// and the state hash differ, a file of entries was changed. Every later epoch would then differ too, so the replay stops. If
+// only one hash differs, the leaf is wrong, and the replay continues.
 func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	replayed := slices.IndexFunc(items, func(x raftfsm.Item) bool { return x.Epoch != nil && x.Epoch.Number == s.last })
 	logged := s.epochLeaf(s.last)
@@ -131,7 +131,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		if err := wire.Decode(applied.Record, &want); err == nil { // the record was just encoded, so this cannot fail
 			(&differ{a: a, at: at, index: e.Index, left: maxFields}).entry(&want, e)
 		}
-		a.ledgerSpoiled = true // later balances would differ too
+		a.ledgerSpoiled = true // stop checking the ledger, because all later balances would differ too
 		return applied.Items, false, nil
 	}
 	a.recordTransfers(at, e)
@@ -168,13 +168,12 @@ func (a *auditor) recordTransfers(at uint64, e *raftfsm.Entry) {
 		}
 	})
 	if left < maxFields {
-		a.ledgerSpoiled = true // later balances would differ too
+		a.ledgerSpoiled = true // stop checking the ledger, because all later balances would differ too
 	}
 	a.report.Entries++
 	a.report.Transfers += uint64(len(e.Movements))
 }
 
-// tally counts auctions, draws and commands.
 func (a *auditor) tally(e *raftfsm.Entry, applied *raftfsm.Applied) {
 	a.report.Commands += uint64(len(applied.Outcomes))
 	var batch build.Batch

@@ -69,8 +69,8 @@ type misshapen struct {
 
 func (m *misshapen) Error() string { return m.path + ": " + m.got }
 
-// missingFileDeviation returns Deviation.Want and Deviation.Got if err says that a file is missing, too large
-// or not a regular file. ok is false for any other error.
+// missingFileDeviation converts a read error to the Want and Got texts of a violation. ok is true only if err says that the
+// file is missing, too large or not a regular file.
 func missingFileDeviation(err error) (want, got string, ok bool) {
 	bad := new(misshapen)
 	switch {

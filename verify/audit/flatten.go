@@ -29,7 +29,7 @@ func flattenInto(out map[string]string, path string, v any) {
 	}
 	switch v := v.(type) {
 	case map[string]any:
-		for name, inner := range v { // the order does not matter
+		for name, inner := range v { // the map's iteration order does not affect the result
 			flattenInto(out, under(name), inner)
 		}
 	case []any:

@@ -66,7 +66,7 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	}
 	a.publishedAfter()
 	if entries == nil || e.Number == a.epochs+1 && a.report.Stopped != "" {
-		return nil // already reported
+		return nil // the violation in this epoch was already reported
 	}
 	if err := evidence.CheckEntries(entries, e.First, e.Last, e.Entries, raftfsm.ID(e.Before), raftfsm.ID(e.Chain)); err != nil {
 		a.report.deviate(x.index, evidence.EpochPath(e.Number), "the entries that the leaf describes", err.Error())
@@ -100,7 +100,7 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 // whose entries are missing, because the farm publishes epochs in order.
 func (a *auditor) publishedAfter() {
 	for _, w := range a.withheld {
-		a.report.deviate(w.at, evidence.EpochPath(w.number), "the epoch's entries, because later epochs are published", "no such file")
+		a.report.deviate(w.at, evidence.EpochPath(w.number), "a file with the epoch's entries, because later epochs are published", "no such file")
 		a.report.Stopped = fmt.Sprintf("at epoch %d, whose entries are missing", w.number)
 		a.ledgerSpoiled = true
 	}
@@ -121,7 +121,7 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 	}
 	t, err := build.ReadTranscript(raw, raftfsm.ID(b.Transcript))
 	if err != nil {
-		a.report.deviate(x.index, path, "the transcript whose digest is its name", err.Error())
+		a.report.deviate(x.index, path, "a transcript whose digest matches the file name", err.Error())
 		return nil
 	}
 	if t.Build.ID != raftfsm.ID(b.Build) || t.Build.Verdict.String() != b.Verdict {
@@ -139,9 +139,9 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// groupKey returns the current group key. It also considers handovers after the last replayed entry, because
-// a handover's leaf is logged before its entries are published. known is false if the entries that generated
-// the first group key are not published.
+// groupKey returns the beacon's current public key. A handover replaces that key, and its leaf is logged before its entries
+// are published. So groupKey also considers handovers after the last replayed entry. known is false if the entries that
+// generated the first key are not published.
 func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	if n := len(a.handedTo); n > 0 {
 		return a.handedTo[n-1], true
@@ -150,7 +150,8 @@ func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	return k.Group.Key, k.Done
 }
 
-// formalHandover checks a handover that the replay does not reach. The current group key must have signed it.
+// formalHandover checks a change of the beacon's key that comes after the end of the replay. The old key must have signed
+// it.
 func (a *auditor) formalHandover(x *leaf) {
 	before, after, err := x.of.Handover.Check(a.cluster)
 	if key, known := a.groupKey(); err == nil && known && key != before {
@@ -163,7 +164,7 @@ func (a *auditor) formalHandover(x *leaf) {
 	a.handedTo = append(a.handedTo, after)
 }
 
-// certificate checks the group's signature on a transcript.
+// certificate verifies a build's certificate, which is the coordinators' joint signature on the build's transcript.
 func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.GroupKey, c *build.Certificate) {
 	listed := false
 	for _, digest := range c.Transcripts {
@@ -185,7 +186,7 @@ func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.Gro
 		a.report.warn("the certificate of transcript %x… was not checked: the log entries that created the group key are not published yet", transcript[:8])
 	}
 	if err != nil {
-		a.report.deviate(at, "certificate", "the group's signature on the build's transcript", err.Error())
+		a.report.deviate(at, "certificate", "the coordinators' joint signature on the build's transcript", err.Error())
 	}
 }
 
@@ -233,7 +234,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 	} else {
 		raw, err := a.read(ctx, evidence.SummaryPath(w.Build), tlog.MaxFileBytes)
 		if _, _, ok := missingFileDeviation(err); ok {
-			return item, nil // checking the summary reports the missing file
+			return item, nil // certifiedBuild.check reports the missing file later
 		}
 		if err != nil {
 			return nil, err
@@ -260,6 +261,6 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 func (a *auditor) slotCount(ctx context.Context, item *raftfsm.CertifiedItem) (int, error) {
 	raw := a.transcripts[item.Transcript]
 	slots, err := a.slotsOf(ctx, []raftfsm.Item{{Certified: item}})
-	a.transcripts[item.Transcript] = raw // align needs the transcript again
+	a.transcripts[item.Transcript] = raw // a.slotsOf removed the transcript, but a.align still needs it
 	return len(slots), err
 }

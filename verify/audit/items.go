@@ -16,9 +16,9 @@ import (
 // A slot describes one leaf that the log must have, according to the replay.
 type slot struct {
 	what string   // a description for the report
-	key  [32]byte // equal to the key of the matching leaf
-	// check compares the leaf with its expected content. `beside`, if set, reports faults in the
-	// files that belong to the leaf. It is called even if the leaf is missing.
+	key  [32]byte // the lookup key that the leaf must have; see keyOf
+	// The function `check` compares the leaf with its expected content. The function `beside`, if set, reports faults in the
+	// files that belong to the leaf. `beside` is called even if the leaf is missing.
 	check  func(x *leaf)
 	beside func(at uint64)
 }
@@ -50,7 +50,6 @@ func recordKey(sig, pkix []byte) [32]byte {
 	return wire.NewHasher("audit-record").Var(sig).Var(pkix).Sum()
 }
 
-// describe returns a description of a leaf for the report.
 func (a *auditor) describe(x *leaf) string {
 	switch {
 	case x.of == nil:
@@ -161,9 +160,8 @@ func (c *certifiedBuild) cannotBeSummarised() bool {
 	return err != nil
 }
 
-// loggedAttempts returns the indexes of the attempts whose provenance must be in the log. These are the
-// attempts that agree on the result, except those that the summary leaves out and those that lack a worker
-// key or a signature.
+// loggedAttempts returns the indexes of the workers' runs (Build.Attempts) whose provenance must be in the log. These are
+// the runs that agree on the result. A run is skipped if the summary leaves it out, or if it lacks a key or a signature.
 func (c *certifiedBuild) loggedAttempts() (out []int) {
 	b := &c.transcript.Build
 	leftOut := map[[32]byte]int{}
@@ -187,11 +185,10 @@ func (c *certifiedBuild) loggedAttempts() (out []int) {
 	return out
 }
 
-// summarySlot returns the slot of the build's summary.
 func (c *certifiedBuild) summarySlot() slot {
 	s := slot{what: "the summary of " + c.name, beside: c.reportFileFaults, check: func(*leaf) {}}
 	if c.envelope == nil {
-		return s // the bad file is reported; any summary signed by the cluster's key fits the slot
+		return s // c.reportFileFaults reports the bad file; any summary signed by the cluster's key fits
 	}
 	s.key = recordKey(c.signature, c.key)
 	want, err := attest.Leaf(c.statement, c.signature, c.key)
@@ -203,7 +200,6 @@ func (c *certifiedBuild) summarySlot() slot {
 	return s
 }
 
-// isClusterKey reports whether a key is or was the cluster's.
 func (a *auditor) isClusterKey(pkix []byte) bool {
 	return slices.ContainsFunc(a.clusterKeys, func(k []byte) bool { return bytes.Equal(k, pkix) })
 }

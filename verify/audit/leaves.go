@@ -16,7 +16,7 @@ type leaf struct {
 	raw   []byte // nil if the leaf could not be read; tlog.Walk reports that failure
 	of    *evidence.Leaf
 	err   error
-	// forged says that the leaf is a record whose signature does not match the recorded digest.
+	// forged is true if the leaf records an attestation whose ECDSA signature does not match the recorded digest.
 	forged bool
 }
 
@@ -26,7 +26,6 @@ type segment struct {
 	last   uint64 // the epoch that ends the segment; 0 if the log ends first
 }
 
-// end returns the index of the segment's last leaf.
 func (s *segment) end() uint64 { return s.leaves[len(s.leaves)-1].index }
 
 // epochLeafIndex returns the log index of the leaf that records the epoch with this number. If the segment
@@ -51,11 +50,11 @@ func (s *segment) epochLeaf(number uint64) *leaf {
 // leafReader reads a log segment by segment.
 type leafReader struct {
 	walk      *tlog.Walk
-	span      *span               // replaces walk for a Period
-	bundle    []leaf              // leaves that were read but not yet returned by next
-	positions []tlog.Position     // start positions of the recently read bundles of leaves; empty if the walk cannot resume
+	span      *span               // used instead of r.walk when only one month is audited
+	bundle    []leaf              // leaves that were read, but that r.next has not returned yet
+	positions []tlog.Position     // where each recently read batch of leaves starts; empty if r.walk cannot resume
 	resumed   uint64              // an earlier audit has checked the leaves below this index
-	skipped   map[uint64][32]byte // root hashes by tree size, for the needed sizes that a resumed walk has skipped
+	skipped   map[uint64][32]byte // root hashes by tree size, for sizes that are needed but that r.walk does not visit
 }
 
 func (r *leafReader) read(ctx context.Context) (first uint64, entries [][]byte, err error) {
@@ -91,9 +90,9 @@ func (r *leafReader) fill(ctx context.Context) error {
 	return nil
 }
 
-// positionOf returns the position at which a later walk can resume to read the leaf with this index. That
-// position is the start of the bundle that contains the leaf. ok is false if there is no such position.
-// positionOf discards all earlier positions.
+// positionOf returns the position at which a later audit can resume to read the leaf with this index. Leaves are read in
+// batches, so the position is the start of the leaf's batch. ok is false if there is no such position. positionOf discards
+// all earlier positions.
 func (r *leafReader) positionOf(index uint64) (p tlog.Position, ok bool) {
 	for len(r.positions) > 1 && r.positions[1].Size <= index {
 		r.positions = r.positions[1:]

@@ -16,8 +16,8 @@ type balance struct{ Free, Held escrow.Credits }
 // Code is the canonical encoding.
 func (p *balance) Code(c *wire.Coder) { p.Free.Code(c); p.Held.Code(c) }
 
-// ledger is the audit's own simple ledger. It only adds and subtracts the movements that the log shows.
-// Comparing it with the state machine's ledger reveals mistakes in that ledger.
+// ledger is the audit's own simple ledger. It only adds and subtracts the money movements that the log shows. The audit
+// compares the two ledgers to find mistakes in the state machine's.
 type ledger struct {
 	balances       map[raftfsm.ID]balance
 	pending        map[escrow.TransferID]escrow.Credits
@@ -72,7 +72,7 @@ func (l *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 			delete(l.balances, x.Account)
 		}
 	}
-	for id := range moved { // the order does not matter, because one fault is enough
+	for id := range moved { // any iteration order will do, because reporting one fault is enough
 		fault(l.field(e, id), "the account's balance, because a movement changed it", "absent")
 		return
 	}
@@ -155,7 +155,7 @@ func (l *ledger) release(m *escrow.Movement, last bool) string {
 	held -= m.Amount
 	switch {
 	case held < 0 || last && held != 0:
-		return fmt.Sprintf("releases whose total differs by %v from the amount held", held)
+		return fmt.Sprintf("the total released for the transfer differs by %v from the amount held", held)
 	case last:
 		delete(l.pending, m.ID)
 	default:
@@ -164,11 +164,10 @@ func (l *ledger) release(m *escrow.Movement, last bool) string {
 	return ""
 }
 
-// sum compares the total of all accounts with the credits minted and not burned. It returns the
-// difference in words, or "".
+// sum checks that the total of all accounts equals minted minus burned credits. It describes a mismatch, or returns "".
 func (l *ledger) sum() string {
 	if total := l.total(); total != l.minted-l.burned {
-		return fmt.Sprintf("%v in all accounts, but %v minted and not burned", total, l.minted-l.burned)
+		return fmt.Sprintf("%v in all accounts, but minted minus burned credits are %v", total, l.minted-l.burned)
 	}
 	return ""
 }

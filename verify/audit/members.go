@@ -56,7 +56,7 @@ type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lostIn returns the recovery that discarded some of the leaves of checkpoint c, if there is one. Three conditions must
+// lostIn returns the farm recovery that discarded some of the leaves of checkpoint c, if there is one. Three conditions must
 // hold: c does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
 func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
 	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
@@ -88,7 +88,7 @@ func (a *auditor) formalRoster(x *leaf) {
 	}
 }
 
-// groupKeys returns the group keys that the audit knows, oldest first.
+// groupKeys returns all public keys of the beacon that the audit knows, oldest first.
 func (a *auditor) groupKeys() (keys []beacon.GroupKey) {
 	s := a.replay.State()
 	for _, f := range s.FormerKeys() {

@@ -12,11 +12,11 @@ type memory interface {
 	// start sets up a.leaves at the first leaf to check. marks lists tree sizes; a.rootAt must later be able
 	// to return the log's root hash at each of these sizes.
 	start(ctx context.Context, a *auditor, marks []uint64) error
-	// keep is called after each segment. When the replay ends, keep is called with a nil segment.
+	// keep may save the audit's progress. It is called after each segment, and with a nil segment when the replay ends.
 	keep(ctx context.Context, a *auditor, s *segment) error
-	// compare is called when all leaves are read.
+	// compare checks the log against the earlier audit's checkpoint. It is called after all leaves are read.
 	compare(a *auditor)
-	// save is called last. ended is true if the audit has made all its checks.
+	// save stores the audit's state, and is called last. ended is true if the audit has made all its checks.
 	save(a *auditor, ended bool) error
 }
 

@@ -37,19 +37,19 @@ type Start struct {
 const (
 	FromGenesis = "genesis"
 	FromFarm    = "checkpoint" // a state that a coordinator saved, verified against the log's checkpoint
-	FromAudit   = "audit"      // the state of the reader's last audit
+	FromAudit   = "audit"      // the state that the user's last audit saved
 )
 
 // maxMonthsBack limits how many months are searched for a saved state. A farm saves no state in a month without entries.
 const maxMonthsBack = 36
 
-// periodMemory implements memory for a Period.
 type periodMemory struct {
 	forgetfulMemory
 	whole bool // audit the whole log
 }
 
-// runPeriod is Run with a Period. If the month's audit fails, runPeriod audits the whole log to locate the fault.
+// runPeriod implements Run if Options.Period is set. If the month's audit fails, it audits the whole log to locate the
+// fault.
 func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	o.List = nil
 	a, err := run(ctx, src, o, periodMemory{})
@@ -58,7 +58,7 @@ func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error)
 	}
 	r, err := reportOf(run(ctx, src, o, periodMemory{whole: true}))
 	if err == nil && r.Clean() {
-		r.warn("the month could not be verified by itself, so the log was audited from its beginning")
+		r.warn("the audit of the month alone failed, so the log was audited from its beginning")
 	}
 	return r, err
 }
@@ -81,7 +81,7 @@ func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (er
 	if last := a.savedIn(ctx, p.Month); last != nil {
 		s.notBefore = last.Epoch
 	}
-	jumped := false // true if a saved state already has entries of the month, because a clock jumped ahead
+	jumped := false // true if an earlier month's state has entries dated in or after the audited month (a clock jumped)
 	for back := 1; back <= maxMonthsBack && p.Month.AddDate(0, 1-back, 0).UnixMilli() > a.genesis.CreatedWallMillis; back++ {
 		saved := a.savedIn(ctx, p.Month.AddDate(0, -back, 0))
 		if saved != nil && saved.LatestMillis >= p.Month.UnixMilli() {
@@ -129,7 +129,7 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 		replay, err = vouched(a.genesis, snapshot, e)
 	}
 	if err != nil {
-		a.report.warn("the saved state of epoch %d is refused: %v", epoch, err)
+		a.report.warn("the audit cannot start from the saved state of epoch %d: %v", epoch, err)
 		return false
 	}
 	a.leaves.span.from = index + 1
@@ -144,7 +144,7 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 // vouched returns a replay that starts from a snapshot. The snapshot must be the state at the end of epoch e.
 func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
 	defer func() {
-		if p := recover(); p != nil { // a forged state may break an invariant
+		if p := recover(); p != nil { // a forged snapshot may make the state machine panic
 			err = fmt.Errorf("it is not a valid state: %v", p)
 		}
 	}()
@@ -157,7 +157,7 @@ func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm
 	return r, nil
 }
 
-// keep loads the events after the period's last leaf, because they determine who must sign the checkpoint.
+// keep loads the events, such as roster changes, that follow the period's last leaf. They say who must sign the checkpoint.
 func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
 		a.takeEvents(a.checkpoint.Size)
@@ -165,8 +165,8 @@ func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	return nil
 }
 
-// takeEvents copies events and keys from the status list, up to the given number of leaves. The method finish verifies that
-// list later.
+// takeEvents copies from the status list the events and cluster keys of the log's first `leaves` leaves. a.finish verifies
+// the status list later.
 func (a *auditor) takeEvents(leaves uint64) {
 	seen := a.seenAhead(leaves)
 	a.events, a.clusterKeys = seen.Events, seen.Keys

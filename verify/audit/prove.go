@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// unverifiedEntry is a replayed entry whose beacon signatures are not verified yet. prove verifies them in a batch.
+// unverifiedEntry is a replayed entry whose beacon signatures are not verified yet. auditor.prove verifies them in a batch.
 type unverifiedEntry struct {
 	at    uint64 // index of the log leaf that records this entry's epoch
 	index uint64

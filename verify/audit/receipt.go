@@ -62,13 +62,13 @@ func (r *Receipt) signed(cluster raftfsm.ID) []byte {
 	return h[:]
 }
 
-// pendingReceipts holds the receipts that the audit has yet to check. The list `open` is sorted by entry index.
+// pendingReceipts holds the receipts that the audit has yet to check. The field `open` is sorted by entry index.
 type pendingReceipts struct {
 	open  []*Receipt
 	later []*Receipt // receipts from coordinators that are not in the genesis
 }
 
-// check returns an error unless one of members signed the receipt.
+// check returns an error unless one of the given coordinators signed the receipt.
 func (r *Receipt) check(cluster raftfsm.ID, members []build.Coordinator) error {
 	at := build.MemberIndex(members, r.Coordinator)
 	if at < 0 || wire.VerifySignature(members[at].Key, r.signed(cluster), r.Signature) != nil {
@@ -77,7 +77,7 @@ func (r *Receipt) check(cluster raftfsm.ID, members []build.Coordinator) error {
 	return nil
 }
 
-// laterReceipts checks the receipts of coordinators that joined after the genesis. The rosters must have been read.
+// laterReceipts checks the receipts of coordinators that joined after the genesis. Call it after all rosters are read.
 func (a *auditor) laterReceipts() error {
 	m, _ := a.membership() // checkRosters reports the error
 	var joined []build.Coordinator
@@ -101,7 +101,7 @@ func (a *auditor) newReceipts(all []*Receipt) error {
 			return err
 		}
 		if r.Index == 0 {
-			a.report.warn("receipt %s says that its command was refused before it was logged: no log has it", r.Name)
+			a.report.warn("receipt %s says that its command was refused before it was logged, so the audit cannot check the command", r.Name)
 			continue
 		}
 		a.receipts.open = append(a.receipts.open, r)

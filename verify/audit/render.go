@@ -46,7 +46,7 @@ func (r *Report) String() string {
 		say("withdrawn since: the results of %d builds", r.Withdrawn)
 	}
 	for _, o := range r.Outvoted {
-		say("outvoted: the direct answers of %s in %d of the builds, most recently in build %.12s", o.Worker, o.Builds, o.Last)
+		say("outvoted: worker %s gave direct answers that were contradicted in %d of the builds, most recently in build %.12s", o.Worker, o.Builds, o.Last)
 	}
 	if r.Receipts > 0 {
 		say("receipts: %d, each with its command in the log", r.Receipts)
@@ -104,7 +104,6 @@ type Bar struct {
 // NewBar returns a Bar that writes to out. live says that out is a terminal.
 func NewBar(out io.Writer, live bool) *Bar { return &Bar{out: out, live: live, last: time.Now()} }
 
-// These constants set the bar's update intervals and width.
 const (
 	barEvery  = 100 * time.Millisecond
 	lineEvery = 5 * time.Second

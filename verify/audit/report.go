@@ -27,9 +27,9 @@ func (d *Deviation) String() string {
 	return fmt.Sprintf("%s: %s: want %s, got %s", where, d.Field, d.Want, d.Got)
 }
 
-// Report is the result of an audit. Its numbers count the items that were checked.
+// Report is the result of an audit. Its counters say how many things of each kind were checked.
 type Report struct {
-	Cluster   string   `json:"cluster"` // id, in hex: the digest of the genesis
+	Cluster   string   `json:"cluster"` // the cluster's id (the digest of its genesis), in hex
 	Origin    string   `json:"origin"`  // the log's name
 	Root      string   `json:"root"`    // the checkpoint's root, in hex
 	Cosigners []string `json:"cosigners"`
@@ -40,25 +40,25 @@ type Report struct {
 	Recoveries []Recovery `json:"recoveries,omitempty"`
 
 	Leaves      uint64 `json:"leaves"`
-	Builds      uint64 `json:"builds"` // builds that have a result, and so a verification summary
+	Builds      uint64 `json:"builds"` // builds that delivered a result; each has a verification summary
 	Undelivered uint64 `json:"undelivered_builds"`
 	Withdrawn   uint64 `json:"withdrawn_builds"` // builds whose result a challenge refuted
 	Epochs      uint64 `json:"epochs"`
 	Entries     uint64 `json:"entries"` // entries of the Raft log
 	Commands    uint64 `json:"commands"`
-	Auctions    uint64 `json:"auctions"`  // cleared auctions of builds, batch epochs and leases
-	Draws       uint64 `json:"draws"`     // draws made from a group signature
+	Auctions    uint64 `json:"auctions"`  // auctions that were cleared: for builds, for batches and for leases
+	Draws       uint64 `json:"draws"`     // random draws that were derived from a beacon signature
 	Transfers   uint64 `json:"transfers"` // movements of money
 	Receipts    uint64 `json:"receipts"`  // receipts whose commands were found in the log
 	// Resumed is the number of leaves that an earlier audit had checked, or 0 if this audit did not resume. JSON omits it,
 	// because it is not a finding about the log.
 	Resumed uint64 `json:"-"`
-	// Start is set for a Period. The other numbers then count only a part of the log.
+	// Start says where the replay began. It is set only with Options.Period; the counters then cover only a part of the log.
 	Start *Start `json:"-"`
 	// Unpublished is the number of epochs at the end of the log whose entries the farm has not published yet.
 	Unpublished uint64 `json:"unpublished_epochs"`
 
-	// Books is set in a farm with a treasurer.
+	// Books holds the money totals. It is set only if the farm has a treasurer, who handles deposits and payouts.
 	Books *Books `json:"books,omitempty"`
 
 	// Outvoted lists the workers whose direct answers were later contradicted; see the type Outvoted.
@@ -72,14 +72,14 @@ type Report struct {
 	NotProven []string `json:"not_proven"`
 }
 
-// Recovery is a point at which the admin let one coordinator continue without the others. Entry, Builds
+// Recovery describes a disaster recovery, in which the admin let one coordinator continue without the others. Entry, Builds
 // and KeptMillis mark the last state that was kept. Later activity may be lost.
 type Recovery struct {
 	ID         string `json:"id"`
 	Leaf       uint64 `json:"leaf"`
 	Entry      uint64 `json:"entry"`
 	Builds     uint64 `json:"builds"`
-	KeptMillis int64  `json:"kept_millis"` // since 1970
+	KeptMillis int64  `json:"kept_millis"` // Unix time in milliseconds
 	Reason     string `json:"reason"`
 }
 

@@ -22,7 +22,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Request holds the command-line options of an audit. An empty field was not given.
+// Request holds the command-line options of an audit. An empty field means that the option was not given.
 type Request struct {
 	Dir string // a copy of the log; every file in the copy must belong to the log
 	URL string // the address of a served log
@@ -41,7 +41,7 @@ type Request struct {
 	State      string // the resume state file; if empty, a file in the user's cache is used
 	Fresh      bool   // neither load nor save a resume state
 	Out        io.Writer
-	Live       bool // Out is a terminal
+	Live       bool // true if Out is a terminal
 	// Observe and Period have the same meaning as in Options.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
 	Period  *Period

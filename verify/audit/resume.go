@@ -29,10 +29,10 @@ const earlierName = "the checkpoint of the audit that this one continues"
 // that check.
 type resumingMemory struct {
 	to    Resumer
-	again bool // the audit has resumed from a saved state, so a retry must start at leaf 0
+	again bool // true once the audit has resumed from a saved state; a retry then starts at leaf 0
 
 	seen    *seenCheckpoint // the checkpoint of an earlier audit; nil if there is none
-	earlier tlog.Checkpoint // the parsed form of seen
+	earlier tlog.Checkpoint // the parsed form of m.seen
 	// These fields describe the state that the Resumer now holds: the number of leaves that an audit can
 	// skip, and the saved checkpoint.
 	leaves uint64
@@ -43,11 +43,11 @@ type resumingMemory struct {
 	boundary  uint64
 	position  tlog.Position
 	stoppable bool
-	state     *resumeState // the state at the last boundary; not saved yet
+	state     *resumeState // the state at m.boundary, if it is not saved yet
 	saved     time.Time
 }
 
-// runResuming is Run with a Resumer.
+// runResuming implements Run if Options.Resume is set.
 func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	m := &resumingMemory{to: o.Resume}
 	r, err := reportOf(run(ctx, src, o, m))
@@ -146,9 +146,9 @@ func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error
 	return m.save(a, false)
 }
 
-// save writes the captured state, unless a violation was found. Only a completed audit replaces the earlier
-// checkpoint. If the state that is already stored would skip a leaf with a violation, save erases the stored
-// progress and keeps only the checkpoint. Otherwise the next audit would miss that violation.
+// save writes the captured state, unless a violation was found. The earlier audit's checkpoint is replaced only if this
+// audit is complete. If a violation is in a leaf that the stored state covers, the next audit would skip that leaf. So save
+// then erases the stored progress and keeps only the stored checkpoint.
 func (m *resumingMemory) save(a *auditor, ended bool) error {
 	r := m.state
 	switch {
@@ -196,9 +196,9 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	return r
 }
 
-// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit may not
-// have read all leaves yet. So seenAhead takes the missing keys and events from the status list, up to the given number
-// of leaves. The audit checks that list against the log at the end.
+// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit may not have
+// read all leaves yet, so missing keys and events come from the status list. Only events whose leaf index is below `leaves`
+// are added. The audit checks the status list against the log at the end.
 func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
@@ -226,7 +226,7 @@ func (a *auditor) checkResumable(r *resumeState) error {
 	case r.Terms.Rules != now.Rules:
 		return errors.New("the state was saved by a gavel version with other rules")
 	case r.Terms.Options != now.Options:
-		return errors.New("the earlier audit used other options: it accepted other recoveries, or only one of the two audits reads a copy of the log")
+		return errors.New("the earlier audit used other options: --recovery differs, or one audit read a copy of the log and the other a served log")
 	case r.Leaves > a.checkpoint.Size || r.Position.Size >= r.Leaves:
 		return fmt.Errorf("the saved state covers %d leaves, but the log has %d", r.Leaves, a.checkpoint.Size)
 	case len(r.Keys) == 0 || !equal(r.Keys[0], a.genesis.ClusterKey):
@@ -250,7 +250,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 		return err
 	}
 	reader := &leafReader{resumed: r.Leaves - 1}
-	if a.o.List != nil { // in a copy, check again that no tile or file has changed
+	if a.o.List != nil { // the log is a local copy, so check again that no tile or file has changed
 		reader.walk, err = tlog.NewWalk(a.src, a.checkpoint.Size, marks...), a.sameFiles(ctx, r.Files)
 	} else if reader.skipped, err = a.rootsBefore(ctx, r.Position.Size, marks); err == nil {
 		reader.walk, err = tlog.ResumeWalk(a.src, a.checkpoint.Size, r.Position, marks...)
@@ -270,8 +270,8 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 	return nil
 }
 
-// rootsBefore returns the log's root at each size in marks that is below start. It computes the roots from
-// a few tiles, and checks those tiles against the log's checkpoint.
+// rootsBefore returns the log's root hash for each tree size in `marks` that is less than `start`. It computes the hashes
+// from a few tiles, and checks those tiles against the log's checkpoint.
 func (a *auditor) rootsBefore(ctx context.Context, start uint64, marks []uint64) (map[uint64][32]byte, error) {
 	marks = slices.DeleteFunc(slices.Clone(marks), func(size uint64) bool { return size >= start })
 	if len(marks) == 0 {
@@ -305,7 +305,7 @@ func (a *auditor) takeOver(r *resumeState, replay *raftfsm.Replay, reader *leafR
 	for _, k := range r.Recent {
 		a.recent[k] = true
 	}
-	for path, digest := range r.Files { // the order does not matter
+	for path, digest := range r.Files { // the map's iteration order does not affect the result
 		a.digests[path], a.known[path] = digest, true
 	}
 }

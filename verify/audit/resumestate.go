@@ -21,7 +21,7 @@ type resumeState struct {
 	Cluster raftfsm.ID
 	Seen    seenCheckpoint
 	Terms   auditTerms
-	// Leaves is the number of compared leaves. The last one ends the epoch. If Leaves is 0, only Seen is valid.
+	// Leaves is the number of leaves checked so far; the last is an epoch's leaf. If it is 0, only the field Seen is valid.
 	Leaves   uint64
 	Position tlog.Position
 	Epochs   uint64
@@ -91,7 +91,7 @@ type seenCheckpoint struct {
 	Recoveries []raftfsm.ID
 }
 
-// open checks the signatures.
+// open verifies the checkpoint's signatures and returns the parsed checkpoint.
 func (s *seenCheckpoint) open(g *raftfsm.Genesis) (*tlog.Opened, error) {
 	if len(s.Keys) == 0 || !equal(s.Keys[0], g.ClusterKey) {
 		return nil, errors.New("the first cluster key in the saved state differs from the one in the genesis")

@@ -24,11 +24,11 @@ type Options struct {
 	Recoveries []raftfsm.ID
 	// Since holds signed checkpoints of the same log, seen earlier or received from others.
 	Since []Note
-	// Receipts are receipts whose commands the log must show.
+	// Receipts lists coordinators' receipts. The audit checks that the log contains each receipt's command.
 	Receipts []*Receipt
 	// List returns all files in the log's copy. If List is set, every file must belong to the log.
 	List func() ([]string, error)
-	// Sums reads an export's checksum list, or returns fs.ErrNotExist. Sums is nil if no list is expected.
+	// Sums reads the checksum list of an exported log, or returns fs.ErrNotExist. Sums is nil if no list is expected.
 	Sums func() ([]byte, error)
 	// Progress, if set, is called from time to time.
 	Progress func(Progress)
@@ -51,7 +51,6 @@ type Note struct {
 // Progress reports how far an audit has come.
 type Progress struct{ Leaves, Size, Builds, Deviations uint64 }
 
-// auditor is the state of one audit.
 type auditor struct {
 	src        tlog.Source
 	o          Options
@@ -69,7 +68,7 @@ type auditor struct {
 	receipts    pendingReceipts
 	credit      []unverifiedEntry
 	clusterKeys [][]byte          // the cluster's keys, newest last
-	handedTo    []beacon.GroupKey // group keys from handovers whose entries are not published, newest last
+	handedTo    []beacon.GroupKey // the beacon's keys that the log announces after the end of the replay, newest last
 	// transcripts holds the transcripts of builds that have settled but are not certified yet. The waiting
 	// field lists those builds in order.
 	transcripts map[raftfsm.ID][]byte
@@ -91,7 +90,7 @@ type auditor struct {
 	ledgerSpoiled bool
 	status        []byte              // the status list; nil if there is none
 	trustedRoot   []byte              // the trusted root's file
-	noRoot        error               // why the trusted root could not be read
+	noRoot        error               // the error from reading the trusted root file
 	events        []event             // the leaves that must also be in the status list
 	known         map[string]bool     // files that belong to the log
 	digests       map[string][32]byte // SHA-256 of the files read
@@ -109,8 +108,8 @@ func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	return runResuming(ctx, src, o)
 }
 
-// Whole is Run without Options.Resume and Options.Period. A program that calls only Whole is smaller, because it does not
-// link the code that saves states.
+// Whole is like Run, but ignores Options.Resume and Options.Period. A program that calls only Whole is smaller, because it
+// does not link the code that saves states.
 func Whole(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	return reportOf(run(ctx, src, o, forgetfulMemory{}))
 }
@@ -163,7 +162,7 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 		return false, nil
 	}
 	if a.replay, err = raftfsm.NewReplay(g); err != nil {
-		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a genesis that its admin signed and that a cluster can start from", err.Error())
+		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a valid genesis, signed by the farm's admin", err.Error())
 		return false, nil
 	}
 	if a.o.Cluster == nil {
@@ -215,7 +214,7 @@ func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
 	return a.signaturesAt(note, c.Size)
 }
 
-// signaturesAt is like signatures, but uses the roster that was in force when the log had size leaves.
+// signaturesAt is like a.signatures, but uses the roster that was in force when the log had `size` leaves.
 func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
 	trust := evidence.Unrevoked(a.trustAt(size), size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
@@ -264,11 +263,10 @@ func (a *auditor) reportUnknownSigners(name string, note []byte, opened *tlog.Op
 	case a.o.List == nil:
 		a.report.warn("%s has %d signatures from outside the cluster, which were not checked", name, all-known)
 	default:
-		a.report.deviateOutsideLeaves(name+" signatures", fmt.Sprintf("%d, by the cluster and its coordinators", known), fmt.Sprint(all))
+		a.report.deviateOutsideLeaves(name+" signatures", fmt.Sprintf("%d signatures, from the cluster and its coordinators only", known), fmt.Sprint(all))
 	}
 }
 
-// walk checks all leaves in order.
 func (a *auditor) walk(ctx context.Context) error {
 	marks := make([]uint64, len(a.since))
 	for i := range a.since {
@@ -294,7 +292,7 @@ func (a *auditor) walk(ctx context.Context) error {
 		if err := a.segment(ctx, s); err != nil {
 			return err
 		}
-		a.count(s) // count needs the cluster keys that a.segment has just learned
+		a.count(s) // must follow a.segment, which may add cluster keys that a.count needs
 		a.reportProgress()
 		if err := a.keep(ctx, s); err != nil {
 			return err
@@ -400,7 +398,7 @@ func (a *auditor) finish(ctx context.Context) error {
 	a.checkStatus()
 	a.checkTrustedRoot()
 	if why := a.ledger.sum(); why != "" && !a.ledgerSpoiled {
-		a.report.deviateOutsideLeaves("sum of all accounts", "the credits minted and not burned", why)
+		a.report.deviateOutsideLeaves("sum of all accounts", "minted credits minus burned credits", why)
 	}
 	a.checkBooks()
 	a.receipts.warnUnpublished(a)
@@ -452,7 +450,7 @@ func (a *auditor) listNotProven() {
 	r := a.report
 	r.NotProven = append(r.NotProven,
 		"that the log shows every command: check your own commands by their receipts (--receipt)",
-		"that everybody sees the same log: compare checkpoints (--since), and ask for witnesses",
+		"that everybody sees the same log: compare checkpoints (--since), and ask for outside witnesses that cosign them",
 		"the contents of the workers' statements: the log has only their digests and signatures; check a bundle with gavel verify",
 		"that fewer than a majority of coordinators colluded: a majority could foresee draws and open sealed bids",
 	)
