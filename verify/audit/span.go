@@ -16,13 +16,14 @@ const bundleLeaves = 256
 type span struct {
 	tiles    *tlog.Reader
 	from, to uint64 // the range of leaves that are not read yet
-	// The span ends with the first epoch after the month. A clock may have jumped, so the span never ends before the epoch
-	// notBefore, which is the last epoch that the farm saved in the month. If notBefore is 0, the span ends with the log.
+	// The span ends with the first epoch whose time is at or after untilMillis, the end of the month. A clock may have jumped,
+	// so that epoch's number must also be at least notBefore, the last epoch that the farm saved in the month. If notBefore is
+	// 0, the span ends with the log.
 	untilMillis int64
 	notBefore   uint64
 }
 
-// read returns the leaves from an index to the end of its bundle.
+// read returns the leaves from the given index to the end of the log file that holds it, or to the end of the span.
 func (s *span) read(ctx context.Context, from uint64) (entries [][]byte, err error) {
 	for x, err := range s.tiles.Entries(ctx, from, min(s.to, (from/bundleLeaves+1)*bundleLeaves)) {
 		if err != nil {
@@ -33,7 +34,7 @@ func (s *span) read(ctx context.Context, from uint64) (entries [][]byte, err err
 	return entries, nil
 }
 
-// next is like tlog.Walk.Next.
+// next returns the next batch of leaves and the index of the first one, or io.EOF at the end of the span.
 func (s *span) next(ctx context.Context) (first uint64, entries [][]byte, err error) {
 	if first = s.from; first >= s.to {
 		return first, nil, io.EOF
@@ -43,7 +44,7 @@ func (s *span) next(ctx context.Context) (first uint64, entries [][]byte, err er
 	return first, entries, err
 }
 
-// cut returns the leaves that belong to the span. s may be nil.
+// cut drops the leaves after the span's last epoch, and ends the span there. A nil span keeps all leaves.
 func (s *span) cut(leaves []leaf) []leaf {
 	for i := 0; s != nil && s.notBefore > 0 && i < len(leaves); i++ {
 		if x := leaves[i].of; x != nil && x.Epoch != nil && x.Epoch.Number >= s.notBefore && x.Epoch.WallMillis >= s.untilMillis {

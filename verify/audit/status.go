@@ -11,13 +11,12 @@ import (
 	"gavel/verify/evidence"
 )
 
-// An event is a leaf that must also be in the status list: a key change, a withdrawal, a handover or a new roster.
+// An event is a leaf that must also be in the status list: a changed key or group key, a withdrawal or a new roster.
 type event struct {
 	index uint64
 	raw   []byte
 }
 
-// withdrawn counts the builds whose result was withdrawn.
 func (a *auditor) withdrawn() (n uint64) {
 	for _, e := range a.events {
 		if l, err := evidence.Read(e.raw); err == nil && l.Withdrawal != nil {
@@ -27,7 +26,6 @@ func (a *auditor) withdrawn() (n uint64) {
 	return n
 }
 
-// logged returns the events so far as evidence.Event values.
 func (a *auditor) logged() (out []evidence.Event) {
 	for _, e := range a.events {
 		out = append(out, evidence.Event{Leaf: e.index, Entry: e.raw})
@@ -35,8 +33,8 @@ func (a *auditor) logged() (out []evidence.Event) {
 	return out
 }
 
-// loadStatus reads the status list, if the log has one. It returns the log size that the list claims, so
-// that the walk can compute the root at that size.
+// loadStatus reads the status list, if the log has one. It returns the log size that the list claims, so that the audit can
+// compute the root hash at that size while it reads the leaves.
 func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err error) {
 	a.status, err = a.read(ctx, evidence.StatusPath, evidence.MaxStatusBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,7 +44,7 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 		a.report.deviateOutsideLeaves(evidence.StatusPath, want, got)
 		return 0, false, nil
 	}
-	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the audit would otherwise find this error only at its end
+	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // fail now, not after the whole log is read
 		return 0, false, unusable{err}
 	}
 	var claimed struct {
