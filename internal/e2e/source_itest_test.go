@@ -154,7 +154,7 @@ func checkPolicies(t *testing.T, summary, hello string) {
 			t.Fatal(err)
 		}
 		code, out, stderr := farmtest.Call(t.Context(), "verify", summary, hello, "--genesis", genesis, "--policy", path)
-		if says == "" && (code != client.ExitDone || !strings.Contains(out, "every rule of the policy is kept")) || says != "" && (code != client.ExitFailed || !strings.Contains(out+stderr, says)) {
+		if says == "" && (code != client.ExitDone || !strings.Contains(out, "every rule of the policy is met")) || says != "" && (code != client.ExitFailed || !strings.Contains(out+stderr, says)) {
 			t.Errorf("%s: exit status %d: %s%s", rules, code, out, stderr)
 		}
 		if says == "" { // a genesis that only lies beside the bundle names nobody

@@ -10,8 +10,8 @@ import (
 
 // Assurance says how well the file was checked. It means nothing if the report has failures.
 type Assurance struct {
-	// Confirmations is how many parties besides the first got the file. Contradictions is the size of the largest group that
-	// agrees on another result, or 0 if the transcript is missing.
+	// Confirmations is how many independent parties produced the file, not counting the first. Contradictions is the size of
+	// the largest group that agrees on another result, or 0 if the transcript is missing.
 	Confirmations  int `json:"confirmations"`
 	Contradictions int `json:"contradictions"`
 	// Machines counts the machines that produced the file, as the workers report them. It is 0 if unknown.
@@ -47,8 +47,8 @@ func (r *Report) Headline() string {
 	return "verified"
 }
 
-// Weaken records a reason outside the dossier why the file fails --strict, such as an unchecked input. brief completes the
-// headline "genuine, but …", and lacks is the full sentence. The headline keeps the first reason.
+// Weaken makes the file fail --strict for a reason found outside the dossier, such as an unchecked input. The argument brief
+// completes the headline "genuine, but …", and lacks is the full sentence. The headline keeps the first reason.
 func (r *Report) Weaken(brief, lacks string) {
 	r.notProven("that the file is right: %s", lacks)
 	if a := r.Assurance; a != nil && a.brief == "" {
@@ -56,7 +56,6 @@ func (r *Report) Weaken(brief, lacks string) {
 	}
 }
 
-// demandConfirmed adds a failure if the report is not Confirmed.
 func (r *Report) demandConfirmed() {
 	if r.Verified() && !r.Confirmed() {
 		r.fail("--strict: %s", r.Assurance.Lacks)
@@ -126,7 +125,7 @@ func (q *inquiry) missingPart() string {
 	return ""
 }
 
-// lacking describes an error of Assurance.Meets in two forms: a short one for the headline, and a full sentence.
+// lacking explains err, an error of Assurance.Meets, in two forms: a short one for the headline, and a full sentence.
 func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) {
 	switch {
 	case errors.Is(row, errEndsMissing):

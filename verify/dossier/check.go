@@ -23,20 +23,21 @@ import (
 
 // Files are the parts of a dossier. Only Bundle is required.
 type Files struct {
-	Artifact    [32]byte // SHA-256 of the file in question
+	Artifact    [32]byte // SHA-256 of the file to check
 	Bundle      []byte   // a Sigstore v0.3 bundle with a provenance or the summary
 	Summary     []byte   // the summary's bundle, if Bundle is a provenance
-	Provenances [][]byte // bundles of the workers that built
+	Provenances [][]byte // the provenance bundles of the workers that ran the build
 	Transcript  []byte   // canonical build.Transcript
 	Manifest    []byte   // canonical build.Manifest of the delivered result
 	Status      []byte   // a status list, as the log serves it
-	// Ends are candidates for a shift's ends file (FileEnds). Only a file with the attested digest is used.
+	// Ends are files that may be a shift's FileEnds, which says how each row ended. Only a file with the attested digest is
+	// used.
 	Ends [][]byte
 }
 
 // ErrUnusable says that nothing could be checked. Either the bundle is unreadable, or the caller named no genesis or
 // key to trust.
-var ErrUnusable = errors.New("not a usable dossier")
+var ErrUnusable = errors.New("the attestation cannot be checked")
 
 // inquiry is the state of one Check.
 type inquiry struct {
@@ -46,19 +47,19 @@ type inquiry struct {
 
 	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
 	status  *evidence.Status
-	asOf    *tlog.Opened // the signed note of the status list
+	asOf    *tlog.Opened // the status list's signed note, with its cosigners and their times
 	cluster [][]byte     // the cluster's first key, then the replacements in a checked status list
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
 	recipe  *attest.Recipe // a worker's provenance; may be nil
-	// bundleAt and summaryAt are the places of the two statements in the log; nil if not proven.
+	// bundleAt and summaryAt are the positions of the bundle and the summary in the log; nil if not proven.
 	bundleAt, summaryAt *Logged
-	// signed holds the keys of the workers that signed a verified provenance which the summary lists, by key id.
+	// signed maps key ids to the keys of workers whose provenance was verified and is listed in the summary.
 	signed map[ID][]byte
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
-	byRows     bool // the shift as a whole did not reproduce, so the file's own row decides
+	byRows     bool // the shift as a whole was not reproduced, so only the row that made the file is judged
 	// withdrawal says when and why the result was withdrawn. It is empty if the result was valid at Trust.AsOf.
 	withdrawal string
 	// whole is true if the check covers a whole build instead of one file. The caller then judges each action, so a FAILED
@@ -98,7 +99,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 		q.report.Log = q.summaryAt
 	}
 	if t.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
-		q.report.fail("no witness has signed for the file: checking witnesses needs the farm's genesis and a bundle with its log entry")
+		q.report.fail("the witnesses' signatures cannot be checked: that needs the farm's genesis and a bundle with its log entry")
 	}
 	q.judge()
 	q.ordered()
@@ -136,7 +137,7 @@ func (q *inquiry) openStatus() {
 	if r := members.Rosters().LastRecovery(); r != nil {
 		q.report.notProven("that the farm lost no record after %s, such as a withdrawal: you accept recovery %x, which may have dropped later records", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
 	} else if n := len(members.Rosters()); n > 0 {
-		q.report.proven("roster %d of the coordinators follows from the genesis: a majority of each roster signed the next", n)
+		q.report.proven("roster %d of the coordinators is authentic: from the genesis on, a majority of each roster signed the next roster", n)
 	}
 }
 
@@ -195,7 +196,7 @@ func (q *inquiry) openBundle() error {
 		return nil
 	}
 	b := q.bundle
-	// Without a genesis the only candidate was the key that the reader named.
+	// Without a genesis the cluster's keys are unknown, and the bundle was verified with the key that the reader named.
 	if b.Summary != nil && q.trust.Genesis != nil && !q.isClusterKey(b.PKIX) {
 		q.bundle = nil
 		q.report.fail("the bundle is a summary, but its signing key %s is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
@@ -322,7 +323,7 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	if v := q.members.Version(e.Size); v < uint64(len(q.members.Rosters())) {
 		q.report.notProven("that the present coordinators have %s in their log: roster %d signed its checkpoint, and the members have changed since", what, v)
 	} else if g := q.trust.Genesis; v == 0 && len(g.Coordinators) == 1 && !g.Simulated {
-		q.report.notProven("that the farm still had only its first coordinator when %s was logged: name a recent status list with --status", what)
+		q.report.notProven("that no coordinator had joined the farm when %s was logged: the genesis lists only one. Name a recent status list with --status", what)
 	}
 	if len(q.trust.Witnesses) > 0 && len(opened.Witnesses) == 0 {
 		q.report.notProven("that any witness saw the log with %s: none of the %d named witnesses cosigned its checkpoint, and no witness was required", what, len(q.trust.Witnesses))
@@ -407,12 +408,12 @@ func (q *inquiry) ordered() {
 	}
 }
 
-// groupKeys returns the group keys that the reader trusts, and their successors by handover. If the reader names no
-// key, groupKeys starts from the summary's key, unchecked.
+// groupKeys returns the group keys that the reader trusts, and the keys that replaced them according to the status list. If
+// the reader names no key, groupKeys starts from the summary's key, unchecked.
 func (q *inquiry) groupKeys() [][96]byte {
 	s := q.summary.Summary
 	switch {
-	case len(q.trust.GroupKeys) == 0 && q.status != nil: // a later group of coordinators may certify the builds of a group that was lost
+	case len(q.trust.GroupKeys) == 0 && q.status != nil: // if a group key was lost, a later group key may have certified the build
 		return q.members.GroupKeys(q.status, s.GroupKey)
 	case len(q.trust.GroupKeys) == 0:
 		return [][96]byte{s.GroupKey}
@@ -421,7 +422,7 @@ func (q *inquiry) groupKeys() [][96]byte {
 	}
 	known := q.members.GroupKeys(q.status, q.trust.GroupKeys...)
 	if slices.Contains(known, s.GroupKey) && !slices.Contains(q.trust.GroupKeys, s.GroupKey) {
-		q.report.proven("the group key %x… follows from the trusted group key: each group key signed the next one", s.GroupKey[:8])
+		q.report.proven("the group key %x… is a successor of the trusted group key: each group key signed the next one", s.GroupKey[:8])
 	}
 	return known
 }
@@ -477,7 +478,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 	}
 }
 
-// remarks lists the facts that no check of a dossier can prove.
+// remarks adds to the report the general limits of the check, such as that the file may still be harmful.
 func (q *inquiry) remarks() {
 	if q.trust.Genesis != nil && !q.trust.Pinned {
 		q.report.notProven("that the genesis belongs to the farm you mean: compare its cluster id %x with the id that you know", q.trust.Genesis.Digest())

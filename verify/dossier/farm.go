@@ -20,7 +20,7 @@ type Farm struct {
 	// Status is the checked status list. SignedAt is when a majority had signed it, or zero if the signatures have no date.
 	Status   *evidence.Status
 	SignedAt time.Time
-	// Recovery is the newest recovery in the status list, or nil. It is one of Trust.Recoveries.
+	// Recovery is the farm's latest disaster recovery in the status list, or nil. Its id is in Trust.Recoveries.
 	Recovery *build.Roster
 
 	opened      inquiry
@@ -64,12 +64,12 @@ type Build struct {
 	Transcript *build.Transcript // nil if Report has failures
 
 	summary                 *attest.Summary
-	assurance               assurance.Assurance // of the whole result
+	assurance               assurance.Assurance // how well the whole build was checked, not a single row
 	shortcoming, withdrawal string
 }
 
-// Check checks the evidence of a build. files must have Summary, Transcript and Manifest. All Provenances must be
-// valid.
+// Check checks the evidence of a build. Summary, Transcript and Manifest must be set in files. An invalid entry in
+// files.Provenances is a failure.
 func (f *Farm) Check(id ID, files *Files) *Build {
 	q, own, status := f.opened, *files, *f.Status
 	status.Events = slices.Concat(f.others, f.withdrawals[id])
@@ -124,9 +124,9 @@ func (q *inquiry) openNamed() {
 	}
 }
 
-// Standing returns how well one row of a shift was checked, or the whole build if row is -1. It also returns the evidence
-// for a policy, without commit and packages. It returns an error if the farm does not vouch for the result. It ignores the
-// row's exit status.
+// Standing returns how well one row of a shift was checked, or the whole build if row is -1. It ignores the row's exit
+// status. It also returns the evidence for a policy check, which lacks the source commit and the packages. It returns an
+// error if the result was withdrawn, or if the summary says FAILED and the row was not reproduced on its own.
 func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
 	record, e := &b.Transcript.Build, b.Report.evidence
 	a, byRow := b.assurance, false
@@ -161,7 +161,7 @@ func (b *Build) agreeOn(row int, e *policy.Evidence) {
 		}
 		party := policy.Party{Domain: a.Domain, Operator: worker.Operator}
 		if at := slices.IndexFunc(whole, func(p policy.Party) bool { return p.Domain == a.Domain }); at >= 0 {
-			party = whole[at] // this entry also has the key, if the party's provenance was checked
+			party = whole[at] // reuse the whole build's entry, which has the party's key if its provenance was checked
 		}
 		e.Agreed, e.Hosts[party] = append(e.Agreed, party), worker.Host.String()
 	}

@@ -12,7 +12,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// Given describes a check of files that are not in a directory, such as files that a user has opened in a browser.
+// Given holds the inputs of a check whose files are not in a directory, such as files that a user has opened in a browser.
 type Given struct {
 	// Parts are the files by name. Files that are not part of a dossier are not read.
 	Parts  map[string]io.ReaderAt
@@ -21,7 +21,7 @@ type Given struct {
 	// File is the file to check. If it is nil, the bundle's first subject is checked, and the report says so.
 	File    io.Reader
 	Cluster *ID // the farm that the reader trusts, or nil
-	// Recoveries has the same meaning as Trust.Recoveries.
+	// Recoveries are the ids of the farm's disaster recoveries that the reader accepts.
 	Recoveries []ID
 	Build      *ID // the build that the dossier must describe, or nil
 }

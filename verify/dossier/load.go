@@ -19,19 +19,19 @@ import (
 // File names of a dossier's parts in their directory.
 const (
 	FileSummary     = "summary.sigstore.json" // the verification summary as a bundle
-	FileEnvelope    = "summary.vsa.dsse.json" // the same as raw DSSE
+	FileEnvelope    = "summary.vsa.dsse.json" // the verification summary as a bare DSSE envelope
 	FileTranscript  = "transcript"
 	FileManifest    = "manifest"
 	FileStatus      = "status.json"
 	FileGenesis     = "genesis"
-	FileTrustedRoot = "trusted_root.json" // for cosign
+	FileTrustedRoot = "trusted_root.json" // the trusted root that cosign needs
 	FileClusterKey  = "cluster.pub"
 	FileEnds        = attest.EndsSubject // says how each row of a shift ended
 	BundleSuffix    = ".sigstore.json"
 )
 
-// maxPartBytes limits each part, maxProvenances the number of provenance bundles, and
-// maxBesideBytes their total size, because they are held in memory.
+// These limits exist because the parts are held in memory. maxPartBytes limits the size of each part. maxProvenances limits
+// the number of provenance bundles, and maxBesideBytes limits their total size.
 const (
 	maxPartBytes   = attest.MaxBundleBytes
 	maxProvenances = 256
@@ -100,7 +100,7 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 	return ReadGenesis(genesis)
 }
 
-// endsAbove looks for the ends files of shifts in the directories above a downloaded file, and returns their contents.
+// endsAbove returns the contents of the FileEnds files in the directories above a downloaded file.
 func endsAbove(file string) (found [][]byte) {
 	abs, err := filepath.Abs(file)
 	if err != nil {

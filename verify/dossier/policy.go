@@ -25,17 +25,17 @@ func (r *Report) Hold(p *policy.Policy, now time.Time) {
 		r.fail("the policy's %s", v)
 	}
 	if len(r.Violations) == 0 {
-		r.proven("every rule of the policy is kept")
+		r.proven("every rule of the policy is met")
 	}
 }
 
 // evidence converts the check's findings to the input of a policy.
 func (q *inquiry) evidence() policy.Evidence {
-	// A builder's key that the reader named vouches only for that builder's provenance, not for a summary.
+	// If the reader named a builder's key, that key authenticates only the builder's provenance, not a summary.
 	q.report.named = q.trust.Pinned || len(q.trust.Key) > 0 && (q.summary == nil || bytes.Equal(q.summary.PKIX, q.trust.Key))
 	e := policy.Evidence{Simulated: q.report.Simulated, Warm: map[policy.Party]bool{}}
-	// The genesis lists the coordinators, so an unconfirmed genesis proves nothing about the log. The summary itself must be
-	// in the log. It is not enough that a provenance which it lists is logged.
+	// The log counts only if the reader confirmed the genesis, because the genesis lists the coordinators that sign the log.
+	// The summary itself must be in the log: a logged provenance is not enough.
 	if b, s := q.bundleAt, q.summaryAt; b != nil && s != nil && q.trust.Pinned {
 		e.Logged, e.Cosigners, e.Witnesses = true, both(b.Cosigners, s.Cosigners), both(b.Witnesses, s.Witnesses)
 	}
@@ -74,7 +74,7 @@ func (q *inquiry) evidence() policy.Evidence {
 	return e
 }
 
-// state adds a provenance's source and dependencies to the evidence, because a summary has neither. r may be nil.
+// state adds the source and dependencies of the provenance r to e, because a summary has neither. r may be nil.
 func state(e *policy.Evidence, r *attest.Recipe) {
 	if r == nil {
 		return

@@ -144,7 +144,7 @@ func TestPolicies(t *testing.T) {
 		r.Hold(p, settled.Add(time.Minute))
 		switch {
 		case c.breaks == "":
-			if !r.Verified() || !said(r.Proven, "every rule of the policy is kept") {
+			if !r.Verified() || !said(r.Proven, "every rule of the policy is met") {
 				t.Errorf("%s: %v", c.what, r.Failures)
 			}
 		case len(r.Failures) != 1 || !strings.HasPrefix(r.Failures[0], c.breaks):

@@ -14,8 +14,8 @@ import (
 type Report struct {
 	SHA256   string   `json:"sha256"` // the file's digest, in hex
 	Subjects []string `json:"subjects"`
-	Build    string   `json:"build,omitempty"`   // hex
-	Cluster  string   `json:"cluster,omitempty"` // hex
+	Build    string   `json:"build,omitempty"`   // the build id, in hex
+	Cluster  string   `json:"cluster,omitempty"` // the cluster id, in hex
 	Verdict  string   `json:"verdict,omitempty"`
 	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
 	// Account is the name of the account that ordered the build, and so chose its command. Only the transcript shows it.
@@ -28,7 +28,7 @@ type Report struct {
 	Validators int    `json:"validators"` // number of validators requested
 	Eligible   int    `json:"eligible"`   // number of parties from which the validators were drawn
 	Simulated  bool   `json:"simulated"`
-	// Guessable says that the file's command produced no output bytes, so rebuilds prove little.
+	// Guessable says that the file's command produced no output bytes, so a validator could guess the result without building.
 	Guessable bool `json:"guessable,omitempty"`
 	// Assurance says how well the file was checked; nil if the bundle is invalid.
 	Assurance *Assurance `json:"assurance,omitempty"`
@@ -40,7 +40,7 @@ type Report struct {
 	Bundle *attest.Report `json:"-"`
 	// BundleBytes is the content of the bundle file, if a Request read it.
 	BundleBytes []byte `json:"-"`
-	// WallMillis is the leader's clock when the build settled; 0 where unknown.
+	// WallMillis is when the build settled, in Unix milliseconds by the Raft leader's clock; 0 if unknown.
 	WallMillis int64 `json:"wall_millis,string"`
 	// Violations are the broken rules of a policy; Hold sets them.
 	Violations []policy.Violation `json:"violations,omitempty"`
@@ -85,7 +85,7 @@ func (r *Report) fail(format string, args ...any) {
 	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
-// failAs is fail for a failure of a known kind.
+// failAs adds a failure to the report, and marks the failure with its kind.
 func (r *Report) failAs(kind failure.Kind, format string, args ...any) {
 	r.fail(format, args...)
 	failure.Mark(r, r.Failures[len(r.Failures)-1], kind)

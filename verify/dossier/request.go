@@ -23,7 +23,7 @@ import (
 
 // BadRequest is an error in a request. Nothing was checked.
 type BadRequest struct {
-	// Malformed means that the request itself is wrong. Otherwise a file that it names cannot be read.
+	// Malformed is true if the request itself is wrong, and false if a file that the request names cannot be read.
 	Malformed bool
 	Err       error
 }
@@ -48,18 +48,18 @@ const (
 // Request holds the command-line options of a check. An empty field was not given.
 type Request struct {
 	Bundle, File string
-	Key          string // public key in PEM
+	Key          string // path of the signer's public key, in PEM
 	Genesis      string
-	Cluster      string   // id in hex
-	GroupKey     string   // in hex
+	Cluster      string   // the expected cluster id, in hex
+	GroupKey     string   // the beacon's group key, in hex
 	With         string   // directory of the other parts; empty means the bundle's directory
-	Status       string   // a status list to read in place of the one in With
+	Status       string   // path of a status list that replaces the dossier's own
 	Alone        bool     // do not read other parts
 	Policy       string   // file with a policy
-	AsOf         string   // a date, or RFC 3339
-	Witnesses    []string // NAME=KEY
+	AsOf         string   // when the result must have been valid: a date, or an RFC 3339 time
+	Witnesses    []string // the trusted witnesses, each as NAME=KEY
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
-	Recoveries   []ID     // the same as Trust.Recoveries
+	Recoveries   []ID     // ids of the farm's disaster recoveries that the reader accepts
 	Strict       bool     // fail unless the report is Confirmed
 	// MoreStatus and MorePolicies are further files in addition to Status and Policy. All of them are applied.
 	MoreStatus, MorePolicies []string
@@ -165,7 +165,7 @@ func (r *Request) check() (*Report, error) {
 	return report, nil
 }
 
-// Demands holds the contents of the files that a request names. It is for checks that get their evidence from another place
+// Demands holds the contents of the files that a request names. It is for callers that check evidence from a source other
 // than a dossier.
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
@@ -213,7 +213,6 @@ func (r *Request) cluster() (*ID, error) {
 	return (*ID)(&id), nil
 }
 
-// given returns all paths that were given for a repeatable flag.
 func given(first string, more []string) []string {
 	if first == "" {
 		return more
@@ -235,7 +234,7 @@ func (r *Request) statusLists() (lists [][]byte, _ error) {
 	return lists, nil
 }
 
-// policy returns all policies combined, or nil. witnesses is true if a policy sets a number of witnesses.
+// policy combines the request's policies, or returns nil. The result witnesses is true if a policy sets a witness quorum.
 func (r *Request) policy() (_ *policy.Policy, witnesses bool, _ error) {
 	var each []*policy.Policy
 	for _, path := range given(r.Policy, r.MorePolicies) {
@@ -362,8 +361,8 @@ func (r *Request) hold(report *Report, rules *policy.Policy, files *Files, asOf 
 	}
 }
 
-// lacking returns the options that the user must add, if rules failed because the farm's record of the build is
-// missing.
+// lacking returns the options that the user must add, if policy rules failed because the summary, the transcript or a
+// trusted genesis is missing.
 func (r *Request) lacking(report *Report, files *Files) (give []string) {
 	broken := func(rules ...string) bool {
 		return slices.ContainsFunc(report.Violations, func(v policy.Violation) bool { return slices.Contains(rules, v.Rule) })

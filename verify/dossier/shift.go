@@ -47,8 +47,8 @@ func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report
 var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
 	" says which command. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
 
-// rowFault returns an error if the file comes from a shift, and no successful row made it. files lists the result's
-// files, and names are this file's names in that list.
+// rowFault returns an error if the checked file comes from a shift, and no successful row made it. The argument files lists
+// the result's files, and names holds the checked file's names in that list.
 func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	digest, isShift := attest.ShiftEnds(files)
 	var ends attest.Ends
@@ -56,7 +56,7 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 		ends = q.summary.Summary.Ends
 	}
 	other := ends == "" && q.recipe != nil && len(q.recipe.Argv) > 0 && q.recipe.Argv[0] != attest.ShiftCommand
-	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // the ends file belongs to no row
+	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // no row makes the file FileEnds
 		return nil
 	}
 	if ends = attest.FindEnds(digest, append(slices.Clip(q.files.Ends), []byte(ends))...); ends == "" {
@@ -72,8 +72,8 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	return fmt.Errorf("the file comes from the failed command of row %d of the shift", row)
 }
 
-// rowReproduced reports whether other machines reproduced the file's row, although the whole shift did not reproduce.
-// If so, it puts the row's verdict into a. It needs both the transcript and the manifest.
+// rowReproduced reports whether other machines reproduced the file's row, although they did not reproduce the whole shift.
+// If so, it sets a.Verdict and the counts from that row. It needs both the transcript and the manifest.
 func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	if !q.recomputed || len(q.files.Manifest) == 0 {
 		return false
@@ -86,7 +86,7 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 		}
 		of := b.RowAssurance(row)
 		a.Verdict, a.Confirmations, a.Contradictions = of.Verdict, of.Confirmations, of.Contradictions
-		q.report.proven("the summary says FAILED because other rows of the shift differ: the digest of row %d was %s", row, assurance.ReproducedBy(of.Confirmations))
+		q.report.proven("the summary says FAILED because workers got different results for other rows of the shift: the digest of row %d was %s", row, assurance.ReproducedBy(of.Confirmations))
 		q.report.notProven("that this digest matches the row's files: only the coordinators compared them, when they stored the result")
 		return true
 	}
@@ -104,7 +104,7 @@ func (q *inquiry) guessed() {
 	}
 }
 
-// tests warns that test reports were not compared, if the build is a test or a shift with a test.
+// tests adds a warning that test reports were not compared, if the build is a test or a shift with a test.
 func (q *inquiry) tests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
 		q.report.notProven("anything about the reports of a test in this build: only its exit status was compared")

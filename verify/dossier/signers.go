@@ -45,12 +45,11 @@ func likely(candidates [][]byte, bundle []byte) [][]byte {
 	return candidates[:min(len(candidates), maxTried)]
 }
 
-// statements checks the provenances in the dossier.
 func (q *inquiry) statements() {
 	if q.summary == nil {
 		return
 	}
-	if b := q.bundle; b != nil && b != q.summary && len(q.report.Failures) == 0 { // openSummary found the bundle among the summary's inputs
+	if b := q.bundle; b != nil && b != q.summary && len(q.report.Failures) == 0 { // openSummary checked that the summary lists the bundle
 		q.signed = map[ID][]byte{keys.ID(b.PKIX): b.PKIX}
 	}
 	if q.record == nil {
@@ -58,7 +57,7 @@ func (q *inquiry) statements() {
 	}
 	t, s := q.record.Transcript, q.summary.Summary
 	all := t.Build.Agreeing()
-	agreeing := map[[32]byte][]*build.Attempt{} // by the key's id
+	agreeing := map[[32]byte][]*build.Attempt{} // the agreeing attempts, by the id of the worker's key
 	for _, i := range all {
 		a := &t.Build.Attempts[i]
 		if p, ok := t.Party(a.Worker); ok {

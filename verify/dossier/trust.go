@@ -26,7 +26,7 @@ type Trust struct {
 	GroupKeys     [][96]byte
 	Witnesses     []tlog.Cosigner
 	WitnessQuorum int
-	// Recoveries are the ids of the farm's recoveries that the reader accepts.
+	// Recoveries are the ids of the farm's disaster recoveries that the reader accepts.
 	Recoveries []ID
 	// AsOf is the time at which the result must have been valid. Zero means the latest time that the files cover.
 	AsOf time.Time
@@ -44,7 +44,7 @@ func (t *Trust) pin(cluster string) (failed *Report) {
 	return nil
 }
 
-// usable returns an error if t is invalid, so that no dossier could pass.
+// usable returns an error if t is invalid, because no dossier could then pass.
 func (t *Trust) usable() error {
 	if t.WitnessQuorum < 0 || t.WitnessQuorum > len(t.Witnesses) {
 		return fmt.Errorf("%w: the witness quorum is %d, but %d witnesses are named: the quorum must be between 0 and the number of witnesses", ErrUnusable, t.WitnessQuorum, len(t.Witnesses))

@@ -27,7 +27,6 @@ func (q *inquiry) stoodBy(r *attest.Report) {
 	q.refuseFailed(r)
 }
 
-// refuseFailed reports a failure if the summary says FAILED.
 func (q *inquiry) refuseFailed(r *attest.Report) {
 	if r.Failed() {
 		why := ""
@@ -41,7 +40,7 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 // standing adds to the report whether the result was withdrawn or a signer's key was revoked.
 func (q *inquiry) standing() {
 	if q.status == nil {
-		q.report.notProven("that the result was not withdrawn and no key revoked since: no status list was given")
+		q.report.notProven("that the result was not withdrawn and no signing key was revoked: no status list was given")
 		return
 	}
 	when := q.asOf
@@ -74,8 +73,8 @@ func (q *inquiry) standing() {
 	q.revocations(stands)
 }
 
-// statusTime returns the date of the status list: the latest time such that a majority of coordinators signed at or after
-// it. So a minority cannot make an old list look newer by signing it again.
+// statusTime returns the date of the status list: the oldest time among the newest signatures that form a majority. A
+// minority of coordinators therefore cannot make an old list look newer by signing it again.
 func (q *inquiry) statusTime() (unix int64, dated bool) {
 	var times []int64
 	for _, name := range q.asOf.Cosigners {
