@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ID names builds, transcripts and states.
+// ID is the digest that identifies a build, a transcript or a state.
 type ID = build.ID
 
 // The types of JSON leaves.
@@ -34,8 +34,8 @@ type Epoch struct {
 	First      uint64 `json:"first,string"`
 	Last       uint64 `json:"last,string"`
 	Entries    uint64 `json:"entries,string"`
-	Before     Hex    `json:"before"` // the chain before the first entry
-	Chain      Hex    `json:"chain"`  // the chain after the last entry
+	Before     Hex    `json:"before"` // the chain's hash before the first entry
+	Chain      Hex    `json:"chain"`  // the chain's hash after the last entry
 	State      Hex    `json:"state"`  // the state hash after the last entry
 	FarmMillis int64  `json:"farm_millis,string"`
 	WallMillis int64  `json:"wall_millis,string"`
@@ -83,7 +83,7 @@ type Key struct {
 	Account    Hex       `json:"account"`
 	Role       string    `json:"role"`
 	OldKey     HexString `json:"old_key"`
-	NewKey     HexString `json:"new_key"` // empty if it was revoked
+	NewKey     HexString `json:"new_key"` // empty if the old key was revoked
 	Revoked    bool      `json:"revoked"`
 	Reason     string    `json:"reason"`
 	By         Hex       `json:"by"` // the account that sent the command
@@ -105,13 +105,13 @@ func KeyLeaf(i *raftfsm.KeyItem) ([]byte, error) {
 type Withdrawal struct {
 	Type       string `json:"type"`
 	Build      Hex    `json:"build"`
-	Transcript Hex    `json:"transcript"` // the build's transcript
+	Transcript Hex    `json:"transcript"` // digest of the build's transcript
 	Result     Hex    `json:"result"`     // the delivered result
 	Challenge  Hex    `json:"challenge"`  // the build that refuted the result
 	Found      Hex    `json:"found"`      // the result that the challenge's panel found instead
-	Panel      Hex    `json:"panel"`      // transcript of the challenge
+	Panel      Hex    `json:"panel"`      // digest of the challenge's transcript
 	Reason     string `json:"reason"`
-	Number     uint64 `json:"number,string"` // counts withdrawals, from 1
+	Number     uint64 `json:"number,string"` // the withdrawal's sequence number, from 1
 	Chain      Hex    `json:"chain"`         // a hash chain over all withdrawals
 	Index      uint64 `json:"index,string"`
 	FarmMillis int64  `json:"farm_millis,string"`
@@ -206,7 +206,6 @@ func (h *HexString) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// canonical returns v as RFC 8785 JSON.
 func canonical(v any) ([]byte, error) {
 	plain, err := json.Marshal(v)
 	if err != nil {
