@@ -34,7 +34,7 @@ func All(policies ...*Policy) (*Policy, error) {
 		}
 	}
 	for i := range all.more {
-		if all.Workflow != nil && all.more[i].ToolInputs == nil { // the workflow's CI job is responsible for the tool inputs
+		if all.Workflow != nil && all.more[i].ToolInputs == nil { // the CI job is trusted with tool inputs, so allow all of them
 			all.more[i].ToolInputs = []Input{{Pattern: "*"}}
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"gavel/internal/assurance"
 )
 
-// Party is an operator or machine that got the result under check.
+// Party is an operator or machine that produced the result that is being checked.
 type Party struct {
-	Domain   string // operator or machine that counts as one party
+	Domain   string // name of the independent party: an operator or a machine
 	Operator string
 	// Key is the SHA-256 of the party's public key in PKIX DER. It is set only if the party's
 	// signature on the result was checked.
@@ -43,8 +43,8 @@ type Evidence struct {
 	WallMillis int64 // time of settlement, or else of the build, in Unix milliseconds; 0 if unknown
 	NowMillis  int64 // the reader's clock
 
-	// Logged is true if the statement was proven to be in the log, under a checkpoint signed by the log's key, Cosigners and
-	// Witnesses.
+	// Logged is true if the statement was proven to be in the log. Cosigners and Witnesses name the coordinators and witnesses
+	// that signed the checkpoint, in addition to the log's key.
 	Logged               bool
 	Cosigners, Witnesses []string
 	// Recomputed says that the draw and the verdict were recomputed from a transcript that the group key has certified.
@@ -96,7 +96,7 @@ func (c *checker) violated(rule, format string, args ...any) {
 	c.found = append(c.found, Violation{rule, fmt.Sprintf(format, args...)})
 }
 
-// count keeps only the parties whose keys are allowed.
+// count keeps only the parties that signed with a key that the policy allows.
 func (c *checker) count() {
 	if c.policy.Builders == nil {
 		c.parties = c.evidence.Agreed
@@ -159,7 +159,7 @@ func (c *checker) agreement() {
 		if len(c.apart()) < len(c.parties) {
 			once = ": workers that share a machine count once"
 		}
-		// Only the count matters here, because the verdict has a rule of its own.
+		// The verdict is set to a passing one here, because the "verdicts" rule checks the real verdict.
 		counted := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: max(0, len(domains)-1)}
 		if !e.Summarised {
 			c.violated("min_validators", "the policy requires %d independent rebuilds, but only the cluster's verification summary can show them, and it is missing", p.MinValidators)
@@ -177,7 +177,7 @@ func (c *checker) agreement() {
 	}
 }
 
-// maxNamed limits how many names a sentence lists.
+// maxNamed limits how many names a violation's message lists.
 const maxNamed = 8
 
 func named(list []string) string {

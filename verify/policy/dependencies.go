@@ -18,7 +18,7 @@ type Package struct {
 type Allowed struct {
 	// URL is a package URL. A URL without a version matches all versions. A final * matches any remaining text.
 	URL string
-	// SHA256 is the file's digest; nil allows any.
+	// SHA256 is the required digest of the package's file; nil allows any digest.
 	SHA256 *[32]byte
 }
 

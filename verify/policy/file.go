@@ -22,18 +22,18 @@ const Type = "gavel.policy/v1"
 
 // Policy is a set of rules; Parse reads it from a file.
 type Policy struct {
-	MinValidators int // independent parties besides the first that got the result
-	MinOperators  int // distinct operators among all parties that got the result
+	MinValidators int // how many independent parties must have reproduced the result
+	MinOperators  int // how many distinct operators must have produced the result
 	DomainKind    string
 	Images        []string
 	Repositories  []string
-	Dependencies  []Allowed  // nil for any; empty for none
-	ToolInputs    []Input    // allowed tool inputs in a file's proof; none unless listed
-	Workflow      *Workflow  // the CI job that must have built a release without a recipe
-	Builders      [][32]byte // SHA-256 of keys in PKIX DER
+	Dependencies  []Allowed  // the allowed packages; nil allows all, and an empty list allows none
+	ToolInputs    []Input    // the inputs in a proof that a build tool may write or fetch itself; nil allows none
+	Workflow      *Workflow  // the CI job that must have built a release, if the release has no recipe
+	Builders      [][32]byte // the allowed worker keys, each as the SHA-256 of its PKIX DER
 	Clusters      [][32]byte
 	MaxAgeMillis  int64
-	Verdicts      []string // nil for defaultVerdicts
+	Verdicts      []string // the allowed verdicts; nil means defaultVerdicts
 	Simulated     bool
 	LogQuorum     int
 	Witnesses     int

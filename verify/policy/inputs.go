@@ -12,7 +12,7 @@ import (
 type Input struct {
 	// Pattern is a path in which * matches any characters, including slashes.
 	Pattern string
-	// SHA256 is the file's digest; nil allows any.
+	// SHA256 is the required digest of the file; nil allows any digest.
 	SHA256 *[32]byte
 }
 
@@ -49,7 +49,7 @@ func (p *Policy) AllowsToolInput(path string, sha256 [32]byte) bool {
 }
 
 // Pins reports whether an entry of tool_inputs has a file's digest and matches its path. byPath is true if the entry names
-// exactly that path. If policies were combined, one must pin the file and all must allow it.
+// exactly that path. If policies were combined, one policy must have such an entry, and all must allow the file.
 func (p *Policy) Pins(path string, sha256 [32]byte) (pinned, byPath bool) {
 	for _, one := range p.each() {
 		for _, in := range one.ToolInputs {

@@ -8,7 +8,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// ReleaseFarm is a farm that must have built a release. If Account is zero, the commit names the account.
+// ReleaseFarm is a farm that must have built a release. If Account is zero, the account that the commit names is used.
 type ReleaseFarm struct{ Cluster, Account [32]byte }
 
 // parseReleaseFarms reads CLUSTER or CLUSTER/ACCOUNT.
@@ -36,6 +36,6 @@ func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
 // removes the rule from the policy, and applies the rule itself.
 func (c *checker) releaseFarms() {
 	if c.policy.ReleaseFarms != nil {
-		c.violated("release_farms", "only gavel verify --release can apply this rule, for a commit with a gavel.toml")
+		c.violated("release_farms", "only gavel verify --release can apply this rule, and the release's commit must have a gavel.toml")
 	}
 }

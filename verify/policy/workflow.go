@@ -8,7 +8,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// Workflow names the CI jobs that may release a file. It replaces a recipe, for tools such as Bazel.
+// Workflow names the CI jobs that may release a file. It is used in place of a recipe for files built by tools such as
+// Bazel.
 type Workflow struct {
 	Repository string // the repository's URL, without .git
 	Ref        string // a tag pattern that begins with refs/tags/
@@ -25,7 +26,7 @@ func (f *written) workflow() (*Workflow, error) {
 	case err != nil || u.Scheme == "" || u.Host == "" || u.Path == "":
 		return nil, typed.At("release_repository", "is %q, want a URL such as https://github.com/acme/app; %s", f.ReleaseRepository, together)
 	case !strings.HasPrefix(w.Ref, "refs/tags/") || w.Ref == "refs/tags/":
-		return nil, typed.At("release_ref", "is %q, want tags such as refs/tags/v*; %s", w.Ref, together)
+		return nil, typed.At("release_ref", "is %q, want a tag pattern such as refs/tags/v*; %s", w.Ref, together)
 	case !fs.ValidPath(w.Path) || w.Path == "." || strings.Contains(w.Path, "*"):
 		return nil, typed.At("release_workflow", "is %q, want a path such as .github/workflows/release.yml; %s", w.Path, together)
 	}
