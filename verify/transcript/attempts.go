@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// at is an attempt with its index in the record.
+// The type at pairs an attempt with its index in Build.Attempts.
 type at struct {
 	*build.Attempt
 	index int
@@ -39,15 +39,15 @@ func (a at) limited() bool {
 	return a.Opening.Summary.Status == build.StatusTimeout || a.Opening.Summary.Status == build.StatusOOM
 }
 
-// sorted groups a build's attempts by role. Each group is in the order of assignment.
+// The type sorted groups a build's attempts by role. Each group is in the order of assignment.
 type sorted struct {
 	builders []at // seat 0 of the first round: builders that failed, then the winner
 	seats    []at // the validators of the first round
 	rechecks []at
 	panel    []at
 	kin      []at // seats on the second panel, which asks workers of one kind (PROTOCOL 8.3)
-	late     int  // how many of the last seats were filled after the permutation was used up (since rules version 10)
-	winner   *at  // the builder that committed, or was stopped
+	late     int  // how many of the last seats were filled after the drawn list of workers ran out (since rules version 10)
+	winner   *at  // the last builder, if it committed to a result or the build was cancelled while it ran
 }
 
 // sortAttempts groups the attempts by round and seat, and applies the checks that are common to all attempts.
@@ -88,7 +88,7 @@ func (j *judge) sortAttempts() {
 		if i+1 < len(j.attempts.builders) {
 			expect(j, a.field("State"), build.AttemptSilent, a.State)
 		} else if a.State != build.AttemptSilent && !a.committed() && !j.stopped() {
-			j.deviate(a.field("State"), "a builder that went silent or committed to a result", stateName(a.State))
+			j.deviate(a.field("State"), "a builder that stopped answering, gave up, or committed to a result", stateName(a.State))
 		}
 	}
 	j.leftOut()
@@ -97,7 +97,7 @@ func (j *judge) sortAttempts() {
 	}
 }
 
-// chronological checks the order of two attempts: builders, seats, rechecks, then the panel.
+// chronological checks that two consecutive attempts are in the order: builders, validators, rechecks, panel.
 func (j *judge) chronological(before, a at) {
 	stage := func(a at) int {
 		if a.Round == build.RoundFirst && a.Seat > 0 {
@@ -127,7 +127,7 @@ func (j *judge) attempt(a at) {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent, build.AttemptReleased:
 	case build.AttemptLimited:
 		if !j.has(build.RuleLimitedRunsSetAside) || a.Round != build.RoundFirst || a.Seat == 0 || !a.limited() {
-			j.deviate(a.field("State"), "another state, because only a validator whose run hit a limit can be limited (since rules version 6)", stateName(a.State))
+			j.deviate(a.field("State"), "another state, because the state limited is only for a validator whose run hit a limit (since rules version 6)", stateName(a.State))
 		}
 	default:
 		j.deviate(a.field("State"), "a final state, because the build has settled", stateName(a.State))
@@ -159,8 +159,8 @@ func (j *judge) attempt(a at) {
 	}
 }
 
-// opening recomputes a commitment from its opening: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce). Any
-// findings, row digests, side outputs and times are hashed into the nonce.
+// opening recomputes a commitment from the revealed values: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce).
+// Any findings, row digests, side outputs and times are hashed into the nonce.
 func (j *judge) opening(a at) {
 	o := &a.Opening
 	nonce := o.Nonce
@@ -199,7 +199,7 @@ func (j *judge) opening(a at) {
 	want := wire.NewHasher("commit").Fixed(j.t.Cluster).Fixed(a.result()).Fixed(a.Worker).Fixed(j.b.ID).Fixed(nonce).Sum()
 	expect(j, a.field("Commitment"), want, a.Commitment)
 	if len(o.Signature) == 0 {
-		j.notProven("that %s attested its result: its opening carries no signature", j.who(a.Worker))
+		j.notProven("that %s attested its result: it revealed the result without a signature", j.who(a.Worker))
 	}
 }
 
@@ -212,7 +212,6 @@ func (j *judge) openings() (n int) {
 	return n
 }
 
-// who returns a participant's name, or the beginning of its id.
 func (j *judge) who(id [32]byte) string {
 	for i := range j.t.Parties {
 		if p := &j.t.Parties[i]; p.ID == id && p.Name != "" {

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// award is one award of the build's last auction.
+// An award gives the build to one bidder of the last auction. If that bidder fails, another award may follow.
 type award struct {
 	bid       int // index of the winning bid
 	attempt   at
@@ -81,7 +81,7 @@ func (j *judge) unauctioned(price escrow.Credits) {
 	expect(j, "Build.Winner", 0, b.Winner)
 	expect(j, "Build.Price", price, b.Price)
 	if j.t.Pool.Lane == build.LaneLease && b.AuctionNumber > 0 {
-		return // Earner may be set by an earlier auction
+		return // an earlier auction may have set Build.Earner
 	}
 	expect(j, "Build.Earner", [32]byte{}, b.Earner)
 }
@@ -228,7 +228,6 @@ func (j *judge) splitAwards() {
 	}
 }
 
-// scored is an opened bid with the values by which it is ranked.
 type scored struct {
 	index  int
 	domain string
@@ -259,7 +258,8 @@ func (j *judge) ranking() []scored {
 }
 
 // clear recomputes the awards in order. Bids that rank above a winner's bid were skipped, and the record marks them only for
-// the last award. The reference is the best lower-ranked score of another independent party, and at least 0.
+// the last award. The winner's pay is computed from a reference score: the best lower-ranked score of another independent
+// party, but at least 0.
 func (j *judge) clear() {
 	b := j.b
 	_, made := j.seed(build.PurposeAward)
@@ -267,7 +267,7 @@ func (j *judge) clear() {
 		expect(j, "Build.Sigma", p.Signature, b.Sigma)
 	}
 	if made && (!b.RevealsDone || j.revealed() == 0) {
-		j.deviate("Build.RevealsDone", "true, with at least one opened bid, because the award was drawn", fmt.Sprint(b.RevealsDone))
+		j.deviate("Build.RevealsDone", "true, with at least one opened bid, because the record has the draw that follows the opening of bids", fmt.Sprint(b.RevealsDone))
 	}
 	if len(j.awards) > 0 && !made {
 		j.deviate("Build.Draws", "the draw that breaks ties between bids", "none")
@@ -321,7 +321,6 @@ func (j *judge) clear() {
 	j.winning()
 }
 
-// winning checks the recorded fields of the last award.
 func (j *judge) winning() {
 	b := j.b
 	if len(j.awards) == 0 {
@@ -341,7 +340,7 @@ func (j *judge) winning() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
 	if j.chance() == 1 {
-		j.proven("the auction: the winner has the best score (value at its finish time minus price), and the reference for its pay is the best score of another independent party")
+		j.proven("the auction: the winner has the best score (value at its finish time minus price), and its pay is computed from the best score of another independent party")
 	}
 }
 
@@ -358,6 +357,6 @@ func (j *judge) earner() {
 	case !slices.ContainsFunc(j.t.Coordinators, func(m build.Coordinator) bool { return m.ID == b.Earner }):
 		j.deviate("Build.Earner", "the id of a coordinator", show(b.Earner))
 	default:
-		j.notChecked("that %s was the auctioneer of the first award: the record no longer has that auction", show(b.Earner)[:16])
+		j.notChecked("that %s ran the first auction that had a winner: the record no longer has that auction", show(b.Earner)[:16])
 	}
 }

@@ -20,15 +20,15 @@ func (j *judge) leased() {
 	j.notChecked("that the requester had leased the worker at that time: the market's records show it")
 }
 
-// posted checks the builder of a build whose price was set without an auction. If a builder fails, the build returns to the
-// queue, so only the last builder can have kept it.
+// posted checks the builder of a build whose price was set without an auction. The last builder must not have failed. Each
+// earlier builder failed and sent the build back to the queue, so Build.AuctionNumber must then be above 0.
 func (j *judge) posted() {
 	builders := j.attempts.builders
 	if j.attempts.winner == nil {
 		j.deviate("Build.Posted", "false, because no worker has the build", "true")
 	}
 	if len(builders) > 1 && j.b.AuctionNumber == 0 {
-		j.deviatef("Build.AuctionNumber", "a number that rises with each builder that failed", "%d, although the build had %d builders", j.b.AuctionNumber, len(builders))
+		j.deviatef("Build.AuctionNumber", "more than 0, because the number rises each time a builder fails", "%d, although the build had %d builders", j.b.AuctionNumber, len(builders))
 	}
 }
 
@@ -53,10 +53,10 @@ func (j *judge) drawnBuilder() {
 	if b.AuctionNumber > 0 {
 		first = max(0, len(builders)-1)
 		if j.attempts.winner == nil && b.NextName == 0 {
-			first = len(builders) // this draw had only workers that had failed before
+			first = len(builders) // every worker in this draw had already failed the build, so the draw chose nobody
 		}
 		if first > 0 {
-			j.notChecked("the draws of the %d builders before the last: they may come from earlier draws, which the record does not keep", first)
+			j.notChecked("that the %d earlier builders were rightly drawn: they may come from earlier draws, which the record does not keep", first)
 		}
 	}
 	last := -1
@@ -74,7 +74,7 @@ func (j *judge) drawnBuilder() {
 		}
 		at := place(order, a.Attempt)
 		if at <= last {
-			j.deviate(a.field("Worker"), fmt.Sprintf("a worker that the draw put after place %d", last), fmt.Sprintf("%s, place %d", show(a.Worker), at))
+			j.deviate(a.field("Worker"), fmt.Sprintf("a worker that comes after place %d in the drawn order", last), fmt.Sprintf("%s, place %d", show(a.Worker), at))
 		}
 		last = max(at, last)
 	}
@@ -96,11 +96,10 @@ func (j *judge) drawnBuilder() {
 			}
 		}
 	}
-	j.proven("the builder follows from the random draw among the eligible independent parties")
+	j.proven("the builder matches the random draw among the eligible independent parties")
 }
 
-// stale reports whether the recorded permutation may come from an earlier draw. The record does not keep that draw's
-// signature.
+// stale reports whether the recorded order of workers may come from an earlier draw, whose signature the record lacks.
 func (j *judge) stale() bool {
 	_, builder := j.seed(build.PurposeBuilder)
 	_, seats := j.seed(build.PurposeSeats)
@@ -146,7 +145,7 @@ func (j *judge) allotted() {
 	j.notChecked("that the build went to the cheapest ask, and that the clearing price of %v in epoch %d is right: both depend on all asks and builds of the epoch", b.Share, b.Epoch)
 }
 
-// earlier notes that earlier auctions and draws were not checked, because the record no longer has their details.
+// earlier adds a note that previous auctions and draws were not checked, because the record no longer has their details.
 func (j *judge) earlier() {
 	if n := j.b.AuctionNumber; n > 0 {
 		j.notChecked("the %d auctions or draws before the last one: the record has only their transfers, not their bids", n)

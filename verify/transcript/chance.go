@@ -13,7 +13,7 @@ import (
 // This file checks RuleEqualChance, RuleNegativePrices and RuleBiddingWaits. It follows the protocol's text, and does not
 // call the state machine.
 
-// chance returns m, the number of best bids among which the pool draws the builder.
+// chance returns the number of best bids among which the pool draws the builder.
 func (j *judge) chance() int {
 	if !j.has(build.RuleEqualChance) {
 		return 1
@@ -21,9 +21,9 @@ func (j *judge) chance() int {
 	return max(1, int(j.t.Pool.Settings.Chance))
 }
 
-// drawnAward checks award n in a pool that draws the builder among the best bids, and returns the skipped bids. left holds
-// the bids that had not defaulted, best first, and left[at] is the winner's. The record marks skipped bids only for the last
-// award.
+// drawnAward checks award n in a pool that draws the builder among the best bids, and returns the skipped bids. The slice
+// left holds, best first, the bids whose workers had not failed the build. left[at] is the winning bid. The record marks
+// skipped bids only for the last award.
 func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	b, w := j.b, &j.awards[n]
 	if n < len(b.Penalties) {
@@ -60,11 +60,10 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	}
 	drawn := slices.MinFunc(best[:m], func(x, y scored) int { return bytes.Compare(lot(x), lot(y)) })
 	expect(j, w.attempt.field("Worker"), drawn.worker, w.attempt.Worker)
-	j.proven("the auction: the winner was drawn among the %d best scores (value at the finish time minus price) of different independent parties, and the next score is the reference for its pay", m)
+	j.proven("the auction: the winner was drawn among the %d best scores (value at the finish time minus price) of different independent parties, and its pay is computed from the best score outside that group", m)
 	return passed
 }
 
-// leastBid returns the lowest price that a bid may have.
 func (j *judge) leastBid() int64 {
 	if j.has(build.RuleNegativePrices) {
 		return -mostAmount
@@ -72,11 +71,11 @@ func (j *judge) leastBid() int64 {
 	return 0
 }
 
-// counted returns the price at which a bid is ranked: its own price, but no less than minus the reserve price.
+// counted returns the price at which a bid is ranked: max(bid price, -reserve price).
 func (j *judge) counted(bid *build.Bid) escrow.Credits { return max(bid.Price, -j.b.Terms.Reserve) }
 
-// owedAtLimit returns the debt of an auction's winner, as a negative amount, if its run hit a limit and other workers
-// confirmed a result. Otherwise it returns 0.
+// owedAtLimit returns, as a negative amount, the debt of an auction's winner whose price was negative. It returns 0 unless
+// the winner's run hit a limit and other workers confirmed a result.
 func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
 	if !j.has(build.RuleNegativePrices) || j.b.Posted || !w.limited() || !confirmed {
 		return 0
@@ -94,6 +93,6 @@ func (j *judge) loneBid() {
 		return
 	}
 	if j.awards[0].attempt.AssignedAt < b.OpenedAt+j.t.Params.BiddingMillis+biddingGrace {
-		j.notChecked("that no other invited worker was free when bidding closed early, with bids from only one independent party")
+		j.notChecked("that bidding was rightly closed early: only one independent party had bid, and the record does not say whether another invited worker was free")
 	}
 }

@@ -49,7 +49,7 @@ func (j *judge) readClasses() {
 		j.deviate("Build.Classes.Of", "a single class with enough workers, because the build has a value at risk", "workers of all classes")
 	}
 	if k.Domains > 0 || j.across() {
-		j.notChecked("which classes of tools had enough workers, and the classes of workers that sent no commitment: the farm's log shows it")
+		j.notChecked("which classes of tools had enough workers, and the class of each worker that sent no commitment: the farm's log shows both")
 	}
 	var builders string
 	for i := range b.Attempts {
@@ -69,7 +69,6 @@ func (j *judge) readClasses() {
 	}
 }
 
-// domainsOf counts the independent parties among workers.
 func domainsOf(workers []build.Candidate) int {
 	domains := map[string]bool{}
 	for _, c := range workers {
@@ -78,8 +77,8 @@ func domainsOf(workers []build.Candidate) int {
 	return len(domains)
 }
 
-// classSizes returns the distinct sizes of the classes, in ascending order. A size counts independent parties. A build that
-// mixes classes has one size.
+// classSizes returns the distinct sizes of the classes, in ascending order. A class's size is its number of independent
+// parties. If the build mixes classes, all eligible workers count as one class.
 func (j *judge) classSizes() (sizes []int) {
 	groups := map[string][]build.Candidate{}
 	for _, c := range j.b.Eligible {
@@ -102,13 +101,13 @@ func (j *judge) peers() []build.Candidate {
 	return slices.DeleteFunc(slices.Clone(j.b.Eligible), func(c build.Candidate) bool { return !j.across() && j.classes[c.Worker] != class })
 }
 
-// poolColluders returns c, the number of parties that are assumed to collude, over all classes.
+// poolColluders returns the number of parties that are assumed to collude, counted over all classes.
 func (j *judge) poolColluders() int {
 	return j.colluders(max(0, int(max(j.b.Domains, j.b.Classes.Domains))-1))
 }
 
-// betweenClasses ends a build that mixes classes as unverified, if first-round results differ only between classes. It
-// reports whether it ended the build.
+// betweenClasses sets the verdict to unverified if the build mixes classes, and its first-round results differ between
+// classes but agree within each class. It reports whether it set the verdict.
 func (j *judge) betweenClasses(parties []at) bool {
 	results, pairs, classes := map[[32]byte]bool{}, map[string]bool{}, map[string]bool{}
 	for _, a := range parties {
@@ -125,8 +124,8 @@ func (j *judge) betweenClasses(parties []at) bool {
 	return true
 }
 
-// unrefuted ends a build that mixes classes as unverified, if a worker's tools may explain its vote against the result
-// found. It reports whether it ended the build.
+// unrefuted sets the verdict to unverified if the build mixes classes, and different tools may explain why a worker
+// disagrees with the winning result (the argument found). It reports whether it set the verdict.
 func (j *judge) unrefuted(found [32]byte) bool {
 	votes := slices.DeleteFunc(j.opened(), func(a at) bool { return a.limited() || j.kindSeat(a) })
 	for _, odd := range votes {
@@ -146,8 +145,8 @@ func (j *judge) unrefuted(found [32]byte) bool {
 	return false
 }
 
-// withoutJudgement ends a build whose panel decided on no result. If the build mixes classes in a pool with prices, and
-// the votes come from several classes, the build is unverified and nobody is paid.
+// withoutJudgement sets the outcome of a build whose panel chose no result. If the build mixes classes in a pool with
+// prices, and the votes come from several classes, the build is unverified and nobody is paid.
 func (j *judge) withoutJudgement(verdict build.State) {
 	classes := map[string]bool{}
 	for _, a := range j.opened() {
