@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// clock checks that the farm times are in a possible order. The times come from the leader's ticks, which only a replay of
-// the log can check.
+// clock checks that the recorded farm times are in a possible order. Farm time advances with the leader's ticks, so only a
+// replay of the log can check the values themselves.
 func (j *judge) clock() {
 	b, p := j.b, &j.t.Params
 	if d := b.Terms.DeadlineMillis - b.SubmittedAt; b.Contest == nil && (d <= 0 || d > p.MaxDeadlineMillis) {
@@ -58,7 +58,7 @@ func (j *judge) clock() {
 		if b.Contest != nil {
 			continue
 		}
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the end of the panel's delay after the first round's last start", started+p.PanelGapMillis)
+		j.after(a.field("AssignedAt"), a.AssignedAt, "the earliest time for a panel (the first round's last start plus Params.PanelGapMillis)", started+p.PanelGapMillis)
 		j.after(a.field("AssignedAt"), a.AssignedAt, "the last commitment of the first round and the rechecks", max(committed, again))
 	}
 	if w := j.attempts.winner; w != nil {
@@ -68,7 +68,7 @@ func (j *judge) clock() {
 	}
 }
 
-// after reports a violation if the time at is earlier than the time before.
+// after reports a violation if `at` is earlier than `before`. The text `what` names the event at `before`.
 func (j *judge) after(field string, at int64, what string, before int64) {
 	if at < before {
 		j.deviatef(field, fmt.Sprintf("not before %s at %d", what, before), "%d", at)
@@ -93,8 +93,9 @@ func (j *judge) awardTimes() {
 	}
 }
 
-// firstAward checks the time of the first award since the last auction opened. The lateness of a replacement builder counts
-// from that time. If the last auction had no award, the field keeps its value from an earlier one. Farm time 0 means unset.
+// firstAward checks Build.FirstAwardedAt, the time of the first award since the last auction opened. A replacement builder's
+// lateness counts from that time. If the last auction had no award, the field keeps an earlier auction's value, or is 0
+// (unset).
 func (j *judge) firstAward() {
 	b := j.b
 	earlier := map[int64]bool{}
@@ -144,13 +145,13 @@ func (j *judge) attemptTimes(a at) {
 	}
 	bound := builds*j.limit() + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
 	if a.StartedAt != 0 || a.committed() {
-		added := int64(0) // heartbeats add time if the worker also runs other builds; less than the time up to the last one
+		added := int64(0) // heartbeats extend the limit if the worker also runs other builds, by less than the time from start to last heartbeat
 		if j.has(build.RuleSeatsBeside) {
 			added = max(0, min(a.BoundUntil-a.StartedAt-bound, a.LeaseUntil-p.LeaseMillis-a.StartedAt-1))
 		}
 		expect(j, a.field("BoundUntil"), a.StartedAt+bound+added, a.BoundUntil)
-	} else if b.Terms.Provisional && a.Round == build.RoundFirst && a.Seat != 0 { // the time limit starts only when the validator stops waiting
-		j.after(a.field("BoundUntil"), a.BoundUntil, "the time limit counted from the draw", a.AssignedAt+bound)
+	} else if b.Terms.Provisional && a.Round == build.RoundFirst && a.Seat != 0 { // this validator may defer its run, and its time limit starts only afterwards
+		j.after(a.field("BoundUntil"), a.BoundUntil, "the validator's assignment plus the time allowed for its run", a.AssignedAt+bound)
 	} else if d := a.BoundUntil - a.AssignedAt; bound > 0 && (d < bound || d%bound != 0) {
 		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("a time that is a multiple of %d ms after the assignment at %d", bound, a.AssignedAt), "%d", a.BoundUntil)
 	}
@@ -165,7 +166,7 @@ func (j *judge) uploadTimes(a at) {
 	asked, b := j.askedAt(a), j.b
 	j.after(a.field("LeaseUntil"), a.LeaseUntil, "the earliest timeout of the upload request", asked+j.t.Params.LeaseMillis)
 	if asked > b.SettledAt {
-		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("an upload request no later than the settlement at %d", b.SettledAt), "a limit that implies a request at %d", asked)
+		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("an upload request no later than the settlement at %d", b.SettledAt), "an upload deadline which implies that the request was made at %d", asked)
 	}
 	holders := j.holders()
 	at := slices.IndexFunc(holders, func(h at) bool { return h.index == a.index })
@@ -173,10 +174,10 @@ func (j *judge) uploadTimes(a at) {
 	case at == 0 && j.ending.delivers:
 		expect(j, a.field("BoundUntil"), b.VerdictAt-asked+a.BoundUntil, a.BoundUntil)
 	case at > 0 && j.house && j.has(build.RuleAttendance): // the previous worker may have left early, and a private pool has no fine for that
-		j.after(a.field("BoundUntil"), asked, "the previous upload request (both request times are computed from BoundUntil)", j.askedAt(holders[at-1]))
+		j.after(a.field("BoundUntil"), asked, "the previous upload request (this compares request times, which are derived from BoundUntil)", j.askedAt(holders[at-1]))
 	case at > 0:
 		before := holders[at-1]
-		j.after(a.field("BoundUntil"), asked, "the timeout of the previous upload request (this request's time is computed from BoundUntil)", min(before.LeaseUntil, before.BoundUntil))
+		j.after(a.field("BoundUntil"), asked, "the timeout of the previous upload request (the value checked is this request's time, derived from BoundUntil)", min(before.LeaseUntil, before.BoundUntil))
 	}
 	validated := !j.house && j.b.Sampling == build.SampledOut && !j.once() // validators are drawn if the unchecked builder does not deliver
 	if at == len(holders)-1 && j.has(build.RuleLastUploaderWaits) && !validated {
@@ -187,7 +188,7 @@ func (j *judge) uploadTimes(a at) {
 	}
 }
 
-// askedAt returns when an attempt's worker was asked to upload. It computes that time back from the upload's time limit.
+// askedAt returns when an attempt's worker was asked to upload: the upload's deadline minus the time allowed for it.
 func (j *judge) askedAt(a at) int64 {
 	p, s, x := &j.t.Params, &a.Opening.Summary, &a.Opening.Annex
 	const most, mostOfAnnex = 4 << 30, 256 << 20

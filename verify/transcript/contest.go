@@ -79,7 +79,7 @@ func (j *judge) challenged() {
 		return
 	}
 	if !m.Delivers || m.Verdict != build.Agreed && m.Verdict != build.Judged && m.Verdict != build.Unsampled {
-		j.deviatef("Build.Contest.Transcript", "the transcript of a build that delivered a result as agreed, judged or unsampled", "%v", m.Verdict)
+		j.deviatef("Build.Contest.Transcript", "the transcript of a build that delivered a result and has the verdict agreed, judged or unsampled", "%v", m.Verdict)
 	}
 	expect(j, "Build.Contest.Build", m.Build, x.Build)
 	expect(j, "Build.Contest.Requester", m.Requester, x.Requester)
@@ -143,8 +143,8 @@ func (j *judge) freshPanel() {
 	expect(j, "Build.Contest.Found", found, x.Found)
 }
 
-// reimbursed adds the treasury's refund to a successful challenger to the settlement. The amount comes from the record,
-// because it depends on the treasury's balance, which one build's record cannot show.
+// reimbursed returns the settlement's transfers plus the treasury's refund to a successful challenger. The amount is taken
+// from the record, because it depends on the treasury's balance, which one build's record cannot show.
 func (j *judge) reimbursed(settlement []movement) []movement {
 	b := j.b
 	if b.Contest == nil || b.Verdict != build.Refuted {

@@ -21,7 +21,7 @@ func (j *judge) namedTerms() {
 // build at submission.
 func (j *judge) namedBuilder() {
 	b, a := j.b, j.attempts.builders[0]
-	j.noMore(j.attempts.builders[1:], "any builder after the named one must be drawn")
+	j.noMore(j.attempts.builders[1:], "a builder that replaces the one named in the terms must be drawn")
 	expect(j, a.field("Worker"), b.Terms.Builder, a.Worker)
 	expect(j, a.field("AssignedAt"), b.SubmittedAt, a.AssignedAt)
 	expect(j, "Build.OpenedAt", b.SubmittedAt, b.OpenedAt)

@@ -79,9 +79,9 @@ func (j *judge) seed(purpose string) (seed [32]byte, ok bool) {
 	return beacon.Randomness(beacon.Signature(p.Signature)), made
 }
 
-// names returns the permutation of PROTOCOL section 6, with one worker for each independent party. The parties are sorted by
-// bytes, then shuffled by Fisher-Yates from the front. The same random stream then picks each party's worker, in the
-// shuffled order, from that party's workers sorted by id.
+// names returns the drawn order of workers, one for each independent party. This package calls that order the permutation
+// (PROTOCOL section 6). The parties are sorted by bytes, then shuffled by Fisher-Yates from the front. For each party in the
+// shuffled order, the same random stream then picks one of the party's workers, which are sorted by id.
 func names(seed [32]byte, eligible []build.Candidate) []build.Candidate {
 	workers := map[string][][32]byte{}
 	var domains []string

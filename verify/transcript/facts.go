@@ -4,7 +4,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Agreement is a participant whose build gave the delivered result.
+// Agreement describes a worker whose run produced the delivered result.
 type Agreement struct {
 	Worker                    [32]byte
 	Name, Operator, Machine   string
@@ -13,7 +13,8 @@ type Agreement struct {
 	StartedWall, FinishedWall int64 // by the worker's clock, in Unix milliseconds
 }
 
-// Facts are the data that a policy needs. They are copied from the record, and mean nothing if the report has violations.
+// Facts are the data about a build that a verification policy needs. They are copied from the record, so they cannot be
+// trusted if the report has violations.
 type Facts struct {
 	Cluster, Build, Transcript [32]byte
 	Pool                       string
@@ -42,11 +43,10 @@ type Facts struct {
 	Simulated          bool
 	WallMillis         int64 // the leader's clock at settlement, in Unix milliseconds; for information only
 	Expected           []build.Expected
-	Contest            *build.Contest // only for a challenge
+	Contest            *build.Contest // set only for a challenge
 	Paid               int64          // the builder's pay in micro-credits; negative if the builder had to pay
 }
 
-// facts collects the facts from the record.
 func (j *judge) facts() {
 	t, b := j.t, j.b
 	f := Facts{
@@ -89,7 +89,7 @@ func (j *judge) facts() {
 	j.report.Facts = f
 }
 
-// remarks lists the facts that the record of one build cannot show.
+// remarks adds to the report the facts that the record of one build cannot show.
 func (j *judge) remarks() {
 	b := j.b
 	j.earlier()
@@ -101,9 +101,9 @@ func (j *judge) remarks() {
 		j.notChecked("that the requester belonged to operator %q when it submitted the build", b.Operator)
 	}
 	j.notChecked("that the recorded times are right: only their order was checked, and the log has the farm's clock ticks")
-	j.notProven("that a result is harmless, or that its provenance statements are signed: the signatures are in the bundles")
+	j.notProven("that a result is harmless, or that its provenance statements are signed: those signatures are in the bundles, not in the transcript")
 	if j.t.Simulated {
-		j.notProven("that the workers are independent: one machine plays all of them (simulated)")
+		j.notProven("that the workers are independent: one machine runs all of them (simulated)")
 	}
 	if len(j.t.Coordinators) == 1 {
 		j.notProven("that the draws were unpredictable: the farm has only one coordinator, which can compute them in advance")

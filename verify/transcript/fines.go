@@ -9,7 +9,7 @@ import (
 )
 
 // fines checks the transfers before the settlement: fines for unopened bids, payments by builders that defaulted, and fines
-// for silent workers. For earlier auctions, the record has only the transfers.
+// for silent workers. Transfers from earlier auctions cannot be recomputed, because the record does not keep their bids.
 func (j *judge) fines(first int, got []build.Transfer) {
 	want := j.demanded()
 	earlier := len(got) - len(want)
@@ -93,7 +93,8 @@ func (j *judge) finedFee(a at) escrow.Credits {
 	return j.t.Params.ValidatorFee
 }
 
-// hadByAnother reports whether another worker opened the same result. An outvoted result then gets the lower fine.
+// hadByAnother reports whether another worker revealed the same result as a. If so, a wrong result gets a lower fine. It is
+// always false before build.RuleFinesFollowPay.
 func (j *judge) hadByAnother(a at) bool {
 	for i := range j.b.Attempts {
 		if o := (at{&j.b.Attempts[i], i}); o.opened() && o.Worker != a.Worker && o.result() == a.result() {
@@ -154,7 +155,7 @@ func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Cred
 	return max(0, min(lost, added)/8-bill)
 }
 
-// takeSilences matches fines with silent workers, in any order.
+// takeSilences checks that got ends with the fines of the silent workers. These fines may be in any order.
 func (j *judge) takeSilences(first int, got []build.Transfer) {
 	want := j.silences()
 	from := len(got) - len(want)
@@ -175,7 +176,7 @@ func (j *judge) closestFine(want []movement, t *build.Transfer) int {
 	return max(0, slices.IndexFunc(want, same))
 }
 
-// earlierFine checks the form of a transfer from an earlier auction.
+// earlierFine checks the purpose, recipient and id of a transfer from an earlier auction, and the upper bound of its amount.
 func (j *judge) earlierFine(field string, t *build.Transfer) {
 	if j.b.AuctionNumber == 0 || j.rated() {
 		j.deviate(field, "no such transfer, because there was no earlier auction", fmt.Sprintf("%s of %v from %s to %s", t.Purpose, t.Amount, show(t.From)[:16], show(t.To)[:16]))
@@ -186,12 +187,12 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	case "forfeit":
 	case "default":
 		if m.to = j.b.Requester; j.has(build.RuleFinesFollowPay) {
-			j.deviate(field+".Purpose", "forfeit or silence, because under these rules a builder that defaults pays the fine for silence", show(t.Purpose))
+			j.deviate(field+".Purpose", "the purpose forfeit or silence, because this build's rules fine a builder that defaults like a silent worker", show(t.Purpose))
 		}
 	case "silence":
 		m.amount = min(t.Amount, j.mostFee())
 	default:
-		j.deviate(field+".Purpose", "forfeit, default or silence", show(t.Purpose))
+		j.deviate(field+".Purpose", "the purpose forfeit, default or silence", show(t.Purpose))
 		return
 	}
 	if t.Amount > escrow.MaxCredits {

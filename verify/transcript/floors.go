@@ -5,8 +5,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file checks the minimum stake and the lottery's price (PROTOCOL 7.1 and 10.5). It follows that text, and does not
-// call the state machine.
+// This file checks the minimum stake and the lottery's price (PROTOCOL 7.1 and 10.5).
 
 // leastStake returns the minimum stake: k + 1 validator fees plus 2k + 1 panel fees.
 func (j *judge) leastStake(k int) escrow.Credits {

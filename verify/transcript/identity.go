@@ -31,8 +31,8 @@ func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
 	}
 }
 
-// claim checks that the claim in the transcript's header matches the transcript's body. It returns the transcript's digest:
-// H("transcript" ‖ version ‖ claim ‖ SHA-256(rest)).
+// claim checks that the transcript's header, a summary called the claim, matches the transcript's body. It returns the
+// transcript's digest: H("transcript" ‖ version ‖ claim ‖ SHA-256(rest)).
 func (j *judge) claim(raw []byte) [32]byte {
 	b := j.b
 	requester := b.Requester
@@ -70,7 +70,7 @@ func set(list []string) []string {
 	return slices.Compact(list)
 }
 
-// certificate checks that the group signed this transcript.
+// certificate checks that cert lists this transcript, and queues the coordinators' signature on cert for verification.
 func (j *judge) certificate(name [32]byte, cert build.Certificate) {
 	if n := len(cert.Transcripts); n > build.MaxCertified {
 		j.deviatef("certificate.Transcripts", fmt.Sprintf("at most %d", build.MaxCertified), "%d", n)
@@ -95,7 +95,7 @@ func (j *judge) certificate(name [32]byte, cert build.Certificate) {
 // keyAt returns the index of the transcript's group key among the trusted ones, or −1.
 func (j *judge) keyAt() int { return slices.Index(j.trust.GroupKeys, j.t.GroupKey) }
 
-// sign queues a signature that the group must have made. The method signatures verifies the queue later.
+// sign queues a signature for j.signatures, which later verifies that the coordinators' group key made it.
 func (j *judge) sign(field, purpose string, subject [32]byte, round uint64, signature [48]byte) {
 	msg := beacon.Message(j.t.Cluster, purpose, subject, round)
 	j.report.Signatures = append(j.report.Signatures, Signature{field, msg, signature})
@@ -165,7 +165,7 @@ func (j *judge) founding() {
 	if j.has(build.RuleOneProfile) && j.b.Profile.Number == 0 {
 		j.deviate("Build.Profile.Number", "at least 1", "0")
 	} else if j.has(build.RuleOneProfile) && j.b.Contest == nil {
-		j.notChecked("that pool %q had the sandbox profile %v, and that the workers had stated it: the farm's log shows it", j.t.Pool.Name, j.b.Profile)
+		j.notChecked("that pool %q had the sandbox profile %v, and that the workers offered this profile: only the farm's log shows that", j.t.Pool.Name, j.b.Profile)
 	}
 }
 
@@ -188,7 +188,7 @@ func (j *judge) prices() {
 	want := j.repriced(j.t.Pool)
 	fits := lane == build.LaneRate && x.AuctioneerFee|x.ValidatorFee|x.UploadFee == 0 || (lane == build.LaneSpot || lane == build.LaneBatch) && x.ValidatorRate == 0
 	if !fits || want.Settings != j.t.Pool.Settings || want.Rate != j.t.Pool.Rate {
-		j.deviatef("Build.Prices", "the pool's own prices, in a spot, batch or rate pool", "%+v", x)
+		j.deviatef("Build.Prices", "prices that match the pool's settings and lane; only spot, batch and rate pools can have them", "%+v", x)
 	}
 	j.notChecked("that the admin had set these prices for pool %q: the farm's log shows it", j.t.Pool.Name)
 }

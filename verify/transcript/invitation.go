@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// invitation checks which workers were invited to bid (PROTOCOL 7.2). Their order is drawn from the signature that chose the
-// auctioneer at that time.
+// invitation checks which workers were invited to bid (PROTOCOL 7.2). The workers' order is drawn from the beacon signature
+// that had chosen the auctioneer when the invitation was made.
 func (j *judge) invitation() {
 	b, i := j.b, j.b.Invitation
 	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
@@ -54,7 +54,7 @@ func (j *judge) invitation() {
 	}
 }
 
-// drawnToBid is the most workers that the farm considers for one invitation.
+// drawnToBid is the maximum number of workers that the farm considers for one invitation.
 const drawnToBid = 64
 
 // invitationOrder draws workers in passes. Each pass draws one remaining worker of each independent party.

@@ -20,12 +20,12 @@ type Trust struct {
 	GroupKeys [][96]byte
 	// Cluster is the cluster's id; zero if unknown.
 	Cluster [32]byte
-	// Founding has data from the genesis; nil if there is none.
+	// Founding holds the trusted data from the farm's genesis. It is nil if the genesis is not available.
 	Founding *Founding
-	// Keys are the keys that replaced an account's first key, PKIX DER, according to the log; nil
-	// if the log's key leaves are not available.
+	// Keys maps an account's id to the keys (PKIX DER) that replaced its first key, according to the log. It is nil if the
+	// log's key changes are not available.
 	Keys map[[32]byte][][]byte
-	// Challenged returns the claim of a challenged transcript, by its digest; nil if no other
+	// Challenged returns the header (claim) of the challenged transcript with the given digest. The field is nil if no other
 	// transcripts are available.
 	Challenged func(transcript [32]byte) (build.Claim, bool)
 	// Defer makes Judge return the group's signatures unverified, in Report.Signatures. The caller must verify them, and can
@@ -33,14 +33,14 @@ type Trust struct {
 	Defer bool
 }
 
-// Founding are the parts of a genesis that a build depends on.
+// Founding holds the parts of a farm's genesis that a build depends on.
 type Founding struct {
 	Simulated    bool
 	Params       build.Params
 	Coordinators []build.Coordinator // sorted by id
 	// Pools are the pools of the genesis, without those that were made later.
 	Pools []build.Pool
-	// Rosters are the rosters after the genesis. The caller has checked their chain.
+	// Rosters are the rosters after the genesis. The caller must have verified the chain of roster changes.
 	Rosters build.Rosters
 }
 
@@ -132,8 +132,8 @@ func (j *judge) build() {
 	j.ending.kindFee = j.kindFee()
 }
 
-// has reports whether the build was submitted under a rule.
+// has reports whether the rule was in force when the build was submitted.
 func (j *judge) has(rule build.Rule) bool { return j.b.Rules.Has(rule) }
 
-// priced reports whether the build was submitted under a rule, in a pool with prices.
+// priced is like j.has, but is always false in a private pool.
 func (j *judge) priced(rule build.Rule) bool { return j.has(rule) && !j.house }

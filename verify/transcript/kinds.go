@@ -8,8 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file checks the rules for kinds of machines (build.RulesOperated, PROTOCOL 8.3). It follows that text, and does not
-// call the state machine.
+// This file checks the rules for kinds of machines (build.RulesOperated, PROTOCOL 8.3).
 
 // fullPanel returns the size of a full panel: 2k + 1 for k validators.
 func (j *judge) fullPanel() int { return 2*int(min(j.b.Terms.Validators, build.MaxSeats)) + 1 }
@@ -40,7 +39,7 @@ func (j *judge) readKinds() {
 	}
 	for i, kind := range k.LeftOut {
 		if kind == "" || b.Stake == 0 || slices.Contains(k.Of, kind) || i > 0 && k.LeftOut[i-1] >= kind {
-			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "kinds in ascending order that no eligible worker has, and only in a build with a stake", show(kind))
+			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "a sorted list of kinds that no eligible worker has; the list must be empty in a build without a stake", show(kind))
 		}
 	}
 }
@@ -61,7 +60,8 @@ func (j *judge) kindStake() escrow.Credits {
 	return escrow.Credits(j.fullPanel()) * j.panelFee(j.t.Params.ValidatorFee)
 }
 
-// kindSeat reports whether an attempt is on the second panel, which asks workers of one kind.
+// kindSeat reports whether an attempt is on the second panel. That panel asks other workers of a dissenting worker's kind
+// whether they get the same result.
 func (j *judge) kindSeat(a at) bool {
 	return len(j.kinds) > 0 && j.b.Contest == nil && a.Round == build.RoundPanel && int64(a.Seat) > int64(j.fullPanel())
 }
@@ -75,7 +75,7 @@ type vote struct {
 // poll tallies the votes of a build's attempts, in their order.
 type poll struct {
 	counted int // number of attempts counted so far
-	judged  int // runs with the judged result, of any kind or none
+	judged  int // number of runs that got the result which the panel chose, whatever their machine's kind
 	odd     []vote
 	votes   map[vote]int
 	ofKind  map[string]int
@@ -102,23 +102,23 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 	}
 }
 
-// open reports whether a result that differs from the judged one needs more votes. It does if it is neither confirmed nor
-// refuted, or if it is confirmed and ties with the judged result (PROTOCOL 8.3).
+// open reports whether the dissenting result v needs more votes. That is so if v is neither confirmed nor refuted, or if v
+// is confirmed and has as many votes as the result that the panel chose (PROTOCOL 8.3).
 func (j *judge) open(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes
 	return yes <= c && no <= c && no < j.fullPanel()*yes || j.has(build.RuleNeverContradicted) && yes > c && yes == p.judged
 }
 
-// hearKinds checks the second panel, and records the dissenting results that it confirms. The farm never fills more seats at
-// once than a decision needs. So each seat must still be needed after all earlier votes are counted.
+// hearKinds checks the second panel, and records the dissenting results that it confirms. Each seat must still be needed
+// after all earlier votes are counted, because the farm never fills more seats at once than a decision needs.
 func (j *judge) hearKinds(judged [32]byte) {
 	j.ending.confirmed = map[[32]byte]bool{}
 	if len(j.kinds) == 0 {
 		return
 	}
 	p := &poll{votes: map[vote]int{}, ofKind: map[string]int{}, asked: map[[2]string]bool{}}
-	var decided int64 // when the first panel had committed
+	var decided int64 // the time of the first panel's last commitment
 	for _, a := range j.attempts.panel {
 		decided = max(decided, a.CommittedAt)
 	}
@@ -152,7 +152,7 @@ func (j *judge) seatOfKind(p *poll, a at) {
 		j.notChecked("that the %d workers of kind %q drawn before %s were offline or short of stake at their turn", skipped, kind, j.who(a.Worker))
 	}
 	if !a.opened() && a.State != build.AttemptMismatched && a.State != build.AttemptSilent {
-		j.deviate(a.field("State"), "the state opened, mismatched or silent", stateName(a.State))
+		j.deviate(a.field("State"), "one of the states opened, mismatched or silent", stateName(a.State))
 	}
 }
 

@@ -10,14 +10,14 @@ import (
 // This file checks builds in which some first-round runs hit a limit and all others agree (build.RulesSecured, PROTOCOL 8.1,
 // point 2).
 
-// gone reports whether another worker may take an attempt's seat, because the attempt went silent or was set aside at a
-// limit.
+// gone reports whether another worker may take an attempt's seat. That is so if the attempt's worker went silent, or if its
+// run hit a resource limit and was discarded ("set aside").
 func (a at) gone() bool {
 	return a.State == build.AttemptSilent || a.State == build.AttemptLimited
 }
 
-// aside splits the first round's attempts, builder first, into those that hit a limit and the others. one is true if all
-// attempts have opened and the others agree on one result.
+// aside splits the first round's attempts, builder first, into those that hit a limit and the others. The result `one` is
+// true if all attempts have revealed their results, and those that hit no limit agree.
 func aside(holders []at) (limited, others []at, one bool) {
 	one = true
 	for _, a := range holders {
@@ -51,7 +51,7 @@ func (j *judge) madeUp() bool {
 }
 
 // passes checks that a validator's seat went to another worker only when the rules require it. It returns how many runs were
-// set aside.
+// replaced because they hit a limit.
 func (j *judge) passes() (passed int) {
 	seats, k := j.attempts.drawnSeats(), int(min(j.b.Terms.Validators, build.MaxSeats))
 	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < k {
@@ -61,7 +61,7 @@ func (j *judge) passes() (passed int) {
 	for next := k; next < len(seats); {
 		a := seats[next]
 		if a.Seat < 1 || int64(a.Seat) > int64(k)+1 {
-			return passed // the method seats reports this violation
+			return passed // j.seats reports this violation
 		}
 		if int(a.Seat) < len(holders) && holders[a.Seat].State != build.AttemptLimited {
 			holders[a.Seat] = a
@@ -78,17 +78,17 @@ func (j *judge) passes() (passed int) {
 		passed += left
 	}
 	if passed > k+1 {
-		j.deviatef("Build.Attempts", fmt.Sprintf("at most %d runs that were set aside", k+1), "%d", passed)
+		j.deviatef("Build.Attempts", fmt.Sprintf("at most %d runs that were replaced because they hit a limit", k+1), "%d", passed)
 	}
 	return passed
 }
 
-// passOn gives each seat whose run hit a limit to the next attempt, lowest seat first. It adds one seat if the builder's run
-// hit a limit. It returns how many seats were given, and how many runs were replaced. It stops at the first seat that nobody
-// took, because then nobody can take a higher one.
+// passOn refills the seats whose runs hit a limit with the attempts in `next`, lowest seat first. It adds one seat if the
+// builder's run hit a limit. It stops at the first seat that stayed unfilled, because higher seats cannot be filled then.
+// The result `given` counts the filled seats, and `left` counts the replaced runs.
 func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	if limited, _, one := aside(holders); !one {
-		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because other seats are reassigned only if all runs that hit no limit agree", "%d", next[0].Seat)
+		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a run that hit a limit is replaced only if the runs within the limits all agree", "%d", next[0].Seat)
 	} else if j.disputes(limited) {
 		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a rate pool does not replace a validator that hit a limit", "%d", next[0].Seat)
 	}
@@ -151,9 +151,9 @@ func (j *judge) stuck(limited []at) {
 	}
 }
 
-// ranOut reports whether the permutation was used up in the search for a worker to replace a run that hit a limit. The
-// record cannot show that the skipped workers were unavailable, so ranOut adds a note. last is the last validator's index in
-// the permutation.
+// ranOut reports whether the farm used up the drawn workers while it tried to replace a run that hit a limit. If so, it adds
+// a note to the report, because the record cannot show that the skipped workers were unavailable. The argument `last` is the
+// last validator's index in the permutation.
 func (j *judge) ranOut(last int) bool {
 	b := j.b
 	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) ||
@@ -169,8 +169,8 @@ func (j *judge) ranOut(last int) bool {
 	return true
 }
 
-// leftBehind reports whether a lower seat was reassigned after the given run, which hit a limit, was assigned. The builder's
-// seat counts as the highest.
+// leftBehind takes a run that hit a limit. It reports whether the farm, after assigning that run, refilled a lower seat
+// whose run had also hit a limit. The builder's seat counts as the highest.
 func (j *judge) leftBehind(run at) bool {
 	return slices.ContainsFunc(j.attempts.seats, func(before at) bool {
 		next := slices.IndexFunc(j.attempts.seats, func(a at) bool { return a.Seat == before.Seat && a.index > before.index })

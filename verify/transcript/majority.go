@@ -6,10 +6,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file checks majorities and suspensions (PROTOCOL 8.4 and 8.5). It follows that text, and does not call the state
-// machine.
+// This file checks majorities and suspensions (PROTOCOL 8.4 and 8.5).
 
-// recheckOf returns the opened recheck of an attempt's worker.
+// recheckOf returns the recheck (the second run) by an attempt's worker, if its result was revealed.
 func (j *judge) recheckOf(a at) (at, bool) {
 	for _, r := range j.attempts.rechecks {
 		if r.Worker == a.Worker && r.opened() {
@@ -35,8 +34,7 @@ func (j *judge) opened() (out []at) {
 	return out
 }
 
-// contradicted reports whether at least two machines agree on another result, and are at least as many as the machines with
-// this result.
+// contradicted reports whether another result has at least two machines behind it, and at least as many as the given result.
 func (j *judge) contradicted(result [32]byte) bool {
 	with, against := 0, map[[32]byte]int{}
 	for _, a := range j.opened() {
@@ -54,8 +52,9 @@ func (j *judge) contradicted(result [32]byte) bool {
 	return false
 }
 
-// uncontradicted replaces a contradicted result with the result of the largest group. If that one is contradicted too and a
-// recheck differs, the verdict becomes non-deterministic. If no replacement is allowed, the build ends as unverified.
+// uncontradicted replaces a contradicted result (see j.contradicted) with the most common result. If that result is
+// contradicted too, and some worker's recheck differs from its first run, the verdict becomes non-deterministic. If no
+// replacement is allowed, the build ends as unverified.
 func (j *judge) uncontradicted() {
 	e := &j.ending
 	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {
@@ -87,8 +86,8 @@ func (j *judge) byMajority() bool {
 	return j.has(build.RuleMajorityDecides) && j.house && j.b.Contest == nil
 }
 
-// majority returns the result that has at least two votes, and more than half of the runs that hit no limit. The builder and
-// the validators vote only if their recheck repeats their result.
+// majority returns the result that has at least two votes, and more votes than half of the runs that hit no limit. The
+// builder and the validators vote only if their recheck repeats their result.
 func (j *judge) majority(runs []at) (result [32]byte, ok bool) {
 	ended, votes := 0, map[[32]byte]int{}
 	for _, a := range runs {
@@ -161,7 +160,7 @@ func (j *judge) suspended() {
 			j.deviate(a.field("Worker"), "a worker that is not suspended, unless it is the only panel member and breaks a tie", show(a.Worker))
 		}
 	}
-	j.notChecked("that %d eligible workers were suspended: their suspension follows from earlier builds", len(b.Suspended))
+	j.notChecked("that %d eligible workers were suspended: only the records of earlier builds show that", len(b.Suspended))
 }
 
 // suspendedLast returns a permutation with the suspended workers at its end.

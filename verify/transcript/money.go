@@ -23,7 +23,7 @@ func (j *judge) money() {
 	priority := int64(b.Terms.Priority)
 	j.between("Build.PriorityCharge", int64(b.PriorityCharge), 0, max(0, priority))
 	if b.PriorityCharge > 0 {
-		j.notChecked("the charge of %v for the build's place in the queue: it depends on the builds that waited behind it", b.PriorityCharge)
+		j.notChecked("the charge of %v for the build's place in the queue: the amount depends on the other builds that waited behind this one", b.PriorityCharge)
 	}
 	price := j.payment()
 	if w := j.attempts.winner; w != nil && w.LackedBytes {
@@ -52,7 +52,7 @@ func (j *judge) intoEscrow() []movement {
 	return []movement{{"escrow", j.b.Requester, j.escrow, t.Budget + t.Priority, 0}}
 }
 
-// split separates the transfers before the settlement from those of the settlement.
+// split returns the transfers between the deposit into escrow and the settlement, and the transfers of the settlement.
 func (j *judge) split(first, last int) (early, settlement []build.Transfer) {
 	all := j.b.Transfers
 	first = min(first, len(all))
@@ -60,7 +60,6 @@ func (j *judge) split(first, last int) (early, settlement []build.Transfer) {
 	return all[first:at], all[at:]
 }
 
-// compare compares the recorded transfers with the required ones, one by one.
 func (j *judge) compare(field string, at int, want []movement, got []build.Transfer) {
 	if len(want) > len(got) {
 		for _, m := range want[len(got):] {
@@ -104,8 +103,8 @@ func (j *judge) fee(a at) escrow.Credits {
 	return fee
 }
 
-// fees returns the fees that a build owes, in the order in which slashes pay them: the auctioneer, validators, rechecks, the
-// panel and, before rules version 6, the uploader. earners are the attempts that earn a fee.
+// fees returns the fees that a build owes, and the attempts that earn one. Slashed stake pays the fees in the returned
+// order: auctioneer, validators, rechecks, panel and, before rules version 6, the uploader.
 func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []at) {
 	b := j.b
 	if j.house || j.ending.unpaid {
@@ -263,8 +262,8 @@ func (j *judge) payment() escrow.Credits {
 	return 0
 }
 
-// debt caps a negative price, so that the winner owes at most its stake. If another worker had to upload for the winner,
-// that fee comes out of the stake first.
+// debt caps a negative price, so that the winner owes at most its stake. If another worker had to upload for the winner, the
+// upload fee comes out of the stake first.
 func (j *judge) debt(price escrow.Credits) escrow.Credits {
 	return max(price, j.carriage()-j.b.Stake)
 }
@@ -296,7 +295,8 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 	return max(-r, min(r, price))
 }
 
-// offered returns the build's value at the finish time by which a bid is ranked, and whether the bid promises that time.
+// offered returns the build's value at the finish time that is used to rank the bid. It also reports whether the bid
+// promises that time.
 func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	switch {
 	case !j.has(build.RuleSpeedPromised):
@@ -308,8 +308,9 @@ func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	return j.value(bid.Finish), true
 }
 
-// metered returns the cost of the build at a rate. A rate pool charges for paidTime. A metered batch pool charges for the
-// median time of builder and validators, up to the reserve price. In other pools, the rate is the cost.
+// metered returns the cost of the build at a rate. A rate pool charges for the time that j.paidTime returns. A metered batch
+// pool charges for the median run time of builder and validators, up to the reserve price. In other pools, `rate` is already
+// the whole price.
 func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 	if w := j.attempts.winner; j.rated() && w != nil {
 		return j.cost(rate, j.paidTime(*w))

@@ -15,8 +15,8 @@ func (j *judge) owesForfeit(bid *build.Bid) bool {
 	return j.priced(build.RuleBidHoldsNothing) && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
 }
 
-// ceiling checks the price ceiling. Only an auction that opened early enough may have one, and the winner's bid must not
-// exceed it.
+// ceiling checks the price ceiling, which caps bids when few workers are free. An auction may have one only if it opened
+// soon enough after the submission. The winner's bid must not exceed it.
 func (j *judge) ceiling() {
 	b := j.b
 	_, auctioned := j.proofs[build.PurposeAuctioneer]
@@ -29,7 +29,7 @@ func (j *judge) ceiling() {
 		if j.attempts.winner != nil && b.Price > b.Ceiling {
 			j.deviate("Build.Price", fmt.Sprintf("at most the ceiling of %v", b.Ceiling), show(b.Price))
 		}
-		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the going price", b.Ceiling)
+		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the pool's recent median price", b.Ceiling)
 	}
 }
 
@@ -82,8 +82,8 @@ func (j *judge) sparedFees() escrow.Credits {
 	return escrow.Credits(fees.Int64())
 }
 
-// shareDispute raises each fine to an equal share of the fees for rechecks and a full panel. Workers without a locked stake
-// count among the sharers, and owe their share as a debt.
+// shareDispute splits the fees for the rechecks and a full panel equally among the fined workers, and raises lower fines to
+// that share. Workers without a locked stake are counted too, and owe their share as a debt.
 func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return

@@ -12,8 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file checks rate pools (build.RuleRates), declared sizes and pool settings. It follows the protocol's text, and does
-// not call the state machine.
+// This file checks rate pools (build.RuleRates), declared sizes and pool settings.
 
 // rated reports whether the pool pays by rate and time.
 func (j *judge) rated() bool { return j.t.Pool.Lane == build.LaneRate }
@@ -152,7 +151,7 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 		if _, loses := losses[a.index]; loses || !a.limited() || !a.opened() {
 			continue
 		}
-		losses[a.index] = 0 // an entry, even of 0, cancels the worker's fee
+		losses[a.index] = 0 // a worker that is listed in losses earns no fee, even if its loss is 0
 		unchecked := a.Round == build.RoundFirst && a.Seat == 0 && j.b.Terms.SamplePPM < ppm
 		if j.staked(a.index) && len(j.b.Terms.Warm) == 0 && (2*j.paidTime(a) <= j.limit() || unchecked) {
 			losses[a.index] = min(j.b.Stake, j.runFee(a))
@@ -167,7 +166,7 @@ func (j *judge) unpaidRecheck(a at) bool {
 		slices.ContainsFunc(j.firstParties(), func(p at) bool { return p.Worker == a.Worker && !p.limited() })
 }
 
-// rateAward checks the builder of a rate pool and its rate against the lowest asks, which the record keeps.
+// rateAward checks that a rate pool's builder and the rate that it is paid follow from the lowest asks in the record.
 func (j *judge) rateAward() {
 	b, w := j.b, j.attempts.winner
 	expect(j, "Build.Allotted", [32]byte{}, b.Allotted)
@@ -188,7 +187,7 @@ func (j *judge) rateAward() {
 	j.noAuctioneer()
 	expect(j, "Build.Sigma", j.proofs[build.PurposeBuilder].Signature, b.Sigma)
 	if b.Epoch == 0 {
-		j.deviate("Build.Epoch", "the number of the epoch that fixed the asks (at least 1)", "0")
+		j.deviate("Build.Epoch", "the number of the epoch from which the workers' asks were taken (at least 1)", "0")
 	}
 	if !j.between("Build.Bids", int64(len(b.Bids)), 1, int64(max(1, j.t.Pool.Settings.Chance))+1) {
 		return
@@ -215,7 +214,7 @@ func (j *judge) rateAward() {
 	expect(j, w.field("Worker"), among[winner].Worker, w.Worker)
 	expect(j, "Build.Price", among[winner].Price, b.Price)
 	expect(j, "Build.Share", rate, b.Share)
-	j.proven("the award: the builder's ask is among the lowest recorded asks, and the builder is paid the next operator's rate")
+	j.proven("the award: the builder's ask is among the lowest recorded asks, and the builder is paid the highest recorded ask (or the validators' rate, if only one ask is recorded)")
 	j.notChecked("that the recorded asks were the lowest of all free workers after epoch %d: the log has the asks", b.Epoch)
 	j.notProven("that the run times are true: the builder and the validators reported them, and nobody else can check them")
 }

@@ -7,8 +7,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1). It follows that text, and does not call the
-// state machine.
+// This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1).
 
 // same reports whether two results of the first round agree. Results that hit a limit agree,
 // whichever limit it was.
@@ -57,7 +56,7 @@ func (j *judge) decideRepeat(parties []at) {
 	for _, a := range voters {
 		votes[a.result()]++
 	}
-	for result, count := range votes { // at most one result has more than half of all
+	for result, count := range votes { // map order does not matter, because at most one result has a majority
 		if 2*count <= n || 3*count < 2*len(voters) {
 			continue
 		}
@@ -68,7 +67,7 @@ func (j *judge) decideRepeat(parties []at) {
 				known = known || a.result() == result
 			}
 		}
-		if !known && ended != 1 { // if only one party has a result, the panel alone may contradict it
+		if !known && ended != 1 { // the panel may choose a new result only if exactly one first-round run gave a result within the limits
 			j.withoutJudgement(build.NonDeterministic)
 			return
 		}
@@ -142,7 +141,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 	if w := j.attempts.winner; w != nil {
 		seats = append(seats, *w)
 	}
-	var spared []int // attempts excused by a warm cache, which pay no share of the dispute
+	var spared []int // attempts whose wrong result a warm cache may explain; they pay no share of the dispute's cost
 	for _, a := range seats {
 		if _, slashed := out[a.index]; slashed || !a.opened() || a.limited() || a.result() == j.ending.found {
 			continue
@@ -155,7 +154,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 			continue
 		}
 		if !j.staked(a.index) || j.excused(a) {
-			out[a.index] = 0 // an entry, even of 0, cancels the worker's fee
+			out[a.index] = 0 // a worker that is listed here earns no fee, even if its loss is 0
 			continue
 		}
 		fine := j.fineOf(a)
@@ -172,13 +171,13 @@ func (j *judge) losses() map[int]escrow.Credits {
 	}
 	j.shareDispute(out)
 	for _, i := range spared {
-		out[i] = 0 // an entry, even of 0, cancels the worker's fee
+		out[i] = 0 // a worker that is listed here earns no fee, even if its loss is 0
 	}
 	return out
 }
 
-// deterrent returns twice the expected profit of a forger with the builder's pay. added is the part that comes from the
-// value at risk. It uses the same probabilities as the computation of the stake.
+// deterrent returns twice the profit that a forger could expect at this builder's pay, using the same probabilities as the
+// stake. The result `added` is the part of that amount that is due to the value at risk.
 func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())

@@ -18,7 +18,7 @@ func (d Deviation) String() string {
 	return fmt.Sprintf("%s: want %s, got %s", d.Field, d.Want, d.Got)
 }
 
-// Signature is a signature that the group must have made for this build.
+// Signature is a beacon signature that the coordinators must have made for this build with their group key.
 type Signature struct {
 	Field     string
 	Message   []byte
@@ -30,8 +30,8 @@ type Report struct {
 	Transcript *build.Transcript
 	Facts      Facts
 	Deviations []Deviation
-	// Signatures are the group's signatures. Judge has verified them, unless Trust.Defer is set. Then the caller must verify
-	// them.
+	// Signatures are the coordinators' group signatures. Judge has verified them, unless Trust.Defer is set. In that case
+	// the caller must verify them.
 	Signatures []Signature
 	// Proven lists the facts that were recomputed; it means nothing if there are violations. NotProven lists facts that need
 	// more data from the reader. NotChecked lists facts that only a replay of the log can show.
@@ -67,7 +67,6 @@ func expect[T comparable](j *judge, field string, want, got T) bool {
 	return false
 }
 
-// show formats any value for a report.
 func show(v any) string {
 	switch v := v.(type) {
 	case [16]byte:

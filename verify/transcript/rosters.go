@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// roster checks that the transcript's coordinators are one of the cluster's rosters. If a roster change names the
-// transcript's group key, they must be the roster that had this key.
+// roster checks that the transcript's coordinators match one of the cluster's rosters. If a roster change names the
+// transcript's group key, the coordinators must match the roster that held this key.
 func (j *judge) roster(f *Founding) {
 	first, last := 0, len(f.Rosters)
 	for i := range f.Rosters {
@@ -30,7 +30,7 @@ func (j *judge) roster(f *Founding) {
 	case first == last:
 		want = fmt.Sprintf("the coordinators of roster %d, which had this group key", first)
 	}
-	j.deviatef("Coordinators", want, "a different list of %d", len(j.t.Coordinators))
+	j.deviatef("Coordinators", want, "a different list of %d coordinators", len(j.t.Coordinators))
 }
 
 // stranded checks a build that ended because its coordinators were lost. The build has no result, nobody is slashed or paid,
@@ -63,5 +63,5 @@ func (j *judge) stranded() {
 		}
 	}
 	j.proven("the build has no result, and its requester has paid nothing")
-	j.notChecked("that the coordinators that the build began with stopped answering, and that its steps and fines until then are right: gavel audit replays them from the log")
+	j.notChecked("that the build's original coordinators stopped answering, and that the build's history and fines until then are right: gavel audit replays them from the log")
 }

@@ -10,22 +10,22 @@ import (
 
 // ending is the outcome of the build, as recomputed from the opened results.
 type ending struct {
-	verdict  build.State // 0 if the record allows several verdicts; among then lists them
+	verdict  build.State // 0 if the record allows several verdicts, which the field `among` then lists
 	among    []build.State
 	delivers bool
 	result   [32]byte
-	slashed  map[int]bool // attempts, by index
-	// agreed is true if all first-round results are equal. judged is true if a panel decided for the result in found.
-	// atLimit is true if the panel decided that the command hits a limit.
+	slashed  map[int]bool // the indices of the slashed attempts
+	// The field `agreed` is true if all first-round results are equal. `judged` is true if a panel chose the result that is
+	// stored in `found`. `atLimit` is true if the panel decided that the command hits a limit.
 	agreed, judged, atLimit bool
 	found                   [32]byte
-	passed                  int            // runs of validators that were set aside, because they hit a limit
+	passed                  int            // number of validator runs that were replaced because they hit a limit
 	instead                 escrow.Credits // the fee of the extra validator, if the builder hit a limit
 	// confirmed holds the dissenting results that workers of one kind confirmed. It is nil if no panel judged a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
-	// ranOut is true if the search to replace a run that hit a limit used up the permutation, so no worker is left for a
-	// panel.
+	// ranOut is true if the farm used up the drawn workers while it tried to replace a run that hit a limit. No worker is
+	// then left for a panel.
 	ranOut bool
 	// displaced is true if the builder's result would have been delivered, but other machines contradict it.
 	displaced bool
@@ -83,8 +83,8 @@ func (j *judge) deliver(verdict build.State, result [32]byte) {
 	j.ending.verdict, j.ending.delivers, j.ending.result, j.ending.found = verdict, true, result, result
 }
 
-// deliverBuilders sets a verdict that confirms no result. It delivers the builder's own result, if the builder opened one
-// and was not slashed.
+// deliverBuilders sets a verdict under which no result counts as verified. The builder's result is still delivered, if the
+// builder revealed one and was not slashed.
 func (j *judge) deliverBuilders(verdict build.State) {
 	j.ending.verdict = verdict
 	if w := j.attempts.winner; w.opened() && !j.ending.slashed[w.index] {
@@ -177,7 +177,7 @@ func (j *judge) seats() bool {
 	}
 	j.ending.passed = j.passes()
 	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
-		j.deviatef("Build.Attempts", "no other empty seat beside a silent worker's, because the build ends as soon as a seat cannot be filled", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
+		j.deviatef("Build.Attempts", "no second empty seat if a silent worker left one empty, because the build ends as soon as a seat cannot be filled", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
 	}
 	full := missing == 0 && empty == 0
 	_, extra := holders[k+1] // the extra seat for a builder that hit a limit is filled after the results are opened
@@ -188,11 +188,11 @@ func (j *judge) seats() bool {
 		switch {
 		case a.gone() && a.index != w.index:
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
-			j.deviate(a.field("State"), "the state opened or mismatched", stateName(a.State))
+			j.deviate(a.field("State"), "one of the states opened or mismatched", stateName(a.State))
 		case !full && a.opened() && (setAside || extra):
 		case !full && a.index == w.index && j.sampledAnyway():
 		case !full && a.State != build.AttemptCommitted && a.State != build.AttemptReleased:
-			j.deviate(a.field("State"), "the state committed or released, because results are not opened while a seat is empty", stateName(a.State))
+			j.deviate(a.field("State"), "one of the states committed or released, because results are not opened while a seat is empty", stateName(a.State))
 		}
 	}
 	if skipped := last + 1 - len(j.attempts.seats); skipped > 0 {
@@ -204,7 +204,7 @@ func (j *judge) seats() bool {
 	return full
 }
 
-// inOrder checks that an attempt's worker comes after index last in the permutation, and returns the new last index.
+// inOrder checks that an attempt's worker comes after the index `last` in the permutation, and returns the new last index.
 func (j *judge) inOrder(a at, last int) int {
 	here := place(j.b.Names, a.Attempt)
 	if here <= last {
@@ -218,7 +218,7 @@ func (j *judge) inOrder(a at, last int) int {
 // permutation is used.
 func (j *judge) nextName(last int, exhausted bool) {
 	if len(j.attempts.panel) > 0 || j.b.Panelled {
-		return // seatPanel checks the field instead
+		return // j.seatPanel checks Build.NextName in this case
 	}
 	want := uint32(last + 1)
 	if exhausted {
@@ -258,7 +258,7 @@ func (j *judge) firstRound() {
 		return
 	}
 	if j.madeUp() {
-		j.noMore(j.attempts.rechecks, "a panel decides at once when runs hit a limit")
+		j.noMore(j.attempts.rechecks, "if the builder hit a limit and an extra validator was seated, a panel decides without rechecks")
 		j.panel(parties)
 		return
 	}
@@ -291,7 +291,7 @@ func (j *judge) recheck(parties []at) bool {
 		switch r.State {
 		case build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent:
 		default:
-			j.deviate(r.field("State"), "the state opened, mismatched or silent", stateName(r.State))
+			j.deviate(r.field("State"), "one of the states opened, mismatched or silent", stateName(r.State))
 		}
 		changed = changed && j.differs(a, r)
 	}
@@ -330,7 +330,7 @@ func (j *judge) panel(parties []at) {
 	}
 }
 
-// panelSize returns the largest odd number that is at most 2k+1 and at most left, the number of unused independent parties.
+// panelSize returns the largest odd number that is at most min(2k+1, left). `left` counts the unused independent parties.
 func panelSize(k uint32, left int) int {
 	size := int(min(2*int64(k)+1, int64(left)))
 	if size%2 == 0 {
@@ -339,8 +339,8 @@ func panelSize(k uint32, left int) int {
 	return size
 }
 
-// seatPanel checks that the panel consists of the workers after index used in the permutation. It returns how many seats
-// count. A panel of fewer than three counts only if it breaks a tie. In a larger even panel, the last seat does not count.
+// seatPanel checks that the panel's workers come after the index `used` in the permutation. It returns the number of seats
+// that may vote. A panel of fewer than three votes only to break a tie. A larger panel of even size loses its last seat.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {
@@ -378,14 +378,14 @@ func (j *judge) seatPanel(used, size int) int {
 		switch a.State {
 		case build.AttemptReleased:
 			if int64(a.Seat) <= int64(counts) {
-				j.deviate(a.field("State"), "the state opened, mismatched or silent", stateName(a.State))
+				j.deviate(a.field("State"), "one of the states opened, mismatched or silent", stateName(a.State))
 			}
 		case build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent:
 			if int64(a.Seat) > int64(counts) {
 				j.deviate(a.field("State"), "the state released, because the panel does not need this seat", stateName(a.State))
 			}
 		default:
-			j.deviate(a.field("State"), "the state opened, mismatched, silent or released", stateName(a.State))
+			j.deviate(a.field("State"), "one of the states opened, mismatched, silent or released", stateName(a.State))
 		}
 	}
 	if counts > 0 {

@@ -2,7 +2,7 @@ package transcript
 
 import "slices"
 
-// This file checks the rows of a shift (PROTOCOL 7.9). It follows that text, and does not call the state machine.
+// This file checks the rows of a shift (PROTOCOL 7.9).
 
 // row returns the digest that an attempt claims for a row, or zeros.
 func (a at) row(i int) (digest [32]byte) {
@@ -12,7 +12,8 @@ func (a at) row(i int) (digest [32]byte) {
 	return digest
 }
 
-// leftOut checks that rows are left out only in a private pool, and only after the builder has committed or in a challenge.
+// leftOut checks Build.LeftOut. A shift may omit rows only in a private pool, and only if its builder has committed or the
+// build is a challenge.
 func (j *judge) leftOut() {
 	if w := j.attempts.winner; !j.house || j.b.Contest == nil && (w == nil || !w.committed()) {
 		expect(j, "Build.LeftOut", "", string(j.b.LeftOut))
@@ -25,9 +26,9 @@ func (j *judge) rowsBelied(result [32]byte) bool {
 	return slices.ContainsFunc(with, func(a at) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// skimps reports whether the validators contradict one of the builder's rows. At least k validators, and at least two, must
-// have a result. They must all claim the same other digest for the row, and no recheck may change it. No other machine may
-// claim the builder's digest.
+// skimps reports whether the validators contradict the builder on some row. That needs results from at least max(k, 2)
+// validators. All of them must claim one digest for the row that differs from the builder's, and keep it in their rechecks.
+// No other machine may claim the builder's digest.
 func (j *judge) skimps(builder at) bool {
 	validators := slices.DeleteFunc(slices.Clone(j.firstParties()), func(a at) bool { return a.index == builder.index || !a.opened() || a.limited() })
 	if len(validators) < 2 || len(validators) < int(j.b.Terms.Validators) {

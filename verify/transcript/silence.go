@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// tries is the number of assignments after which a worker is not tried again, PROTOCOL 7.12.
+// tries is the maximum number of assignments that one build gives to a worker that stays silent (PROTOCOL 7.12).
 const tries = 3
 
 // mayRetry reports whether a worker may be tried again after the first n attempts of the build.
@@ -23,9 +23,8 @@ func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	return j.has(build.RuleSilentTriedAgain) && had < tries
 }
 
-// lateSeat checks a seat that was filled after the permutation was used up. The worker must be the one at index name of
-// Build.Names, and its independent party must have no other role in the build. It must be new to the pool, or be allowed a
-// retry.
+// lateSeat checks a seat that was filled after the permutation was used up. The worker must be Build.Names[name], and its
+// independent party must have no other role in the build. The worker must be new to the pool, or be allowed a retry.
 func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	b, c := j.b, j.b.Names[name]
 	expect(j, a.field("Worker"), c.Worker, a.Worker)
@@ -34,7 +33,7 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	newcomer := j.house && !eligible && (b.Operator == "" || j.operators[c.Worker] != b.Operator)
 	taken := slices.ContainsFunc(b.Attempts[:a.index], func(x build.Attempt) bool { return x.Domain == c.Domain && x.State != build.AttemptSilent })
 	if taken || !j.mayRetry(c.Worker, a.index) || !newcomer && !slices.Contains(drawn, c) {
-		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newly joined worker, or a drawn worker that may be tried again, from an independent party with no other role in the build", show(c.Worker))
+		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a worker that has newly joined, or a drawn worker that is allowed a retry; its independent party must have no other role in the build", show(c.Worker))
 	}
 	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > b.Terms.Validators }
 	seed, _ := j.seed(build.PurposeSample)

@@ -10,7 +10,7 @@ import (
 // This file checks the draws of builds for which some workers lack the stake (PROTOCOL 7.1 and 7.6). The other rules of
 // build.RulesSecured are in limited.go and supplements.go.
 
-// colluders returns how many of the given number of independent parties are assumed to collude.
+// colluders returns how many independent parties are assumed to collude, out of `others` parties.
 func (j *judge) colluders(others int) int {
 	return int(min(uint64(others), (uint64(j.t.Params.GammaPPM)*uint64(others)+ppm-1)/ppm))
 }
@@ -25,9 +25,9 @@ func (j *judge) present() {
 	case b.Contest != nil || b.Terms.ValueAtRisk == 0 || len(b.Eligible) == 0:
 		expect(j, "Build.Present", 0, b.Present)
 	case b.Present < domains || int64(b.Present-domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):
-		j.deviatef("Build.Present", fmt.Sprintf("the %d eligible independent parties, plus others that are at most the share Params.GammaPPM of the total", domains), "%d", b.Present)
+		j.deviatef("Build.Present", fmt.Sprintf("at least the %d eligible independent parties; any further parties may make up at most Params.GammaPPM of the total", domains), "%d", b.Present)
 	default:
-		j.notChecked("that %d independent parties could have served the build if all had had enough stake", b.Present)
+		j.notChecked("that %d independent parties were available for the build, counting those with too little stake", b.Present)
 	}
 }
 

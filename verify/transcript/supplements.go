@@ -30,7 +30,7 @@ func (j *judge) leftUpload(a at) bool {
 	return here >= 0 && slices.ContainsFunc(holders[here+1:], func(h at) bool { return h.UploadTried })
 }
 
-// forfeited returns the fee of a validator that did not earn it. The requester owes it to the treasury.
+// forfeited returns the fee that a validator lost although it ran the build. The requester pays that fee to the treasury.
 func (j *judge) forfeited(a at) escrow.Credits {
 	if j.has(build.RuleRequesterAlwaysPays) && (a.opened() || a.State == build.AttemptMismatched) {
 		return j.fee(a)
@@ -48,7 +48,8 @@ func (j *judge) fineOf(a at) escrow.Credits {
 	return escrow.Credits(times) * j.finedFee(a)
 }
 
-// unearned returns the price that goes to the treasury when a result is delivered but the builder has earned nothing.
+// unearned returns the price that the requester pays to the treasury when a result is delivered but the builder earns
+// nothing.
 func (j *judge) unearned(price escrow.Credits) escrow.Credits {
 	w := j.attempts.winner
 	if !j.has(build.RuleRequesterAlwaysPays) || j.house || w == nil || price != 0 || !j.ending.delivers {
@@ -72,12 +73,12 @@ func (j *judge) carriage() escrow.Credits {
 	return min(b.Stake, j.t.Params.UploadFee)
 }
 
-// term is the run time that one fee pays for, in milliseconds. A validator earns the fee again for each further term that
-// starts.
+// term is the run time that one fee pays for, in milliseconds. A longer run earns one fee for each such period that it
+// begins.
 const term = 600_000
 
-// supplements returns the extra pay for long builds and for locked stake. The extra pay is capped at left, the unspent
-// budget. earners are the attempts that earn a fee.
+// supplements returns the extra pay for long builds and for locked stake. The total is capped at the unspent budget, `left`.
+// The argument `earners` lists the attempts that earn a fee.
 func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	w := j.attempts.winner
 	if !j.has(build.RuleSupplements) || j.house || w == nil {

@@ -73,7 +73,7 @@ func (j *judge) terms() {
 	id := wire.NewHasher("build").Fixed(j.t.Cluster).Fixed(j.b.Requester).Var(j.b.Request[:]).Var(wire.Encode(t)).Sum()
 	expect(j, "Build.ID", id, j.b.ID)
 	if j.b.Order != ([32]byte{}) {
-		j.notChecked("that the terms are allowed by the requester's standing order %x, under which a coordinator signed them: an audit of the log shows it", j.b.Order[:6])
+		j.notChecked("that the requester's standing order %x allowed a coordinator to sign these terms for the requester: an audit of the log shows it", j.b.Order[:6])
 	}
 	j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day)
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)
@@ -91,7 +91,7 @@ func (j *judge) terms() {
 		j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day/15)
 	}
 	if t.Platform == "" || t.Platform == "images" {
-		j.deviate("Build.Terms.Platform", "the word host, or a single image", show(t.Platform))
+		j.deviate("Build.Terms.Platform", "the platform \"host\", or one specific image", show(t.Platform))
 	}
 	for i := range t.Expect {
 		if p := t.Expect[i].Path; !cleanPath(p) || i > 0 && t.Expect[i-1].Path >= p {
@@ -132,7 +132,7 @@ func (j *judge) rebuilds() int64 {
 
 func (j *judge) leastBudget() escrow.Credits {
 	p := &j.t.Params
-	if j.rated() { // the reserve price, plus the highest possible fee for rebuilds + 1 runs
+	if j.rated() { // the reserve price, plus (j.rebuilds() + 1) times the highest fee of one run
 		runs := escrow.Credits(j.rebuilds() + 1)
 		return j.b.Terms.Reserve + min(j.mostFee(), mostAmount/runs+1)*runs
 	}
@@ -148,11 +148,11 @@ func (j *judge) valueFunction() {
 		bound = s.Value
 	}
 	if !ok {
-		j.deviate("Build.Terms.Value", "steps that start at 0 ms, with values that never rise and lie between 0 and the reserve price", fmt.Sprint(t.Value.Steps))
+		j.deviate("Build.Terms.Value", "a step function that starts at 0 ms, never rises, and stays between 0 and the reserve price", fmt.Sprint(t.Value.Steps))
 	}
 }
 
-// value returns V(finish): the value of the last step that starts at or before finish.
+// value returns the build's worth to the requester at a finish time: V(finish), a step function that the terms define.
 func (j *judge) value(finish int64) escrow.Credits {
 	var worth escrow.Credits
 	for _, s := range j.b.Terms.Value.Steps {
@@ -245,7 +245,7 @@ func contains(list []string, s string) bool {
 func (j *judge) stake(n int) {
 	t := &j.b.Terms
 	k := int(t.Validators)
-	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // the method terms or the decoder reports this
+	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // j.terms or the decoder reports this violation
 		return
 	}
 	least := 1 + k
@@ -287,7 +287,7 @@ func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	all := new(big.Int).Binomial(int64(others), int64(k))
 	bad := new(big.Int).Mul(new(big.Int).Binomial(int64(colluders), int64(k)), big.NewInt(ppm))
 	if bad.Cmp(new(big.Int).Mul(all, big.NewInt(int64(j.t.Params.PMaxPPM)))) > 0 {
-		j.deviatef("Build.Domains", fmt.Sprintf("so many independent parties that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d parties, of which %d may collude", n, colluders)
+		j.deviatef("Build.Domains", fmt.Sprintf("enough independent parties that the chance of %d colluding validators is at most %d ppm", k, j.t.Params.PMaxPPM), "%d parties, of which %d may collude", n, colluders)
 	}
 	s, ok := stakeOf(others, colluders, k, t.Reserve+j.lotteryPrice(), t.ValueAtRisk, j.stakedRate())
 	if !ok {
@@ -303,7 +303,7 @@ func stakeOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Cr
 	return max(reserve, least), ok
 }
 
-// lossOf returns the second argument of the max in stakeOf's formula, for a builder whose pay is reserve.
+// lossOf returns the term ⌈…⌉ of stakeOf's formula, with the builder's pay R = reserve.
 func lossOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	if reserve+risk == 0 {
 		return 0, true

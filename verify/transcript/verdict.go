@@ -56,10 +56,10 @@ func (j *judge) decide(parties []at) {
 	j.deliverBuilders(build.EnvironmentDependent)
 }
 
-// slash marks as slashed every attempt whose result differs from the decided one, unless it hit a limit. Under
-// RuleGuiltNeedsRepeat it only records the decision.
+// slash marks as slashed every attempt whose result differs from the decided one, unless the attempt hit a limit. Under
+// RuleGuiltNeedsRepeat, the function slashes nobody and only records the decision.
 func (j *judge) slash(list []at, decided [32]byte) {
-	if j.has(build.RuleGuiltNeedsRepeat) { // a challenge's panel builds only once, so nobody can have repeated a result
+	if j.has(build.RuleGuiltNeedsRepeat) { // a slash needs a repeated wrong result, and a challenge's panel builds only once
 		j.ending.judged, j.ending.found = true, decided
 		for _, a := range list {
 			j.ending.atLimit = j.ending.atLimit || a.limited() && a.result() == decided
@@ -166,7 +166,7 @@ func (j *judge) settled() {
 	expect(j, "Build.ActDeadline", 0, b.ActDeadline)
 	expect(j, "Build.Used", 0, len(b.Used))
 	if e.unpaid != (b.Reason == build.ReasonToolsDiffer) {
-		j.deviate("Build.Reason", "the reason that tools differ, if and only if results differ between classes", show(b.Reason))
+		j.deviate("Build.Reason", "the reason \"machines with different tools ...\" if results differ between classes of workers, and never otherwise", show(b.Reason))
 	}
 	if want, ok := j.dispatched(); ok {
 		expect(j, "Build.Dispatched", want, b.Dispatched)
@@ -205,7 +205,7 @@ func (j *judge) settled() {
 }
 
 // holders returns the attempts with the delivered result, in the order in which they are asked to upload: builder,
-// validators, panel. The first moves to the end if its printed text differs from that of the next two, and those two agree
+// validators, panel. The first attempt moves to the end if the next two printed the same text and it printed another
 // (PROTOCOL 7.10).
 func (j *judge) holders() []at {
 	var out []at
@@ -231,7 +231,7 @@ func (j *judge) holders() []at {
 	return out
 }
 
-// asked checks that the workers who were asked to upload are the first ones of holders, and no others.
+// asked checks that workers were asked to upload in the order of j.holders, with none skipped and no others asked.
 func (j *judge) asked() (holders []at, tried int) {
 	holders = j.holders()
 	asked := map[int]bool{}
@@ -249,8 +249,8 @@ func (j *judge) asked() (holders []at, tried int) {
 	return holders, tried
 }
 
-// delivered checks that the uploader has the delivered result. Only its upload may be stored, because the first stored
-// upload settles the build.
+// delivered checks that the uploader has the delivered result. No other worker's upload may be marked as stored, because the
+// first stored upload settles the build.
 func (j *judge) delivered() {
 	b := j.b
 	if _, tried := j.asked(); tried == 0 {

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file has warm builds, PROTOCOL section 7.11.
+// This file checks warm builds (PROTOCOL 7.11).
 
 // warmTerms checks the warm directories of the terms, and that the terms have no option that conflicts with them.
 func (j *judge) warmTerms() {
@@ -17,7 +17,7 @@ func (j *judge) warmTerms() {
 	}
 	sampled := t.SamplePPM > 0 && t.SamplePPM < ppm
 	if !j.has(build.RuleWarmBuilds) || t.ValueAtRisk != 0 || t.Vary != 0 || t.Provisional || sampled && !j.house {
-		j.deviate("Build.Terms.Warm", "no warm directories before rules version 9, or together with a value at risk, a varied environment, early answers or paid sampling", "warm directories")
+		j.deviate("Build.Terms.Warm", "no warm directories, because they need rules version 9 and cannot be combined with a value at risk, a varied environment, provisional answers, or sampling in a pool with prices", "warm directories")
 	}
 	for i, dir := range t.Warm {
 		covers := func(earlier string) bool { return earlier >= dir || strings.HasPrefix(dir, earlier+"/") }
