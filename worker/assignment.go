@@ -42,16 +42,16 @@ type assignment struct {
 	leftMillis    int64 // time from when the worker received the assignment until it expires
 	account       string
 	isolated      bool   // the result must not be offered for another build
-	roster        uint64 // the coordinators' roster when the build began
+	roster        uint64 // the number of the coordinators' roster when the build began
 	early         bool   // deliver the result right after the commitment
-	answered      bool   // this worker has already run the shift's rows as direct answers
+	answered      bool   // this worker has already run the shift's rows, to give Bazel provisional (direct) answers
 	salts         bool   // the revealed result must include a salted digest of the outputs
 	rows          rowSelection
 	allowance     allowance
 	warm          warmDirs
 	bidMillis     int64 // the build's declared run time; set only if this worker won the auction
-	// The context `due` is cancelled when the farm stops deferring the assignment, so that the build can no
-	// longer wait for idle time. The field is nil if the assignment is not deferred.
+	// The context `due` is cancelled when the farm wants a deferred assignment to run now, instead of waiting until the
+	// worker is idle. The field is nil if the assignment is not deferred.
 	due context.Context
 	// start tells the farm once, in the background, that the command is starting. workshop.serve sets it.
 	start func()
@@ -85,7 +85,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	if len(m.SealTo) > 0 {
 		l.sealTo = new(build.ID)
 		if err := idOf(m.SealTo, l.sealTo); err != nil {
-			return l, fmt.Errorf("reading the assignment's sealing key: %w", err)
+			return l, fmt.Errorf("reading the assignment's key for encrypting stdout and stderr: %w", err)
 		}
 	}
 	l.action = cas.OfSum(action, int64(m.ActionBytes))
@@ -119,8 +119,8 @@ type workshop struct {
 	metrics    metrics
 }
 
-// serve builds an assignment and commits to the result. It reuses a result that an earlier process or an earlier call
-// has finished. It returns nil when the assignment needs no more work.
+// serve builds an assignment and commits to the result. If an earlier call or an earlier worker process has finished the
+// build, serve reuses that result. It returns nil when the assignment needs no more work.
 func (w *workshop) serve(ctx context.Context, l assignment) error {
 	defer w.renew(ctx, l)()
 	var starting sync.WaitGroup
@@ -153,9 +153,8 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	if err = w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
 		return w.abandon(ctx, l, err)
 	}
-	// The farm withdraws the assignment once it has the commitment. The withdrawal may cancel ctx before the
-	// receipt arrives. commit then fails although the farm has the commitment, so deliver the result in that
-	// case too.
+	// Deliver also if w.commit failed because the assignment was withdrawn. The farm withdraws an assignment once it has the
+	// commitment, and that may cancel ctx before the farm's reply arrives.
 	if l.early && (err == nil || errors.Is(context.Cause(ctx), errNotAsked)) {
 		w.deliverEarly(ctx, l, &r)
 	}
@@ -188,7 +187,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.workDir(l.id), Log: io.Discard}
 	j.answered, j.rows, j.allowance, j.warm, j.profile = w.useAnswers(l), l.rows, l.allowance, l.warm, l.profile
-	var slotted time.Time // zero for a build that began outside the slots
+	var slotted time.Time // when the build got its slot; zero if it began in idle time or in an extra slot
 	if l.due != nil {
 		j.idle = w.idle.enter(ctx, l.due)
 	}
@@ -221,7 +220,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	}
 	w.noteOverrun(l, p)
 	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
-		return nil // do not learn from this duration: the job ran several times, began outside the slots, or was a shift
+		return nil // the duration is no basis for estimates: the job may have run repeatedly, began outside a regular slot, or was a shift
 	}
 	if err := w.estimates.learn(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
 		w.log.Warn("the build's duration could not be saved", "why", err)
@@ -268,7 +267,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 	for n := uint32(1); ; n++ {
 		p, err := w.try(ctx, j)
 		if err != nil && last != nil && ctx.Err() == nil {
-			return last, nil // a fault of this machine must not discard the earlier result
+			return last, nil // a rerun failed on this machine, so keep the previous run's result
 		}
 		if err != nil || !known || n >= l.runs {
 			return p, err
@@ -302,9 +301,9 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 	}
 }
 
-// openLog opens the assignment's log. If the farm or this machine has an earlier part of the log,
-// new text is appended to that part. The caller must call end after the last write, and pass
-// whether there is a result. end does not block: the rest of the log is sent in the background.
+// openLog opens the assignment's log. If the farm or this machine has an earlier part of the log, new text is appended to
+// that part. After the last write, the caller must call the returned function `end`, and tell it whether the build has a
+// result. That call does not block: the rest of the log is sent in the background.
 func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
@@ -316,7 +315,7 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 	}
 	return s, func(ctx context.Context, built bool) {
 		if !built && ctx.Err() != nil && !errors.Is(context.Cause(ctx), errNotAsked) {
-			s.leave() // this process ends, and the next one continues the assignment
+			s.leave() // the worker is shutting down, and will continue the assignment after its restart
 			return
 		}
 		s.finish()
@@ -328,8 +327,8 @@ func (w *workshop) sendStart(ctx context.Context, l assignment) error {
 	return w.insist(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// conclude prepares the commitment to a product. It creates and signs the opening with the given
-// nonce, and encrypts a copy for the coordinators. All of this is on disk when conclude returns.
+// conclude prepares the commitment to the result p. It creates and signs the opening (the data to reveal later) with the
+// given nonce, and encrypts a copy for the coordinators. All of this is on disk when conclude returns.
 func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
@@ -360,8 +359,8 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	return w.kept.keep(j.Lease, p.parcel(j), r)
 }
 
-// commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command. The
-// farm refuses the commitment if Start has not arrived, or was lost in a crash. commit then sends both again, in order.
+// commit sends the commitment until the farm accepts or refuses it, without waiting for the reply to the Start command. If
+// Start has not arrived or was lost in a crash, the farm refuses the commitment. Both are then sent again, in order.
 func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
 	err := w.classes.asClass(ctx, r.Class, func() error {
@@ -388,7 +387,7 @@ func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// insist is like send, but only logs a refusal. So it fails only when ctx ends.
+// insist is like w.send, but logs a refusal instead of returning it. So it fails only when ctx ends.
 func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
 	return w.passRefusal(w.send(ctx, kind, m, l), kind, l)
 }

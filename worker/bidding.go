@@ -27,13 +27,13 @@ type bidder struct {
 	price     pricer // nil in a private pool
 	standing  standingAsks
 	finished  *escrow.Credits // the price for selling a result that the worker already has; if nil, it sells none
-	promises  bool            // each bid promises a finish time
+	promises  bool            // if true, each bid promises a finish time
 	offers    func(platform string) bool
 	room      func() build.Room
 	offered   func() []string // returns the offered platforms
 	class     func() string   // returns the worker's current class
 	log       *slog.Logger
-	unasked   sync.Map // the rate pools for which the worker has already logged why it gets no work
+	unasked   sync.Map // the rate pools that give this worker no work, and for which the reason has been logged
 }
 
 // call is a call for bids: one open auction, decoded and checked.
@@ -108,7 +108,7 @@ func (b *bidder) commitment(auction build.ID, r *bidRecord, result build.ID) bui
 func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	switch {
 	case !b.offers(c.platform):
-		return fmt.Sprintf("platform %s is not offered here", c.platform), nil
+		return fmt.Sprintf("platform %s is not offered by this worker", c.platform), nil
 	case b.room().TooSmall(c.platform, c.inputBytes):
 		return fmt.Sprintf("the build's %d bytes of inputs do not fit into this worker's caches or its disk", c.inputBytes), nil
 	case c.unstarted >= c.slots:
@@ -170,7 +170,7 @@ func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 		return err
 	}
 	if !found {
-		b.log.Error("cannot open a bid that is not in the state database; its bond will be forfeit", "auction", short(auction))
+		b.log.Error("cannot open a bid that is not in the state database; the worker will be fined for the unopened bid", "auction", short(auction))
 		return nil
 	}
 	result, err := b.offeredCommitment(auction)

@@ -26,13 +26,13 @@ var errUnfit = engine.ErrUnfit
 type blobs interface {
 	// Read returns a small blob after verifying its digest.
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
-	// Tree returns a read-only directory with the tree under root. The files have the owner that the sandbox needs. Their
-	// times are set to epoch, in seconds since 1970. The directory stays until release is called. If the profile has only
-	// one user, Tree writes the files as an unprivileged worker would.
+	// Tree returns a read-only directory with the tree under root. The directory stays until release is called. The files
+	// have the owner that the sandbox needs, and their times are set to `epoch`, in seconds since 1970. If the sandbox
+	// profile p has only one user, Tree writes the files as an unprivileged worker would.
 	Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
-	// Prefetch downloads the whole tree under root, so that Tree finds each subtree on this machine.
+	// Prefetch downloads the whole tree under root, so that later calls of Tree for its subtrees need no download.
 	Prefetch(ctx context.Context, root cas.Digest) error
 	cas.Uploader
 }
@@ -44,8 +44,8 @@ type Job struct {
 	Platform     string
 	Builder      bool
 	Again        bool
-	Rules        build.Rules      // the build's rules, which decide the statement's form
-	Vary         build.Dimensions // dimensions to vary in additional builds; 0 means no such builds
+	Rules        build.Rules      // the build's rules version, which decides the format of the provenance statement
+	Vary         build.Dimensions // the aspects of the environment to vary in additional builds; 0 means no such builds
 	// Account identifies the build's requester. It is empty if the farm does not reveal the requester.
 	Account string
 	// Dir is used by this job alone. Outputs go to Dir/outputs.
@@ -53,16 +53,16 @@ type Job struct {
 	// Log receives the command's output.
 	Log      io.Writer
 	logBytes int64 // how many bytes of the log are kept; 0 for the default
-	// Begin tells the farm that the command is starting. Neither Begin nor wait blocks. The worker makes sure that this
-	// message reaches the farm before the commitment does.
+	// Begin tells the farm that the command is starting. Neither Begin nor the function that it returns blocks. The worker
+	// makes sure that this message reaches the farm before the commitment does.
 	Begin func(ctx context.Context) (wait func() error)
 
-	// Direct says that the job is for a direct answer. Such a job has no build yet, so Build and Lease are
-	// random.
+	// Direct is true if the job computes a direct answer, a provisional result for Bazel. The farm has no build for such a
+	// job yet, so the fields Build and Lease are random.
 	Direct bool
 
 	class  string    // the worker's class (which identifies its tools) when the result was built
-	beside bool      // the job begins in an extra slot
+	beside bool      // the job begins in an extra slot, beyond the worker's regular slots
 	idle   *idleTurn // nil unless the job begins in idle time
 	from   blobs     // the source of the job's inputs; nil for the usual source
 	// answered finds the rows of a shift that already have a direct answer, and moves their
@@ -100,7 +100,7 @@ type Product struct {
 	// Fetching is how long the download of the image took. It does not count towards the build's usual
 	// duration, because the worker keeps the image for the next build.
 	Fetching time.Duration
-	// Lost is an upper bound on the delay that builds in extra slots caused the command.
+	// Lost is an upper bound on how long the command was delayed by other builds that ran in extra slots.
 	Lost time.Duration
 	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
 	Salted build.ID
@@ -120,17 +120,16 @@ type Executor interface {
 // sandboxExecutor is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
 // the outputs.
 type sandboxExecutor struct {
-	blobs  blobs
-	runner sandbox.Runner
-	images *imageFetcher // nil if the runner does not accept images
-	caches *warm.Store   // nil if builds are always cold
-	log    *slog.Logger
-	// neighbours tracks the commands that run at the same time.
+	blobs       blobs
+	runner      sandbox.Runner
+	images      *imageFetcher // nil if the runner does not accept images
+	caches      *warm.Store   // nil if builds are always cold
+	log         *slog.Logger
 	neighbours  *neighbourTracker
 	memory      *memory
 	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
 	otherBuilds int // how many other builds may run at the same time, including extra slots
-	// inlines lets small outputs stay in memory. It is false if another Executor may expect all outputs in Job.Outputs.
+	// inlines is true if small outputs may stay in memory. It is false if another Executor may expect all outputs on disk.
 	inlines bool
 }
 
@@ -144,7 +143,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		s.runner = yieldingRunner{s.runner, j.idle.low}
 	}
 	small := contents{}
-	if s.inlines && j.Vary == 0 { // builds in varied environments are compared file by file
+	if s.inlines && j.Vary == 0 { // outputs stay on disk if the environment is varied, because they are compared file by file
 		s.runner = &inliningRunner{Runner: s.runner, small: small}
 	}
 	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
@@ -156,7 +155,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	if a.Root != j.Platform {
 		return nil, fmt.Errorf("%w: the assignment is for platform %s, but the action is for %s", errUnfit, j.Platform, a.Root)
 	}
-	if j.Direct { // a direct answer cannot wait for a download, and reading an image needs an assignment
+	if j.Direct { // the image must be here already: a direct answer cannot wait for a download, and has no assignment to authorise one
 		if lacks, err := s.images.lacks(ctx, a.Root); err != nil || lacks {
 			return nil, cmp.Or(err, fmt.Errorf("image %s has not been fetched yet", a.Root))
 		}
@@ -223,8 +222,8 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	return p, err
 }
 
-// checkDependencies refuses an action that lists a package which is not among its inputs.
-// Otherwise this worker would sign a false statement.
+// checkDependencies refuses an action that declares a package as a dependency but lacks it in its inputs. Otherwise this
+// worker would sign a false provenance statement.
 func (s *sandboxExecutor) checkDependencies(ctx context.Context, a *action.Action) error {
 	if len(a.Dependencies) == 0 {
 		return nil

@@ -18,7 +18,7 @@ import (
 // upload is the farm's request, after the verdict, to upload the outputs of a result.
 type upload struct {
 	assignment, build, result build.ID
-	evidence                  bool // the outputs serve only to explain why results differ
+	evidence                  bool // the farm wants the outputs only to explain why results differ
 }
 
 func uploadOf(m *gavelv1.Upload) (upload, error) {
@@ -26,13 +26,12 @@ func uploadOf(m *gavelv1.Upload) (upload, error) {
 	return u, errors.Join(idOf(m.Lease, &u.assignment), idOf(m.Build, &u.build), idOf(m.Result, &u.result))
 }
 
-// uploader uploads outputs.
 type uploader interface {
 	// Upload returns nil when u needs no more work.
 	Upload(ctx context.Context, u upload) error
 }
 
-// deliverer uploads kept outputs. Nothing else in this package writes to the farm's store.
+// deliverer uploads the outputs that the worker has stored locally. Nothing else in this package writes to the farm's store.
 type deliverer struct {
 	cluster Farm
 	disk    *diskprobe.Probe
@@ -57,7 +56,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 			defer heartbeat{diskBound{d.cluster, d.disk}, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
-	if over, runs := d.kept.early.Load(u.assignment); runs { // wait for the early delivery, or a large output would be sent twice
+	if over, runs := d.kept.early.Load(u.assignment); runs { // an upload that began before the verdict is still running; wait, so that no large output is sent twice
 		select {
 		case <-over.(chan struct{}):
 		case <-ctx.Done():
@@ -86,8 +85,8 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	return nil
 }
 
-// deliver sends a result in one call, and then uploads the outputs that did not fit into the call. If the call fails,
-// deliver uploads all outputs. The call always fails at a coordinator of an earlier release.
+// deliver sends a result in one call, and then uploads the outputs that did not fit into the call. If the call fails, all
+// outputs are uploaded separately. That always happens with an older coordinator that does not support the call.
 func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 	stored, err := d.sendInline(ctx, u, p)
 	switch {
@@ -103,7 +102,7 @@ func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 		return err
 	}
 	err = d.cluster.Deliver(ctx, u.build, u.assignment)
-	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // retry here, so that the heartbeats continue
+	for cas.StoreFailed(err) && retry.Pause(ctx, retryFirst) { // retry here and not in the caller, so that the heartbeats continue
 		err = d.cluster.Deliver(ctx, u.build, u.assignment)
 	}
 	return err
@@ -111,7 +110,8 @@ func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 
 // inlineTaker is a Farm that accepts a result's blobs inside the Deliver call.
 type inlineTaker interface {
-	// DeliverInline returns false and no error if the farm has stored the manifest and the annex, but still lacks outputs.
+	// DeliverInline returns false and no error if the farm has stored the manifest and the list of side outputs, but still
+	// lacks some output files.
 	DeliverInline(ctx context.Context, in *gavelv1.DeliverRequest) (stored bool, err error)
 }
 
@@ -134,8 +134,8 @@ func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored 
 	return to.DeliverInline(ctx, in)
 }
 
-// send uploads a result. The manifest and the annex go first, because the farm's store accepts only blobs that they
-// list.
+// send uploads a result. The manifest and the list of side outputs go first, because the farm's store accepts only the blobs
+// that these two name.
 func (d *deliverer) send(ctx context.Context, p parcel) error {
 	var lists []cas.Blob
 	for _, raw := range [][]byte{p.manifest.Bytes(), p.encodedAnnex()} {

@@ -24,8 +24,8 @@ type Performed struct {
 	Run annex.Run
 }
 
-// Perform runs an action and reads its result. An action with side outputs needs a spool. The spool then receives
-// stdout, stderr and the files that are not compared.
+// Perform runs an action and reads its result. An action with side outputs needs a spool, a directory that receives stdout,
+// stderr and the output files that workers do not compare.
 func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec sandbox.Spec, spool annex.Spool) (*Performed, error) {
 	stdout, stderr := spool.Writer(), spool.Writer()
 	if spool != "" {
@@ -76,8 +76,8 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 	return spool.TakeFiles(spec.OutputDir, p.Run.Files)
 }
 
-// reports lists the outputs that are not compared. It skips each declared output that cannot be stored, and note says
-// why. So a test keeps its test.xml even if another of its outputs is refused.
+// reports returns the output files that workers do not compare. It skips each declared output that cannot be stored, so a
+// test keeps its test.xml even if another of its outputs is refused. The result `note` gives the reason for a refusal.
 func reports(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	if files, note, err = annexFiles(ctx, dir, declared); err != nil || note == "" {
 		return files, note, err
