@@ -28,7 +28,7 @@ type Policy struct {
 	Images        []string
 	Repositories  []string
 	Dependencies  []Allowed  // the allowed packages; nil allows all, and an empty list allows none
-	ToolInputs    []Input    // the inputs in a proof that a build tool may write or fetch itself; nil allows none
+	ToolInputs    []Input    // the inputs that a build tool may write or fetch itself; nil allows none, or all with Workflow
 	Workflow      *Workflow  // the CI job that must have built a release, if the release has no recipe
 	Builders      [][32]byte // the allowed worker keys, each as the SHA-256 of its PKIX DER
 	Clusters      [][32]byte

@@ -29,7 +29,7 @@ func (j *judge) ceiling() {
 		if j.attempts.winner != nil && b.Price > b.Ceiling {
 			j.deviate("Build.Price", fmt.Sprintf("at most the ceiling of %v", b.Ceiling), show(b.Price))
 		}
-		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the pool's recent median price", b.Ceiling)
+		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the pool's recent median price (or twice the validator fee, if that is higher)", b.Ceiling)
 	}
 }
 
