@@ -69,8 +69,8 @@ type Spec struct {
 	// Stdout and Stderr, unless nil, also receive the two streams separately, in full and without the sandbox's
 	// own messages. Set both or neither. If a writer fails, the rest of its stream is dropped.
 	Stdout, Stderr io.Writer
-	// Optional says that declared outputs may be absent. The status is then MissingOutput only if an output exists but cannot
-	// be collected, or if the working directory is unusable.
+	// Optional says that declared outputs may be absent. The status is then MissingOutput only if the sandbox refuses an
+	// output, or if the working directory exists but cannot be entered.
 	Optional bool
 	// Test says that the command is a test, so missing or refused outputs never change its status. If the sandbox refuses a
 	// file in an output directory, the file is skipped and named in Result.Detail.
