@@ -45,7 +45,7 @@ type Worker struct {
 	Reinstate     string `json:"reinstate,omitempty"`
 	PenaltyPoints uint32 `json:"penalty_points,omitempty"`
 	PenaltyBuild  string `json:"penalty_build,omitempty"`
-	// OutvotedShifts counts the builds in which other workers outvoted a result that this worker had given to Bazel as a
+	// OutvotedShifts counts the builds in which other workers outvoted a result that this worker had given a client as a
 	// direct (provisional) answer. LastOutvotedShift is the last such build.
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`

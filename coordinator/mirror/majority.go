@@ -110,7 +110,7 @@ func (r *round[T]) await(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return unavailable(fmt.Sprintf("it needs a majority of %d coordinators, but the call succeeded on only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
+	return unavailable(fmt.Sprintf("it needs %d coordinators for a majority, but the call succeeded on only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
 // linger waits briefly for the remaining peers that passed their last check. After a change of members or the loss of a

@@ -193,9 +193,9 @@ func (b *Build) flaky(otherwise string) string {
 	return fmt.Sprintf("flaky: %d runs of the same command gave %d different results", runs, len(results))
 }
 
-// oddFees limits the fine for a validator or panel member with a differing result, as a multiple of the validator fee. The
-// fine is high enough that a worker loses money if it commits to a made-up result. It is low enough that an honest worker
-// loses less than one fee on average, even with the worst builds (TestFineIsBearable).
+// oddFees is the base fine for a validator or panel member with a differing result, in validator fees. Build.oddFine may
+// raise it. The fine is high enough that a worker loses money if it commits to a made-up result. It is low enough that an
+// honest worker loses less than one fee on average, even with the worst builds (TestFineIsBearable).
 const oddFees = 3
 
 // fine returns the fine for a wrong result that does not lead to a slash. For a builder, the fine is twice the gain that a

@@ -5,8 +5,8 @@ import (
 )
 
 // sample decides whether the build gets validators. The seed is a beacon signature made after the builder's commitment. A
-// build that mixes workers of several classes is always sampled. Otherwise a builder could avoid any fine by claiming to
-// have different tools.
+// build that mixes workers of several classes is always sampled, unless its terms ask for one run only. Without this rule a
+// builder could avoid any fine by claiming to have different tools.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled

@@ -194,7 +194,7 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 }
 
 // addFiles waits until a checkpoint covers a build, and then adds the build's attestation files to out. The workers'
-// statements reveal the command, so addFiles adds them only if out already has an action. For a shift, the statements reveal
+// statements reveal the command, so addFiles adds them only if out already has an action. A shift's command reveals
 // only the number of rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 	ctx, cancel := g.forLog()

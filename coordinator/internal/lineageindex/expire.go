@@ -20,8 +20,8 @@ import (
 
 // Expire removes the steps of builds that settled more than a day before the given time, and the directories that only they
 // used. It keeps the runs that s.survey returns. It also keeps each build's position in the log, so that an expired step can
-// be told from one that is not indexed yet. Expire reads the whole index, so it does nothing until 1/expireShare of the log
-// items have expired. After a crash, the next call resumes the work.
+// be told from one that is not indexed yet. Expire reads the whole index, so it does nothing until 1/expireShare of its
+// log items have expired. After a crash, the next call resumes the work.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)

@@ -47,7 +47,7 @@ type Report struct {
 	// Steps are the steps that the file depends on. Each step comes after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
 	Weakest *Step  `json:"weakest,omitempty"`
-	// Lacks says why the file does not pass --strict. It is empty if all steps were reproduced and all inputs are explained.
+	// Lacks says why the file does not pass --strict, such as a step that was not reproduced or an unexplained input.
 	Lacks string `json:"lacks,omitempty"`
 	Log   *Log   `json:"log,omitempty"`
 	Farm  *Farm  `json:"farm,omitempty"`
