@@ -179,7 +179,7 @@ func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 		return err
 	}
 	if !found {
-		log.Error("cannot open an ask that is not in the journal; its bond will be forfeit")
+		log.Error("cannot open an ask that is not in the state database; the worker will be fined for the unopened ask")
 		return nil
 	}
 	m := &build.OpenAsk{Pool: pool, Epoch: epoch, Price: r.Price, Capacity: r.Capacity, Nonce: r.Nonce}

@@ -174,7 +174,7 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	platforms := w.Platforms
 	if !drain && len(platforms) == 0 {
-		return refusal.Because(fmt.Errorf("%s was removed and cannot be resumed: restart the worker's process first", w.Name))
+		return refusal.Because(fmt.Errorf("%s was removed: restart the worker's process before you resume it", w.Name))
 	}
 	if !drain && w.DrainedByAdmin {
 		return refusal.Because(fmt.Errorf("the admin has drained %s, so only the admin's key can resume the worker", w.Name))

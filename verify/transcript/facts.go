@@ -100,7 +100,7 @@ func (j *judge) remarks() {
 	if b.Operator != "" || j.operators[b.Requester] != "" {
 		j.notChecked("that the requester belonged to operator %q when it submitted the build", b.Operator)
 	}
-	j.notChecked("that the recorded times are right: only their order was checked, and the log has the farm's clock ticks")
+	j.notChecked("that the recorded times are right: only their order was checked. An audit of the log checks them against the farm's clock")
 	j.notProven("that a result is harmless, or that its provenance statements are signed: those signatures are in the bundles, not in the transcript")
 	if j.t.Simulated {
 		j.notProven("that the workers are independent: one machine runs all of them (simulated)")
