@@ -9,7 +9,7 @@ import (
 	"gavel/internal/protocol/assured"
 )
 
-// Given returns a list of the builds whose results this account may have received.
+// Given lists the builds whose results this account may have received, and the cache hits and uploaded results that it used.
 func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gavelv1.GivenBuilds, err error) {
 	err = c.conn.each(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
@@ -23,7 +23,7 @@ func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gave
 	return all, err
 }
 
-// Invocation returns the answers that one run of Bazel got with this account.
+// Invocation returns the farm's record of the results that one run of Bazel received under this account. id is Bazel's invocation id.
 func (c *Client) Invocation(ctx context.Context, id string) (all *gavelv1.InvocationRecord, err error) {
 	err = c.conn.each(ctx, gavelv1.Answers_Invocation_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)

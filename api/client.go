@@ -18,8 +18,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// reconnect is gRPC's backoff for reopening a broken connection. Its pauses are short, because the client also
-// pauses between the retries of each call.
+// reconnect is gRPC's backoff for reopening a broken connection. Its pauses are short, because the client also pauses between retries of a call.
 var reconnect = backoff.Config{BaseDelay: backoffFirst, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}
 
 // Options holds the address of a farm and the identity of the caller.
@@ -31,14 +30,12 @@ type Options struct {
 	Signer Signer
 	// Cluster is the id of the only cluster that the client accepts; zero accepts any.
 	Cluster [32]byte
-	// CoordinatorKeys are the coordinators' public keys, in PKIX DER. The client accepts only receipts that one of
-	// these keys has signed. Take the keys from a trusted genesis. After a membership change, the client accepts
-	// the keys of the new roster (member list) if the old keys have signed that roster. If the field is empty, the
-	// client uses the keys that the server reports in Info, so a receipt is only as trustworthy as that server.
+	// CoordinatorKeys are the coordinators' public keys in PKIX DER, taken from a trusted genesis. The client accepts only receipts signed
+	// by one of them. After a membership change it uses the keys of the new roster (member list), if the old keys signed that roster. If
+	// the field is empty, the client uses the keys that the server reports in Info, so a receipt is only as trustworthy as that server.
 	CoordinatorKeys [][]byte
-	// ReadGenesis parses a genesis and returns the cluster's id and the coordinators' keys. If ReadGenesis is set,
-	// Cluster must be set too. Each coordinator must then sign a challenge to prove its membership before the
-	// client sends anything else. CoordinatorKeys are then taken from the genesis.
+	// ReadGenesis parses a genesis and returns the cluster's id and the coordinators' keys, which replace CoordinatorKeys. If it is set, each
+	// coordinator must prove its membership by signing a challenge before the client sends anything else. It requires Cluster to be set.
 	ReadGenesis func(genesis []byte) (cluster [32]byte, coordinators [][]byte, err error)
 	// Patience is how long a call is retried while no coordinator can serve it. 0 means DefaultPatience.
 	Patience time.Duration
@@ -54,8 +51,8 @@ type Options struct {
 	// original coordinators are replaced. Without Follow, the client learns of changes only when it connects or
 	// calls Info.
 	Follow bool
-	// Rosters are the membership changes that an earlier client passed to Remember. The client also dials the
-	// members of the newest roster, and refuses removed members.
+	// Rosters are the member lists that an earlier client saved through Remember. The client dials the members of the
+	// newest list in addition to Endpoints, and refuses coordinators that were removed.
 	Rosters build.Rosters
 	// Remember, unless nil, is called with the full list of rosters whenever the list grows.
 	Remember func(build.Rosters)
@@ -82,7 +79,7 @@ type Client struct {
 	recoveries  func() []build.ID
 	takesInputs bool
 	sandbox     *gavelv1.Sandbox
-	unfollow    func() // stops the watch and follow goroutines and waits for them; nil if they do not run
+	unfollow    func() // stops the goroutines failover.watch and Client.follow, and waits for them; nil until Dial starts them
 
 	adopting sync.Mutex // held while rosters are added
 
@@ -95,8 +92,8 @@ type Client struct {
 	asked    time.Time // when info was received
 }
 
-// UserAgent names this client to coordinators. A farm with the weak sandbox refuses clients that do not send it,
-// because clients of earlier releases do not know the limits of that sandbox.
+// UserAgent names this client to coordinators. A farm that has only the weak sandbox (sandbox/process) refuses
+// clients without this name, because those are of earlier releases and do not know that sandbox's limits.
 const UserAgent = "gavel-client"
 
 // Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience runs
@@ -146,9 +143,9 @@ func (c *Client) Close() error {
 	return c.conn.close()
 }
 
-// Account returns the id of the signer's account. The id is the hash of the account's first key, which may since
-// have been replaced, so Account asks the farm and caches the answer. A false answer cannot make the client act
-// for another account, because a command is valid only if it is signed with that account's key.
+// Account returns the id of the signer's account. It asks the farm and caches the answer, because the id is the hash
+// of the account's first key, and the signer may hold a later key. A false answer cannot make the client act for
+// another account: a command is valid only if that account's key signed it.
 func (c *Client) Account(ctx context.Context) ([32]byte, error) {
 	c.mu.Lock()
 	known := c.account
@@ -254,8 +251,8 @@ func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Durati
 	return info, 0, err
 }
 
-// FarmMillis returns the farm time from the last Info, which is up to ten minutes old. The current farm time is
-// later, so use FarmMillis only for deadlines that are minutes away.
+// FarmMillis returns the farm's clock, in milliseconds, as of the last Info response. The value may be up to ten
+// minutes behind, so use it only for deadlines that are minutes away.
 func (c *Client) FarmMillis(ctx context.Context) (int64, error) {
 	info, _, err := c.recent(ctx)
 	if err != nil {

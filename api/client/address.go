@@ -16,8 +16,8 @@ import (
 	"gavel/internal/base/recoveryids"
 )
 
-// toAddress connects to a farm by its address, without a farm directory. The expected farm id comes from the key
-// or from gavel login, and the server must prove that it belongs to that farm.
+// toAddress connects to a farm by its address, without a farm directory. `named` is the key to use; "" means the key that gavel login
+// saved. The server must prove that it belongs to the expected farm, whose id comes from the key, from gavel login or from the environment.
 func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	text := named
 	if text == "" {

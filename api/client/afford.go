@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// afford lowers a draft's cost to fit the account's balance, and tells the user. It is called after the farm has
-// refused the draft for lack of credits. It returns false if the draft cannot be made to fit.
+// afford changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user. It is
+// called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made cheap enough.
 func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	all, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	i := slices.IndexFunc(all.GetAccounts(), func(a *gavelv1.Account) bool { return bytes.Equal(a.Id, f.account[:]) })
@@ -43,9 +43,8 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	return true
 }
 
-// The method within returns terms for the draft that cost at most balance, or nil if there are none. It lowers only default
-// values. In a rate pool it lowers the guessed run time of a first build, but not below shortGuess. In an auction it lowers
-// the maximum price, but not below a validator's fee.
+// within returns terms for the draft that cost at most balance, or nil if there are none. It lowers only defaults. In a rate pool it lowers the
+// run time that was guessed for a command's first build, down to shortGuess. In an auction it lowers the maximum price, down to a validator's fee.
 func (d *draft) within(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {

@@ -26,8 +26,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// fetchAttestations fetches a build's attestations. It retries until the log has the build and any withdrawal of its result,
-// and workers have uploaded any results that differ. It stops retrying when the context `patience` is done.
+// fetchAttestations fetches a build's attestations. It retries until the log has the build, the status list has any withdrawal,
+// and workers have uploaded any results that differ. When the context `patience` is done, it returns the incomplete answer.
 func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
@@ -67,19 +67,19 @@ func expectedAttestations(b *gavelv1.Build) (n int) {
 }
 
 type savedEvidence struct {
-	bundles []string // bundles of the workers that built, in the order of their attempts
+	bundles []string // paths of the workers' attestation files, in the order of their attempts
 	summary string   // the verification summary's path; empty if the log has none
 }
 
 func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
-	// Only the owner may read the directory, because attestations show environments. If this fails, saving fails too.
+	// Only the owner may read the directory, because attestations show environment variables. An error here shows up again when they are saved.
 	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700)
 	return saveAttestationsTo(ctx, patience, f, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
-// saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without the farm.
-// Each attestation is saved as NAME.sigstore.json and NAME.pub. The log's files about the build are saved too. A second call
-// replaces the files, except for a saved status list that is genuine and newer.
+// saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without the
+// farm. It writes NAME.sigstore.json and NAME.pub for each worker, and the transparency log's files about the build.
+// It overwrites existing files, but keeps a status list that the farm signed and that is newer than the fetched one.
 func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
 	got, err := fetchAttestations(ctx, patience, f, b)
@@ -133,8 +133,8 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	return out, nil
 }
 
-// isBehind reports whether the fetched status list is older than the saved one. The saved list must be signed by the
-// farm, and must extend the fetched list's events. recovery is the id of the farm's last recovery.
+// isBehind reports whether the status list in `got` is older than the saved list. That is so if the farm signed the saved
+// list, and the saved list has all the fetched events followed by more. recovery is the id of the farm's last recovery.
 func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID) bool {
 	fetched, err := evidence.ReadUnverifiedStatus([]byte(got.Status))
 	if err != nil {
@@ -152,9 +152,8 @@ func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID
 	return err == nil
 }
 
-// fetchEnds returns a shift's ends file, which says which rows failed. The file is needed because verification
-// summaries from before rules 9 do not list the failed rows. fetchEnds returns "" if no row failed or if the farm
-// does not provide the file. In the second case, gavel verify asks the user for the file.
+// fetchEnds returns a shift's ends file, which lists the failed rows. Verification summaries from before rules version 9 lack that list.
+// fetchEnds returns "" if no row failed, or if the file cannot be fetched; in the second case, gavel verify asks the user for the file.
 func fetchEnds(ctx context.Context, f *Farm, manifest []byte) string {
 	var m build.Manifest
 	if wire.Decode(manifest, &m) != nil {

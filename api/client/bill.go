@@ -13,7 +13,7 @@ import (
 // / 10⁶⌋. Amounts are micro-credits.
 type Bill struct {
 	CPUMillis   int64      `json:"cpu_millis"`   // the CPU share that each run is paid for, in thousandths of a core
-	FixedMillis int64      `json:"fixed_millis"` // extra time that is paid for each run
+	FixedMillis int64      `json:"fixed_millis"` // a flat time that is added to each run's paid time
 	Lines       []BillLine `json:"lines"`
 	Total       int64      `json:"total"` // the amount that the requester paid
 }
@@ -23,8 +23,8 @@ type BillLine struct {
 	Worker string `json:"worker"`
 	Role   string `json:"role"` // builder, validator, recheck or panel
 	Rate   int64  `json:"rate"` // price of a core-second
-	// WorkedMillis is the run time that the worker reported. PaidMillis is the time that the worker is paid for.
-	// It is derived from the other workers' reported times and from the time that the requester declared.
+	// WorkedMillis is the run time that the worker reported. PaidMillis is the time that the worker is paid for, which
+	// the farm derives from the other workers' run times and from the run time that the requester declared.
 	WorkedMillis int64 `json:"worked_millis"`
 	PaidMillis   int64 `json:"paid_millis"`
 	// Earned is the result of the formula in Bill, and Paid is the amount that the worker received. They differ
@@ -61,8 +61,7 @@ func NewBill(b *gavelv1.Build) *Bill {
 	return bill
 }
 
-// Product formats the calculation of a line's pay, such as "0.02 × 1 core ×
-// (5.012 s + 0.02 s) = 0.10064".
+// Product formats the calculation of a line's pay, such as "0.02 × 1 core × (5.012 s + 0.02 s) = 0.10064".
 func (b *Bill) Product(l BillLine) string {
 	text := fmt.Sprintf("%s × %s × (%s s + %s s) = %s", escrow.Credits(l.Rate), cores(b.CPUMillis), thousandths(l.PaidMillis), thousandths(b.FixedMillis), escrow.Credits(l.Earned))
 	if l.Paid != l.Earned {

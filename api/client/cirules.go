@@ -15,13 +15,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// DefaultJobBudget is enough for a few builds at once at the default price.
+// DefaultJobBudget is the default for CIRule.Budget on a farm with prices. It covers a few builds at once at the default price.
 const DefaultJobBudget = 100 * escrow.One
 
 // ciRules is the name of this feature in error messages.
 const ciRules = "rules for CI jobs"
 
-// CIRule is build.CIRule with the payer's name. Farm.AddCIRule fills in Issuer and Budget if they are not set.
+// CIRule says which CI jobs may use the farm. It mirrors build.CIRule, but gives the payer by name. Farm.AddCIRule
+// fills in an unset Issuer or Budget.
 type CIRule struct {
 	Name         string   `json:"name"`
 	System       string   `json:"system"`
@@ -33,7 +34,7 @@ type CIRule struct {
 	Payer        string   `json:"payer"`
 	Budget       *int64   `json:"budget"` // in micro-credits
 	LifeMillis   int64    `json:"lifetime_millis"`
-	// These fields match those of build.CIDemands.
+	// The remaining fields are further conditions that a CI job must meet; see build.CIDemands.
 	Environment     string `json:"environment,omitempty"`
 	Workflow        string `json:"workflow,omitempty"`
 	Protected       bool   `json:"protected,omitempty"`

@@ -21,16 +21,16 @@ import (
 
 // DiffAnswer is the JSON output of gavel diff.
 type DiffAnswer struct {
-	// Build is the build's id in hex; empty for two paths.
+	// Build is the build's id in hex. It is empty if gavel diff compared two local paths.
 	Build string `json:"build,omitempty"`
 	Same  bool   `json:"same"`
-	// Comparisons compare the delivered result with each other result. For two paths there is one comparison.
+	// Comparisons holds one report for each result that differs from the delivered one, or a single report for two local paths.
 	Comparisons []*diff.Report `json:"comparisons"`
 	// Missing lists the workers whose results differ but were not uploaded, and so cannot be compared.
 	Missing []string `json:"missing,omitempty"`
 }
 
-// DiffBuild compares a build's differing results.
+// DiffBuild connects to a farm and reports how the workers' results of one build differ. name is the build's id, or a prefix of it.
 func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*DiffAnswer, error) {
 	f, err := ConnectKey(ctx, farm, key)
 	if err != nil {
@@ -70,8 +70,7 @@ func (f *Farm) isAdmin(ctx context.Context) bool {
 	})
 }
 
-// compareBuild compares the first result with each distinct other result. It waits up to
-// EvidencePatience for workers to upload their results.
+// compareBuild calls CompareResults, and waits up to EvidencePatience for workers to upload their results.
 func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options) (*DiffAnswer, error) {
 	return CompareResults(ctx, store, b, o, EvidencePatience)
 }

@@ -20,9 +20,9 @@ func (f *Farm) ran(a *gavelv1.Attempt) bool {
 	return bytes.Equal(a.WorkerId, f.account[:]) && len(a.Result) > 0
 }
 
-// compareLists compares the file lists of the chosen results with the delivered result's file list. It is for accounts other
-// than the requester, because those accounts may not read the files themselves. Anybody can read the delivered manifest in
-// the public log. A worker may also read its own manifest, and the admin may read a slashed worker's.
+// compareLists compares results by their manifests (file lists) alone, for accounts that did not submit the build and so may
+// not read its files. It compares the delivered result with the results of the attempts that `chosen` selects. The delivered
+// manifest is public in the log. A worker may also read its own manifest, and the admin may read a slashed worker's.
 func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Build, chosen func(*gavelv1.Attempt) bool) *DiffAnswer {
 	a, others := sides(b)
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
@@ -47,7 +47,7 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 	return answer
 }
 
-// readDelivered reads a party's manifest from the transparency log, which holds only delivered results' manifests.
+// readDelivered loads p.manifest from the transparency log, and reports whether it succeeded. The log has manifests only for delivered results.
 func (f *Farm) readDelivered(ctx context.Context, p *party) bool {
 	if p.manifest == nil && len(p.attempt.Manifest) == sha256.Size {
 		sum, m := build.ID(p.attempt.Manifest), new(build.Manifest)
@@ -59,7 +59,7 @@ func (f *Farm) readDelivered(ctx context.Context, p *party) bool {
 	return p.manifest != nil
 }
 
-// outline returns a manifest with only the public facts of a result: the command's exit status and the result's digest.
+// outline returns a stand-in for a manifest that cannot be read. It holds only public facts: the command's exit status and the result's digest.
 func (p *party) outline() *build.Manifest {
 	whole := build.Output{Path: "the whole result", Type: build.OutputFile, Size: p.attempt.ManifestBytes}
 	copy(whole.Digest[:], p.attempt.Manifest)

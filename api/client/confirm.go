@@ -18,39 +18,37 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Confirmed reports whether the results that an account received turned out to be correct.
+// Confirmed is the report of Farm.Confirm and Farm.ConfirmInvocation: whether the results that an account received turned out to be correct.
 type Confirmed struct {
-	// Early says whether the farm gives results before their verdicts.
+	// Early is true if the farm hands out results before it has verified them.
 	Early bool `json:"early"`
 	// Builds is the number of builds that were checked. One build can have many actions.
 	Builds int `json:"builds"`
 	// Hits is the number of different results that came from the action cache. They are checked too.
 	Hits int `json:"hits,omitempty"`
-	// Fallen lists the refuted results and the results that were built from them. A result is listed after the
-	// result that it depends on.
+	// Fallen lists the refuted results, and the results that were built from them. A result comes after the refuted result that it was built from.
 	Fallen []Fallen `json:"fallen"`
 	// Unchecked counts the actions whose result differs on each run or on each machine. Nobody can confirm them.
 	Unchecked int `json:"unchecked,omitempty"`
 	// NotReproducible lists the actions that Unchecked counts.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
-	// NotRebuilt lists the results that nobody rebuilt, that no machine built cold, or that were built from an older,
-	// unconfirmed input.
+	// NotRebuilt lists the results that lack a check: no second machine built them, or every run was warm (used
+	// directories kept from earlier builds), or one of their inputs came from an older, unconfirmed step.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
-	// Uploads lists the uploaded results that the account used. No verified build has confirmed them.
+	// Uploads lists the results that clients put into the action cache and that the account then used. No verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
 	// TestsOnce counts the tests that ran only once, at the requester's wish. No second worker checked their status.
 	TestsOnce int `json:"tests_once,omitempty"`
-	// Answers is the number of different answers that an invocation got. Only ConfirmInvocation sets it.
+	// Answers is the number of distinct results that one run of Bazel received. Only ConfirmInvocation sets it.
 	Answers int `json:"answers,omitempty"`
 	// Flaky lists the tests whose runs gave different results. Each test appears once. Only ConfirmInvocation sets it.
 	Flaky []Unconfirmed `json:"flaky,omitempty"`
 	// Nothing is true if the account received no result at all, not even from the cache.
 	Nothing bool `json:"nothing,omitempty"`
-	// Keyless says that programs on this machine called the farm without a key and received results that may be
-	// wrong. Such programs use another account, which this check did not cover.
+	// Keyless is true if programs on this machine called the farm without a key, and received results that may be wrong.
+	// Such calls use another account, which this check did not cover.
 	Keyless bool `json:"keyless,omitempty"`
-	// Partial says that a coordinator's record of cache hits does not cover the whole period, for example because
-	// the coordinator was upgraded.
+	// Partial is true if cache hits may be missing, because a coordinator began to record them only during the checked period, as after an upgrade.
 	Partial bool `json:"partial,omitempty"`
 	// Unfollowed says why some inputs or steps could not be checked. It is empty if all were checked.
 	Unfollowed string `json:"unfollowed,omitempty"`
@@ -65,21 +63,20 @@ type Fallen struct {
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
 	Verdict string   `json:"verdict"`
-	// With names the refuted input file that this result was built from. It is set if other machines reproduced the
-	// result, so that only the input is at fault.
+	// With names the refuted input file that this result was built from. It is set only if the input alone is at fault:
+	// other machines got the same result from that input.
 	With string `json:"with,omitempty"`
-	// Direct is set if the result was a direct answer: one worker's result, handed out before the farm built the
-	// action. Build and Verdict then describe the later build that got a different result. Build is empty if the
-	// farm could not build the action.
+	// Direct is set if the result was a direct answer: one worker ran the action, and the client got the result before any build was submitted.
+	// Build and Verdict then describe the later build that got a different result. Build is empty if the farm could not build the action.
 	Direct *DirectAnswer `json:"direct,omitempty"`
 	// WithdrawnBy is the challenge that refuted the result, if any.
 	WithdrawnBy string `json:"withdrawn_by,omitempty"`
 	// Upload is set if a client uploaded the result. Build is then the verified build that contradicts the upload,
 	// and Command and Outputs may be truncated.
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
-	// Warm says that no machine built the result cold.
+	// Warm is true if every run used directories that its worker had kept from earlier builds.
 	Warm bool `json:"warm,omitempty"`
-	// Target is the Bazel target of the action. It is set only if an invocation recorded it.
+	// Target is the Bazel target of the action. Only ConfirmInvocation sets it, and only if the farm recorded the target.
 	Target string `json:"target,omitempty"`
 }
 
@@ -93,8 +90,7 @@ type Unconfirmed struct {
 	// With names a direct or indirect input that came from an unconfirmed step.
 	With   string `json:"with,omitempty"`
 	Target string `json:"target,omitempty"`
-	// Outvoted is true for a flaky test if Bazel was told before the verdict that the test passed, but the verdict's result
-	// has a different status.
+	// Outvoted is true for a flaky test that was reported to Bazel as passed, but whose later verdict has a different status.
 	Outvoted bool `json:"outvoted,omitempty"`
 }
 
@@ -114,10 +110,9 @@ func (c *Confirmed) Add(o *Confirmed) {
 	c.NotReproducible, c.NotRebuilt = append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
 }
 
-// Confirm waits until all of this account's builds in the given recent period have a verdict. Meanwhile the farm runs
-// their rebuilds before new builds. Confirm returns the refuted results that the account may have received, the results
-// built from them, and the results that nobody has confirmed. It also checks the inputs of those builds, even if the
-// inputs are older than the period. It returns an error if a coordinator or a build is missing.
+// Confirm checks the results that this account may have received within the last `since`. It waits for their verdicts, and meanwhile has the farm
+// run their validators ahead of new builds. It also checks the steps that made their inputs, however old. The report lists the refuted results,
+// the results built from those, and the results that nobody has confirmed. Confirm returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)
@@ -185,9 +180,8 @@ func countDistinct(steps []lineage.Step) int {
 	return len(seen)
 }
 
-// awaitVerdicts waits for the verdict of each build whose result this account may have received. It returns
-// those builds, oldest first. `unrecorded` says that the farm may have handed out results before their verdicts
-// without recording that it did so.
+// awaitVerdicts waits for the verdict of each build whose result this account may have received, and returns those builds, oldest first.
+// `unrecorded` is true if the farm's record of early answers is incomplete. All of the account's own builds then count as answered early.
 func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded bool) (out []*givenBuild, err error) {
 	for _, g := range list {
 		b, early := g.Build, g.Early || unrecorded && f.owns(g.Build)

@@ -26,7 +26,7 @@ type givenBuild struct {
 	assurance assurance.Assurance
 	early     bool // the account may have read the builder's result before the verdict
 	recorded  bool // a coordinator recorded that the account read the result before the verdict
-	withheld  bool // the result was contradicted, and the account's REAPI front end did not hand it out
+	withheld  bool // other machines contradicted the result, so the Remote Execution API (REAPI) front end did not hand it out
 
 	actions []numberedAction  // nil if the account cannot read the actions
 	results []*build.Manifest // the delivered result of each action; nil if no result can be read
@@ -44,7 +44,7 @@ func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
 	return assured.OfRow(b.Build, row)
 }
 
-// The method lacks returns an error that says why a delivered row is unconfirmed, or nil if other machines confirm it.
+// lacks returns an error that says why a delivered row is unconfirmed, or nil if other machines confirm the row.
 func (b *givenBuild) lacks(row int) error {
 	return b.assuranceOf(row).Meets(assurance.Confirmed())
 }
@@ -55,13 +55,13 @@ func (b *givenBuild) weak() bool {
 	return errors.Is(err, assurance.ErrNotRebuilt) || errors.Is(err, assurance.ErrWarm)
 }
 
-// refuted reports whether the farm delivered a row that must not be used.
+// refuted reports whether the farm delivered a row that must not be used, because it is withdrawn, contradicted or without a verdict.
 func (b *givenBuild) refuted(row int) bool {
 	return b.Delivered && b.assuranceOf(row).Meets(assurance.Order{}) != nil
 }
 
-// keptBack reports whether the farm delivered a row, but no client received it. REAPI front ends never hand out a
-// shift's row that is contradicted or has no verdict.
+// keptBack reports whether the front end that serves Bazel kept a delivered row from its clients. A front end never
+// hands out a row of a shift if the row is contradicted or has no verdict.
 func (b *givenBuild) keptBack(row int) bool {
 	a := b.assuranceOf(row)
 	a.Withdrawn = false // ignore a withdrawal, because clients may have received the row before it was withdrawn
@@ -73,8 +73,7 @@ func (b *givenBuild) notReproducible(row int) bool {
 	return errors.Is(b.lacks(row), assurance.ErrNotReproducible)
 }
 
-// The method doubted returns the builder's attempts whose results the verdict did not confirm. It returns none unless the
-// account may have received the builder's result before the verdict.
+// doubted returns the builder's attempts whose results the account may have received early, and that the verdict then did not confirm.
 func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		builder := a.Round == build.RoundFirst.String() && a.Seat == 0 && len(a.Commitment) > 0
@@ -90,20 +89,19 @@ type blobSource interface {
 	cas.Fetcher
 }
 
-// confirmation finds refuted and unconfirmed results, and traces refuted files
-// through later builds.
+// confirmation is the working state of Farm.Confirm. It collects refuted and unconfirmed results, and traces refuted files through later builds.
 type confirmation struct {
 	store     blobSource
 	hasDirect bool // the farm gives direct answers
-	// held maps each action to the set of its results (encoded manifests) that a verdict has accepted. The set
-	// covers all builds, because an action that gets no verdict in one build may get one in a later build.
+	// held maps an action's digest to the set of results (encoded manifests) that a verdict accepted, in any of the checked
+	// builds. One set serves all builds, because an action that gets no verdict in one build may get one in a later build.
 	held    map[cas.Digest]map[string]bool
 	rebuilt map[cas.Digest]map[string]bool // the results in held that other machines have rebuilt
 	varied  map[cas.Digest]bool            // actions whose verified builds disagree with each other; set by c.stands
 	differs map[cas.Digest]bool            // actions whose result differs on each run; gavel flaky lists them
-	wrong   map[cas.Digest]string          // file name by digest, for refuted files and files built from them
+	wrong   map[cas.Digest]string          // digest → path, for each refuted file and each file built from one
 	named   map[place]bool                 // the refuted actions, by build and row
-	listed  map[cas.Digest]bool            // the actions that the field `refuted` already lists
+	listed  map[cas.Digest]bool            // digests of the actions that already have an entry in c.refuted
 	once    map[place]bool                 // the tests that ran only once, at the requester's wish
 
 	refuted                     []Fallen
@@ -123,8 +121,8 @@ type place struct {
 	number int
 }
 
-// The method look finds the refuted and unconfirmed results. It checks the builds in `given`, oldest first, and the direct
-// answers that the farm did not confirm.
+// look finds the refuted and unconfirmed results, and stores them in c. `given` must be sorted oldest first. `direct`
+// holds the direct answers that the farm did not confirm.
 func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*gavelv1.FallenAnswer) error {
 	each := func(do func(context.Context, *givenBuild) error) error {
 		for _, b := range given {
@@ -134,7 +132,7 @@ func (c *confirmation) look(ctx context.Context, given []*givenBuild, direct []*
 		}
 		return nil
 	}
-	if err := each(c.learn); err != nil { // collect all valid results before judging any
+	if err := each(c.learn); err != nil { // collect the accepted results of all builds first, because one build may confirm another's result
 		return err
 	}
 	slices.SortStableFunc(direct, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
@@ -179,7 +177,7 @@ func (c *confirmation) learn(ctx context.Context, b *givenBuild) error {
 		switch {
 		case b.refuted(a.number):
 		case b.notReproducible(a.number):
-			if len(b.actions) == 1 || b.RowChecks != nil { // before rules 9, the farm does not record which row of a shift differs
+			if len(b.actions) == 1 || b.RowChecks != nil { // before rules version 9, the farm does not record which row of a shift differs
 				c.differs[a.Digest] = true
 			}
 		case b.results != nil:
@@ -221,7 +219,7 @@ func (c *confirmation) stands(b *givenBuild, a numberedAction, m *build.Manifest
 	return false
 }
 
-// judge records those results of build b that are refuted and that the account may have received.
+// judge records each refuted result of build b that the account may have received.
 func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	if b.actions == nil {
 		if b.refuted(wholeBuild) && !b.keptBack(wholeBuild) || len(b.doubted()) > 0 {
@@ -231,7 +229,7 @@ func (c *confirmation) judge(ctx context.Context, b *givenBuild) error {
 	}
 	for i, m := range b.results {
 		a := b.actions[i]
-		overtaken := b.weak() && len(c.rebuilt[a.Digest]) == 1 // verified builds of the same action exist, and they agree
+		overtaken := b.weak() && len(c.rebuilt[a.Digest]) == 1 // b is poorly checked, but verified builds of the same action agree on one result
 		if (b.refuted(a.number) && !b.keptBack(a.number) || overtaken) && succeeded(m) && !c.stands(b, a, m) {
 			c.recordRefuted(b, a, m, "")
 		}

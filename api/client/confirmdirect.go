@@ -25,8 +25,8 @@ type DirectAnswer struct {
 	Signature string `json:"signature"`
 }
 
-// refutedAnswers returns the refuted direct answers that this account got after the farm time `since`. It first
-// waits until the farm has rebuilt the answered actions.
+// refutedAnswers returns the direct answers that this account got after the farm time `since` and that the farm could
+// not confirm. It first waits until the farm has built their actions again.
 func (f *Farm) refutedAnswers(ctx context.Context, since int64) (*gavelv1.FallenAnswers, error) {
 	found, err := gavelv1.NewDirectClient(f.CASConn()).Fallen(ctx, &gavelv1.FallenRequest{SinceMillis: since})
 	// Earlier releases give no direct answers, and a key without an account has received none.

@@ -17,10 +17,10 @@ import (
 	"gavel/verify/dossier"
 )
 
-// inputPatience is how long Confirm waits for the verdict of a later build that also produced an input file.
+// inputPatience is how long Confirm waits for the verdict of an unfinished build that made one of the input files again.
 const inputPatience = 2 * time.Minute
 
-// survey is the type of walk.Survey with its context, farm and checker already supplied.
+// survey calls walk.Survey with a fixed context, farm and checker. It finds the steps that are unconfirmed, or whose inputs came from such a step.
 type survey func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error)
 
 // checker returns a function that checks the farm's evidence in the same way as gavel verify FILE.
@@ -36,12 +36,12 @@ func (f *Farm) survey(ctx context.Context) survey {
 	}
 }
 
-// The method follow checks the evidence for the results in `given`, for the cache hits, and for all steps that produced
-// their inputs, however old. It adds its findings to c. Call c.look first. The error says why some steps were not checked.
+// follow checks the evidence for the results in `given`, for the cache hits, and for all steps that made their
+// inputs, however old. It adds its findings to c. Call c.look first. The error says why some steps were not checked.
 func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.Step) (unfollowed error) {
 	steps := slices.Clone(hits)
 	var warm []lineage.Sum
-	// The map judged has the steps that c.look has checked. A value is true if the step's action is not reproducible.
+	// The keys of judged are the steps that c.look has checked. A value is true if the step's action is not reproducible.
 	judged := map[lineage.Step]bool{}
 	for _, b := range given {
 		for i, m := range b.results {
@@ -72,7 +72,7 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 		if b != nil {
 			verdict = b.Verdict
 		}
-		// If the flaw is in the step itself, not in an input, c.look has listed the step only if b is unconfirmed too.
+		// An empty Input means that the step itself has the flaw. c.look has already reported such a step only if its build b is unconfirmed too.
 		if f.Flaw.Input == "" {
 			settled, listed = b != nil && b.lacks(f.Row) != nil, false
 		}
@@ -93,8 +93,8 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 	return cmp.Or(err, unfollowed)
 }
 
-// judgeWarm confirms or refutes each warm result by comparing it with cold runs. The cold runs may be a teammate's, and may
-// be older than the checked period.
+// judgeWarm confirms or refutes each warm result by comparing it with cold runs, which may be a teammate's or older than the checked
+// period. `made` maps a file's digest to the flaw in the step that made the file or in that step's inputs, or to nil if there is no flaw.
 func (c *confirmation) judgeWarm(given []*givenBuild, made map[lineage.Sum]*walk.Flaw) {
 	refuted := func(file lineage.Sum) bool { return made[file] != nil && made[file].Refuted && made[file].File == file }
 	doubtful := func(file lineage.Sum) bool {

@@ -18,7 +18,7 @@ type UsedUpload struct {
 	Outputs  []string `json:"outputs"` // only the first few outputs
 }
 
-// WithdrawnUpload is an upload that a verified build contradicts. Its first fields are those of UsedUpload.
+// WithdrawnUpload is a result that a client uploaded to the action cache, and that a verified build contradicts. See UsedUpload for its fields.
 type WithdrawnUpload struct {
 	Uploader string `json:"uploader"`
 	Action   string `json:"action_digest"`
@@ -26,7 +26,7 @@ type WithdrawnUpload struct {
 	Why      string `json:"why"` // the first difference between the upload and the build's result
 }
 
-// sortUploads separates the withdrawn uploads from those that no build has checked.
+// sortUploads splits uploaded results into those that a verified build contradicted (withdrawn) and the others (used).
 func sortUploads(all []*gavelv1.UploadedResult) (withdrawn []Fallen, used []UsedUpload) {
 	withdrawn = []Fallen{}
 	for _, u := range all {

@@ -54,12 +54,11 @@ type Signer = access.Signer
 // Farm is a connection to a farm, with the account for which it sends commands.
 type Farm struct {
 	*api.Client
-	// Dir is the farm's directory. If the farm was given by its address, Dir is the directory for this user's
-	// attestations.
+	// Dir is the farm's directory. For a farm that was given by its address, Dir is the local directory where this user's attestations are saved.
 	Dir  farmdir.Dir
 	File *farmdir.File
-	// logKey is the path of the key to which this account's logs are encrypted. The file may not exist yet. If the account's
-	// key is a line from gavel keys export, lineLogKey is the log key in that line.
+	// logKey is the path of the key file that decrypts this account's build logs. The file may not exist yet. lineLogKey
+	// is used instead if the account's key was given as a line from gavel keys export, which includes a log key.
 	logKey     string
 	lineLogKey *seal.PrivateKey
 	again      string // the command-line flags that Farm.Again returns
@@ -88,9 +87,8 @@ func (f *Farm) explainHiddenBlob(b *gavelv1.Build, err error) error {
 	return refusal.Because(fmt.Errorf("build %x was submitted with another key, and only that key's account can see the results: give that key with --key", b.Id[:6]))
 }
 
-// Connect connects to a farm with the key in $GAVEL_KEY, or else with the farm's requester key. `farm` is the
-// farm's directory, or a comma-separated list of addresses. If `farm` is empty, Connect tries $GAVEL_FARM, then
-// ./farm, then the farm that gavel login saved.
+// Connect connects to a farm with the default key; see ConnectKey. `farm` is the directory of the farm or of one of its workers, or a
+// comma-separated list of addresses. If `farm` is empty, Connect tries $GAVEL_FARM, then ./farm, then the farm that gavel login saved.
 func Connect(ctx context.Context, farm string) (*Farm, error) {
 	return ConnectKey(ctx, farm, "")
 }
@@ -103,7 +101,7 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name != "" && at.Dir == "" && at.WorkerKey != "" { // prefer $GAVEL_KEY, because the worker's own key is unlikely to be the named key
+	if name != "" && at.Dir == "" && at.WorkerKey != "" { // a worker's directory: prefer $GAVEL_KEY, since the worker's key is unlikely to be `name`
 		return ConnectAt(ctx, at, os.Getenv(access.KeyVariable))
 	}
 	if name == "" || at.Dir == "" {
@@ -115,8 +113,8 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 	return ConnectKey(ctx, farm, at.Dir.Key(name))
 }
 
-// ConnectKey connects with a key, which is a file, a line from gavel keys export, or a key in a KMS. If key is
-// empty, ConnectKey uses $GAVEL_KEY, or else the key that gavel login saved or the farm's requester key.
+// ConnectKey connects with a key, which is a file, a line from gavel keys export, or a key in a KMS. If key is empty, it uses the first
+// of: the worker's key if `farm` is a worker's directory, $GAVEL_KEY, and the key that gavel login saved or the farm's requester key.
 func ConnectKey(ctx context.Context, farm, key string) (*Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -125,7 +123,7 @@ func ConnectKey(ctx context.Context, farm, key string) (*Farm, error) {
 	return ConnectAt(ctx, at, key)
 }
 
-// ConnectAt is like ConnectKey, for a farm that is already located.
+// ConnectAt is like ConnectKey, but takes the farm's location as access.Locate returned it.
 func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error) {
 	connect := toDir
 	if at.Dir == "" {
@@ -157,7 +155,7 @@ func ConnectAdmin(ctx context.Context, farm, key string) (*Farm, error) {
 	return ConnectAs(ctx, farm, farmdir.KeyAdmin)
 }
 
-// toDir connects to a farm that is given by its directory.
+// toDir connects to a farm that is given by its directory. `named` is the key to use; "" means the farm's requester key.
 func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	dir := at.Dir
 	file, err := dir.Read()
@@ -231,8 +229,7 @@ func reachable(ctx context.Context, o *api.Options) error {
 	return last
 }
 
-// waitForListener dials an endpoint until it accepts a connection. If ctx ends first, it returns the last
-// error.
+// waitForListener dials an endpoint until it accepts a connection. If ctx ends first, it returns the last dial error.
 func waitForListener(ctx context.Context, endpoint string) error {
 	var last error
 	for {

@@ -59,7 +59,7 @@ func resolveSymlinks(links map[string]string, p string) string {
 	return at
 }
 
-// DeadLinkLines returns advice on which --output to add, for the first few links.
+// DeadLinkLines returns messages that tell the user which --output flag would add each link's target. Only the first few links are named.
 func DeadLinkLines(dead []DeadLink) (lines []string) {
 	for _, l := range dead[:min(len(dead), words.ShownPaths)] {
 		lines = append(lines, fmt.Sprintf("the link %s leads to nothing in the result, because its target is not an --output. If the command makes the target, add --output %s", diff.QuoteWhole(l.Path), diff.QuoteWhole(l.Target)))

@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// CheckTarget returns an error if a directory to download into is not empty.
+// CheckTarget returns an error unless the download directory dir is empty or does not exist yet.
 func CheckTarget(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -33,9 +33,8 @@ func CheckTarget(dir string) error {
 	return nil
 }
 
-// Download writes the outputs of a build into the given directory, which must be new or empty. If the result was
-// withdrawn, Download still writes it as evidence, and then returns an error. Reports go into the subdirectory
-// not-compared.
+// Download writes a build's outputs into the directory `to`, which must be new or empty. Unverified files, such as reports, go into
+// its subdirectory not-compared. If the result was withdrawn, Download still writes it as evidence, and then returns an error.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	if err := CheckTarget(to); err != nil {
 		return err

@@ -8,15 +8,14 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// Expected holds the published digest of an output, and says whether the result matches it.
+// Expected holds the digest that an output should have, such as one published with a release, and says whether the built file matches it.
 type Expected struct {
 	Path   string        `json:"path"`
 	Digest digest.Digest `json:"digest"` // the published digest
 	Match  bool          `json:"match"`  // the delivered file at this path has this digest
 }
 
-// expect compares the delivered outputs with the published digests. If the build has no result yet, no digest
-// matches, which is not an error.
+// expect compares the delivered outputs with the published digests, and fills in r.Expected. If the build has no result yet, every Match is false.
 func (r *Report) expect(published []*gavelv1.Expected) {
 	for _, e := range published {
 		x := Expected{Path: e.Path, Digest: SHA256(e.Digest)}

@@ -19,8 +19,8 @@ import (
 const (
 	// EvidencePatience is how long gavel waits for workers to upload a result that differs.
 	EvidencePatience = 5 * time.Second
-	// shownPatience is the shorter wait that Farm.Report uses instead of EvidencePatience. Farm.Report is usually called
-	// long after the build has settled, so results that are still missing will probably never be uploaded.
+	// shownPatience replaces EvidencePatience in Farm.Report. It is shorter because Farm.Report is usually called long
+	// after the build has settled, when a missing result will probably never be uploaded.
 	shownPatience = time.Second
 	evidenceEvery = 200 * time.Millisecond
 )
@@ -44,8 +44,8 @@ func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	return ""
 }
 
-// sides splits a build's revealed results for comparison. `a` is the reference: the delivered result if possible,
-// or else the first one. `others` holds all results that differ from `a`.
+// sides splits a build's revealed results for comparison. `a` is the worker with the delivered result, or else the
+// first worker that revealed one. `others` are the workers whose results differ from a's.
 func sides(b *gavelv1.Build) (a *party, others []*party) {
 	var opened []*party
 	for _, t := range b.Attempts {
@@ -72,8 +72,7 @@ func sides(b *gavelv1.Build) (a *party, others []*party) {
 	return a, others
 }
 
-// compareSides describes the difference between two results. It returns ""
-// while their manifests cannot be read.
+// compareSides describes how a's result differs from the first readable result in `others`. It returns "" if no such pair can be read yet.
 func compareSides(ctx context.Context, store cas.Store, a *party, others []*party) string {
 	if !a.read(ctx, store) {
 		return ""

@@ -36,7 +36,7 @@ func (r *Report) explainEnd(b *gavelv1.Build) {
 	}
 }
 
-// The method ending describes how the delivered result's command failed. It returns "" if the command succeeded.
+// ending describes how the command failed in the delivered result. It returns "" if the command succeeded.
 func (r *Report) ending(b *gavelv1.Build) string {
 	switch b.Status {
 	case build.StatusExited.String():
@@ -51,7 +51,7 @@ func (r *Report) ending(b *gavelv1.Build) string {
 	return "the command was ended by " + signalText(b.Signal)
 }
 
-// The function exited returns a message that explains a command's exit status, or "" for status 0.
+// exited returns a message that explains a command's exit status, or "" for status 0.
 func exited(code uint32) string {
 	switch code {
 	case 0:
@@ -72,7 +72,7 @@ func exited(code uint32) string {
 	return text
 }
 
-// logAdvice returns the end of a message that refers the user to gavel logs. The text depends on the exit status.
+// logAdvice returns the suffix of a failure message that refers the user to gavel logs. code is the command's exit status.
 func logAdvice(code uint32) string {
 	if code == notExecutable || code == notFound {
 		return ". Run gavel logs to see which program"
@@ -145,7 +145,7 @@ func missingOutputs(ctx context.Context, store *client.Client, b *gavelv1.Build,
 	return undelivered(storedAction(ctx, store, b).Outputs, m)
 }
 
-// commandNotFound returns the build's command if it failed because a program was not found, and nil otherwise.
+// commandNotFound returns the build's command line if the command exited with status 127 (program not found), and nil otherwise.
 func commandNotFound(ctx context.Context, store *client.Client, b *gavelv1.Build) []string {
 	if b.Status != build.StatusExited.String() || b.ExitCode != notFound {
 		return nil

@@ -26,8 +26,7 @@ const (
 // ShortID returns the prefix of a build's id that is shown to people. Every command accepts it.
 func ShortID(id string) string { return id[:min(len(id), MinBuildPrefix+4)] }
 
-// OnBuild connects to the farm in dir and calls `do` with the named build. If key is empty, OnBuild connects as
-// the requester.
+// OnBuild connects to a farm as ConnectKey does, and calls `do` with the build whose id is `name` or begins with `name`.
 func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32]byte) error) error {
 	f, err := ConnectKey(ctx, dir, key)
 	if err != nil {
@@ -72,10 +71,9 @@ func (f *Farm) Build(ctx context.Context, text string) ([32]byte, error) {
 	return [32]byte{}, refusal.Because(shortid.Ambiguous("builds", text, ids))
 }
 
-// buildsWithPrefix returns the builds whose ids begin with `digits`, each with a short description. It searches
-// the saved attestations and the farm's build list. It stops after the first page that has a matching build of
-// this account. A match from another account does not end the search: that account could have chosen its build's
-// id prefix on purpose, to be mistaken for this account's build.
+// buildsWithPrefix maps each build id that begins with `digits` to a short description. It searches the saved attestations and the
+// farm's build list, and stops after the first page on which one of this account's builds matches. A match from another account does
+// not end the search, because that account could have chosen the id's prefix on purpose, to pass its build off as this account's.
 func (f *Farm) buildsWithPrefix(ctx context.Context, farm gavelv1.FarmClient, digits string) (map[string]string, error) {
 	found := map[string]string{}
 	for skip, own := uint32(0), false; !own; skip += ListedBuilds {

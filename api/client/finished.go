@@ -28,8 +28,8 @@ func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error 
 	return f.surround(ctx, o)
 }
 
-// uploadInputs uploads an order's files and packages, sets them as the action's inputs, and returns their size. `own`
-// is the user's original order.
+// uploadInputs uploads the files and packages of d.order, sets them as the action's inputs, and returns their size.
+// `own` is the order as the user gave it, before the image's environment variables were added.
 func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas.Uploader) (sizeBytes int64, _ error) {
 	o, rules := d.order, build.Rules(d.info.Rules)
 	if o.Upload != nil {

@@ -20,9 +20,8 @@ import (
 
 // Flaky is an action that did not give the same result on every machine.
 type Flaky struct {
-	// Action is the action's digest in hex. Command and Outputs are empty if the farm no
-	// longer has the action. Outputs lists the outputs that differ, or all outputs if the
-	// results can no longer be compared.
+	// Action is the action's digest in hex. Command and Outputs are empty if the farm no longer has the action. Outputs
+	// lists the outputs that differ, or all outputs if the results can no longer be compared.
 	Action  string   `json:"action"`
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
@@ -33,16 +32,15 @@ type Flaky struct {
 	Verdict string `json:"verdict"`
 	// Causes explains why the results differ. It covers only results that could be compared.
 	Causes []diff.Cause `json:"causes"`
-	// Test says that the action is a test, so only its exit status differed. Target is the test's Bazel label. All runs
-	// and shards of a target share one entry. The entry's other fields describe the newest run.
+	// Test is true if the action is a test, so only its exit status differed. Target is the test's Bazel label. All runs
+	// and shards of a target share one Flaky, whose other fields describe the newest run.
 	Test   bool   `json:"test,omitempty"`
 	Target string `json:"target,omitempty"`
-	// Convicted says that a worker was convicted of a wrong result in each of these builds.
+	// Convicted is true if, in every build that Builds counts, the farm caught a worker forging the result.
 	Convicted bool `json:"convicted,omitempty"`
 }
 
-// flakyPatience is how long to wait for a result that is not uploaded yet. The results of old
-// builds may never arrive.
+// flakyPatience is how long Farm.Flaky waits for a worker to upload a differing result. The results of old builds may never arrive.
 const flakyPatience = 2 * time.Second
 
 // Flaky lists this account's actions whose results differed in recent builds, newest first.
@@ -69,7 +67,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 			defer cancel()
 			answer, err := compareBuild(bounded, store, b, o)
 			if err != nil {
-				return nil // the remaining files are not enough for a comparison
+				return nil // the store no longer has enough files for a comparison
 			}
 			return answer.Comparisons
 		})
@@ -111,8 +109,7 @@ func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []fla
 	return added
 }
 
-// The function differing returns the rows of a shift whose results differ. If those rows are unknown, it returns the build's
-// action.
+// differing returns the rows of a shift whose results differ. If b is not a shift, or those rows are unknown, it returns the build's own action.
 func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
 	if len(b.DifferingRows) > 0 {
 		rows, err := newConfirmation(store).actions(ctx, b)

@@ -24,18 +24,17 @@ const (
 	DefaultLinger = 10 * time.Minute
 )
 
-// Reuse makes a worker's invitation valid for any number of machines.
+// Reuse holds the options of a reusable invitation, with which any number of machines can join as workers.
 type Reuse struct {
 	AtOnce      int           // how many machines that joined with the invitation may be present at once
 	Wait        time.Duration // how long a build waits for one of these machines; 0 means DefaultLinger
 	ForgetAfter time.Duration // how long the farm remembers a worker that has left; 0 means DefaultLinger
-	// Payee names the account that gets an expired worker's remaining credits. If Payee is empty, Farm.Invite uses
-	// the sponsor.
+	// Payee names the account that gets a worker's remaining credits when the farm forgets the worker. Empty means Invite.Sponsor.
 	Payee string
 }
 
-// The method attended returns the farm's accounts. It fails unless the caller is the admin and the farm's rules include
-// build.RuleAttendance. The parameter `what` names the feature in error messages.
+// attended returns the farm's accounts. It fails unless this account is the admin and the farm's rules include
+// build.RuleAttendance. `what` names the requested feature in error messages.
 func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, error) {
 	info, accounts, err := f.administered(ctx, what)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleAttendance) {
@@ -76,7 +75,7 @@ func (f *Farm) RevokeInvitation(ctx context.Context, v *invitation.Invitation) e
 	return err
 }
 
-// WorkerID returns the account of a worker that the admin wants to manage. It needs the admin's key.
+// WorkerID returns the account id of the worker with this name. It needs the admin's key.
 func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err error) {
 	accounts, err := f.attended(ctx, "commands that manage another account's worker")
 	if err != nil {
@@ -90,8 +89,8 @@ func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err erro
 	return id, err
 }
 
-// AwaitUnneeded waits until no build needs a worker that the admin has drained or removed. It calls `seen` whenever the
-// number of builds that need the worker changes.
+// AwaitUnneeded waits until no build needs the given worker, which the admin has drained or removed. Until then it
+// calls `seen` with the number of builds that still need the worker, whenever that number changes.
 func (f *Farm) AwaitUnneeded(ctx context.Context, worker [32]byte, seen func(builds int)) error {
 	for last := 0; ; {
 		all, err := f.Workers(ctx)

@@ -68,8 +68,7 @@ func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, er
 	return out, nil
 }
 
-// closedRecord returns the farm's record of an invocation. It first waits until the coordinators have finished verifying the
-// invocation's direct answers.
+// closedRecord returns the farm's record of an invocation, once the coordinators have finished verifying the invocation's direct answers.
 func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
 	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
 		record, err := f.Invocation(ctx, id)
@@ -91,8 +90,8 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	}
 }
 
-// The function distinct removes duplicate answers. A direct answer is recorded without a step, and is recorded again with a
-// step once it has a verdict. The function copies that step to the first record.
+// distinct removes duplicate answers. The farm records a direct answer twice: first without a Step, and later with
+// the Step (build and row) that gave its verdict. distinct keeps the first record, and copies the Step into it.
 func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
 	type result struct{ action, manifest string }
 	type key struct {
@@ -123,8 +122,8 @@ func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer)
 	return out
 }
 
-// judgeAnswers sorts the answers of an invocation into c's lists. `results` and `made` come from walk.Inspect. If checked is
-// false, the evidence failed its check, so only refuted answers are listed.
+// judgeAnswers adds each refuted, flaky or unconfirmed answer of an invocation to the matching list in c. `results`
+// and `made` come from walk.Inspect. `checked` is false if that call failed; only refuted answers are listed then.
 func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made map[lineage.Sum]*walk.Flaw, checked bool) {
 	steps := map[lineage.Step]*walk.Result{}
 	for i := range results {
@@ -143,7 +142,7 @@ func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made 
 		}
 		x := Unconfirmed{Build: hex.EncodeToString(a.step.Build[:]), Action: a.step.Row, Command: s.Recipe.Argv, Outputs: s.Recipe.Outputs, Target: a.Target}
 		if s.Recipe.Test && x.Target != "" {
-			x.Outputs = []string{} // a test's outputs are only reports, so its target is a better name
+			x.Outputs = []string{} // the target names a test better than its outputs do, which are only reports
 		}
 		lacks := s.Assurance.Meets(assurance.Confirmed())
 		switch {
@@ -200,7 +199,7 @@ func runsDiffer(b *gavelv1.Build, row int) bool {
 	return slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return len(a.Result) > 0 && !bytes.Equal(a.Result, b.Result) })
 }
 
-// refuted reports whether the result that the client got is known to be wrong. s is the answer's step.
+// refuted reports whether the result that Bazel got is known to be wrong. s is what walk.Inspect found out about the answer's step.
 func (a *answer) refuted(s *walk.Result, made map[lineage.Sum]*walk.Flaw) bool {
 	switch {
 	case s.Refuted || len(a.view.GetWithdrawnBy()) > 0:
@@ -213,7 +212,7 @@ func (a *answer) refuted(s *walk.Result, made map[lineage.Sum]*walk.Flaw) bool {
 	return !a.Held && assured.OfRow(a.view, a.step.Row).Verdict != assurance.NotReproducible
 }
 
-// The method fallen describes a refuted answer. `with` names the refuted input, or is empty if the answer itself is wrong.
+// fallen returns the entry of Confirmed.Fallen for a refuted answer. `with` names the refuted input, or is empty if the answer itself is wrong.
 func (a *answer) fallen(x Unconfirmed, with string) Fallen {
 	out := Fallen{
 		Build: x.Build, Action: x.Action, Command: x.Command, Outputs: x.Outputs, Target: x.Target, With: with,

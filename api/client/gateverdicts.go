@@ -25,22 +25,22 @@ import (
 // CI jobs may use the same key.
 const verdictsAtOnce = 16
 
-// answer pairs one answer of an invocation with the step whose verdict applies to that answer.
+// answer is one result that a run of Bazel received, together with the step (build and row) whose verdict applies to that result.
 type answer struct {
 	*gavelv1.InvocationAnswer
 	step    lineage.Step
-	view    *gavelv1.Build // the step's build; nil (not fetched) if all runs succeeded with this result
+	view    *gavelv1.Build // the step's build; not fetched (nil) if the command succeeded and all its runs agreed
 	guilty  bool           // the worker that gave the answer was slashed in the answer's original build
-	differs bool           // the client's result differs from the step's result
-	files   []lineage.Sum  // the outputs, if the result was not rebuilt or is only warm; a later run may refute them
+	differs bool           // the result that Bazel got differs from the one that the step delivered
+	files   []lineage.Sum  // output digests, set only if no second machine built them or every run was warm; a later run may refute them
 	unknown error          // why the answer has no verdict
 }
 
-// The type verdicts looks up the verdict for each answer of an invocation.
+// verdicts looks up the verdict for each answer of an invocation.
 type verdicts struct {
 	farm   *Farm
 	reader *confirmation
-	builds sync.Map // maps a build.ID to a func() (*givenBuild, error) that runs once
+	builds sync.Map // build.ID → func() (*givenBuild, error), a sync.OnceValues, so that each build is fetched only once
 }
 
 // verdictsOn waits until each answer has a verdict, or is known never to get one.
@@ -88,7 +88,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	return nil
 }
 
-// givenBy reports whether an attempt belongs to the worker that gave this provisional answer.
+// givenBy reports whether `run` is an attempt of the worker that gave this early or direct answer.
 func (a *answer) givenBy(run *gavelv1.Attempt) bool {
 	if len(a.Worker) > 0 {
 		return bytes.Equal(run.WorkerId, a.Worker)
@@ -104,7 +104,8 @@ func (b *givenBuild) resultOf(row int) *build.Manifest {
 	return b.results[max(0, row)]
 }
 
-// decides reports whether b has a usable verdict on a row. It is false if b is nil or if the run hit a resource limit.
+// decides reports whether b delivered a result for the row that is readable, has a verdict and is not contradicted.
+// It is false if b is nil or if the run hit a resource limit.
 func (b *givenBuild) decides(row int) bool {
 	m := b.resultOf(row)
 	if m == nil || m.Status.ResourceLimit() {
@@ -115,7 +116,7 @@ func (b *givenBuild) decides(row int) bool {
 	return is.Meets(assurance.Order{}) == nil
 }
 
-// The method ended waits for a build's verdict, and reads the build's actions and results.
+// ended waits for a build's verdict, and returns the build with its actions and results loaded.
 func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) {
 	once, _ := v.builds.LoadOrStore(id, sync.OnceValues(func() (*givenBuild, error) {
 		view, err := v.farm.verdictOf(ctx, &gavelv1.Build{Id: id[:]})
@@ -131,7 +132,7 @@ func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) 
 	return once.(func() (*givenBuild, error))()
 }
 
-// repeat builds an answer's action again, outside a shift. `earlier` is the answer's original build, or nil.
+// repeat submits an answer's action again as a build of its own, and waits for the verdict. `earlier` is the answer's original build, or nil.
 func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (*givenBuild, error) {
 	var of *action.Action
 	var err error

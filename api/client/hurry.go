@@ -9,18 +9,16 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// hurryFirst and hurryMost are the first and the longest pause between two hurry commands. The command is repeated
-// because new builds may appear after it: the farm submits the build that checks a direct answer up to a second
-// after giving the answer, and may resubmit that build later. The pause grows because each command takes permanent
-// space in the farm's log.
+// hurryFirst and hurryMost are the first and the longest pause between two hurry commands. One command is not enough,
+// because builds may appear after it: the build that checks a direct answer is submitted up to a second after the
+// answer, and may be resubmitted later. The pause grows because each command stays in the farm's log forever.
 const (
 	hurryFirst = 200 * time.Millisecond
 	hurryMost  = 2 * time.Second
 )
 
-// hurry asks the farm not to defer the rebuilds that verify this account's builds, because somebody is waiting for
-// the verdicts. It repeats the request until `stop` is called. Older rules never defer rebuilds, so under those
-// rules hurry does nothing.
+// hurry asks the farm to run the validators of this account's builds now instead of deferring them, because somebody is waiting for
+// the verdicts. It repeats the request until `stop` is called. It does nothing under older rules, which never defer validators.
 func (f *Farm) hurry(ctx context.Context, rules build.Rules) (stop func()) {
 	if !rules.Has(build.RuleIdleRebuilds) {
 		return func() {}

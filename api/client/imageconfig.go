@@ -35,8 +35,8 @@ func (f *Farm) surround(ctx context.Context, o *Order) error {
 	return nil
 }
 
-// The method take adds an image's environment variables to the action. If the command's program is not in o.Dir, the method
-// may also rewrite the command to run that program from the image's working directory.
+// take adds an image's environment variables to the action, except those that the action already sets. If the command's
+// program is not in o.Dir, take may also rewrite the command to run that program from the image's working directory.
 func (o *Order) take(s ociimage.Surroundings, say func(format string, args ...any)) {
 	a := &o.Action
 	given := func(name string) bool {

@@ -21,12 +21,11 @@ import (
 	"gavel/sandbox"
 )
 
-// withoutPassword matches the user and password in the address of a mirror or registry. They are removed from the image's
-// recorded source, because that source is public.
+// withoutPassword matches the "user:password@" part of a URL. That part is removed from an image's recorded source, because the source is public.
 var withoutPassword = regexp.MustCompile(`://[^/@\s]*@`)
 
-// PutImage uploads the parts of an image that the farm does not have, and names the image. If gavel image gc
-// removed a part in the meantime, PutImage uploads that part again.
+// PutImage uploads those blobs of an image that the farm lacks, and registers the image under `name`. `source` says
+// where the image came from. If gavel image gc removes a blob in the meantime, PutImage uploads that blob again.
 func (f *Farm) PutImage(ctx context.Context, name, source string, img sandbox.Image) (*gavelv1.Image, error) {
 	return f.PutImageWithManifests(ctx, name, source, img, nil)
 }
@@ -99,8 +98,8 @@ func (f *Farm) uploadMissing(ctx context.Context, name string, store cas.Uploade
 	return err
 }
 
-// resolveImage returns an image's digest and its size in the farm's store. The size is 0 for "host". It is also 0
-// for a digest that is not in the store, because workers must then have the image already.
+// resolveImage returns the digest of the image `ref` and the image's size in the farm's store. The size is 0 for "host"
+// (no image). It is also 0 for a digest that the store lacks, because the workers must then have the image already.
 func (f *Farm) resolveImage(ctx context.Context, ref string) (root string, bytes uint64, err error) {
 	if ref == sandbox.HostRoot {
 		return ref, 0, nil

@@ -89,8 +89,8 @@ func explainMissingInput(err error) error {
 	return refusal.Plain(err)
 }
 
-// fetchInputs fetches the blobs that are missing from the layout, and returns the number of
-// distinct files in the tree.
+// fetchInputs copies a build's action, inputs and delivered manifest into `in`, skipping blobs that are there. It
+// returns the number of distinct input files.
 func fetchInputs(ctx context.Context, store *client.Client, in *layout.Dir, b *gavelv1.Build) (files int, err error) {
 	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil {
@@ -137,8 +137,7 @@ func (f *Farm) storedImage(ctx context.Context, root string) (img sandbox.Image,
 	return img, found, nil
 }
 
-// writeImage copies an image from the farm's store into a layout. If only workers have the image, writeImage skips
-// it and tells the user.
+// writeImage copies an image from the farm's store into dir, as an OCI layout. If the store lacks the image, writeImage only tells the user.
 func (f *Farm) writeImage(ctx context.Context, dir, root string) error {
 	img, found, err := f.storedImage(ctx, root)
 	if err != nil {

@@ -33,7 +33,7 @@ type Invite struct {
 	// The remaining fields apply only to workers. Farm.Invite fills in the unset ones.
 	Pool    string
 	Stake   *escrow.Credits
-	Sponsor string // an account's name
+	Sponsor string // the name of the account that lends the stake
 	Reuse   *Reuse // nil for a single-use invitation
 }
 
@@ -93,8 +93,8 @@ func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
 	return all
 }
 
-// takesNewcomers returns the farm's Info, or an error if the farm lacks
-// build.RuleNewcomers. The parameter `what` names the feature for that error.
+// takesNewcomers returns the farm's Info. It fails unless the farm's rules include build.RuleNewcomers, which
+// invitations and CI jobs need. `what` names the requested feature in the error message.
 func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
 	info, err := f.Info(ctx)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleNewcomers) {
@@ -103,8 +103,8 @@ func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoRe
 	return info, refusal.Plain(err)
 }
 
-// The method administered returns the farm's Info and accounts. It fails unless the caller is the admin and the farm's rules
-// include build.RuleNewcomers. The parameter `what` names the feature in error messages.
+// administered returns the farm's Info and accounts. It fails unless this account is the admin and the farm's rules
+// include build.RuleNewcomers. `what` names the requested feature in error messages.
 func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
 	info, err := f.takesNewcomers(ctx, what)
 	if err != nil {
@@ -124,8 +124,7 @@ func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResp
 	return info, ledger.Accounts, nil
 }
 
-// ofWorker sets the pool, stake and sponsor of the worker invitation v. It fills in defaults for those that o
-// leaves unset.
+// ofWorker copies the pool, stake and sponsor from o into the worker invitation v. Where o leaves one unset, it stores a default in both.
 func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
 	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, sizing.WorkersPool(pools)) })
 	if i < 0 {
@@ -155,8 +154,8 @@ func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accoun
 	return nil
 }
 
-// findSponsor finds an account by its name. Without a name it picks the richest of the farm's own
-// accounts, so that a user's credits are never lent by default.
+// findSponsor returns the account with this name. If name is empty, it returns the richest among the treasury, admin
+// and coordinator accounts, so that a user's credits are never lent by default.
 func findSponsor(accounts []*gavelv1.Account, name string) (*gavelv1.Account, error) {
 	if name != "" {
 		return accountNamed(accounts, name)

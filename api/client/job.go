@@ -60,7 +60,7 @@ func (f *Farm) StartJob(ctx context.Context) (*gavelv1.ExchangeResponse, error) 
 	return f.Jobs().Exchange(ctx, &gavelv1.ExchangeRequest{Token: token, Key: key})
 }
 
-// jobToken returns a token that is valid only for this key.
+// jobToken returns the CI job's OpenID token, bound to `key` so that the farm accepts the token for no other key.
 func (f *Farm) jobToken(ctx context.Context, key []byte) (string, error) {
 	if token := strings.TrimSpace(os.Getenv(gitLabToken)); token != "" {
 		claims, err := openid.Read(token)
@@ -101,8 +101,8 @@ func askGitHub(ctx context.Context, audience string) (string, error) {
 	return answer.Value, err
 }
 
-// wholeAnswers is a RoundTripper that reads each response completely, so that a truncated response fails the request. A
-// truncated response cannot be resumed, because each request returns a new token.
+// wholeAnswers is a RoundTripper that reads the whole response body, so that a truncated response fails and the
+// request is retried from the start. Resuming the download would not work, because each request returns a new token.
 type wholeAnswers struct{ http.RoundTripper }
 
 func (w wholeAnswers) RoundTrip(q *http.Request) (*http.Response, error) {

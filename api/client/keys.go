@@ -34,9 +34,8 @@ func (f *Farm) sealsTo() (public [32]byte, err error) {
 	return k.Public(), nil
 }
 
-// LogKey returns the private key that decrypts this account's build logs. If the account's key is a file, LogKey
-// looks for a log key file beside it, and then for the farm's shared log key. If the farm has no shared log key or
-// the user may not read it, LogKey creates the account's own log key file.
+// LogKey returns the private key that decrypts this account's build logs. If the account's key is a file, LogKey looks for a log key file beside that
+// file, and then for the farm's shared log key. If the farm has no shared key or the user may not read it, LogKey creates the account's own file.
 func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 	if f.lineLogKey != nil {
 		return f.lineLogKey, nil

@@ -24,10 +24,10 @@ type Listed struct {
 	Status   string  `json:"status,omitempty"`
 	ExitCode *uint32 `json:"exit_code,omitempty"`
 	Worker   string  `json:"worker,omitempty"` // the builder
-	// RunMillis is how long the command took. The field Doing says what an unfinished build is doing now, and for how long.
+	// RunMillis is how long the command took. Doing describes an unfinished build: its current activity, or the reason why it waits.
 	RunMillis int64  `json:"run_millis,omitempty"`
 	Doing     string `json:"doing,omitempty"`
-	// Submitted is estimated from farm time, which stands still while a farm is down.
+	// Submitted is an estimate, because it is computed from the farm's clock, which stops while the farm is down.
 	Submitted time.Time `json:"-"`
 
 	view *gavelv1.Build

@@ -18,14 +18,14 @@ import (
 type LogPart struct {
 	Text  []byte
 	First bool // true for the first part of a builder's log
-	Anew  bool // the builder of the earlier parts gave up, and this part starts a new log
-	// Assignment and Offset identify the part. Assignment is the builder's assignment, and Offset is the part's number.
+	Anew  bool // another builder has taken over, so this part starts a new log
+	// Assignment is the id of the builder's assignment, and Offset is the part's sequence number in that builder's log.
 	Assignment [32]byte
 	Offset     uint64
 }
 
-// OpenLog decrypts a build's log with the first of the user's keys that fits. It also reads the logs that the
-// user's team shares.
+// OpenLog yields the decrypted parts of a build's log. It tries each of this account's log keys, and also reads logs
+// that the account's team shares. If followIt is true, it keeps yielding new parts while the build runs.
 func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq2[LogPart, error] {
 	return func(yield func(LogPart, error) bool) {
 		keys, noKey := f.logKeys() // noKey is not fatal yet, because a log that the team shares needs none of these keys
@@ -71,9 +71,8 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 	}
 }
 
-// logKeys returns the keys that may decrypt this account's logs: the account's own log key and the log key of the
-// farm's requester. The second is included because earlier releases encrypted logs to it for all accounts in the
-// farm's directory.
+// logKeys returns the keys that may decrypt this account's logs: its own log key, and that of the farm's default
+// requester. Earlier releases encrypted logs to the requester's key for every account that used the farm's directory.
 func (f *Farm) logKeys() (found []*seal.PrivateKey, err error) {
 	if f.lineLogKey != nil {
 		return []*seal.PrivateKey{f.lineLogKey}, nil

@@ -41,13 +41,13 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build) {
 		_, _ = io.MultiWriter(end, finder).Write(part.Text) // never fails
 	}
 	r.LogEnd = readable(end.Lines(ShownLogLines))
-	if b.Status == build.StatusExited.String() { // after a limit or a signal, only the last lines matter
+	if b.Status == build.StatusExited.String() { // if a limit or a signal killed the command, only the last lines matter
 		r.LogError = errorAboveEnd(finder.Lines())
 	}
 }
 
-// errorAboveEnd returns the text of `lines` if their first error may be too early to appear among the last lines of the log
-// that are shown. Otherwise it returns nil.
+// errorAboveEnd returns the text of `lines`, an excerpt of a log, if the log's tail that the user sees may miss their
+// first error. Otherwise it returns nil.
 func errorAboveEnd(lines []errorlines.Line) (text []string) {
 	const alwaysShown = 5 // this many last lines are always shown, even if many jobs fail
 	at, count := slices.IndexFunc(lines, errorlines.IsError), 0

@@ -49,30 +49,28 @@ type Order struct {
 	Whole  bool         // upload all of Dir unchanged; set when gavel itself created Dir from published files
 	Action reapi.Action // command, outputs, environment, image and limits
 
-	// Git limits the upload to the files that git tracks or does not ignore, plus a small .git directory. Every
-	// clone of a commit then gives the same inputs, and SOURCE_DATE_EPOCH is the commit time. Outside a git
-	// checkout, no file is ignored.
+	// Git limits the upload to the files that git tracks or does not ignore, plus a small .git directory. Every clone of a commit
+	// then gives the same inputs, and SOURCE_DATE_EPOCH is the commit time. If Dir is not a git checkout, no file is ignored.
 	Git bool
 
-	// Locks are lock files in Dir, such as go.sum. Their packages are downloaded with the user's
-	// own settings, verified, and placed where the tools find them. If Locks is nil, the lock files
-	// at the top of Dir that match the command are used. An empty list means none.
+	// Locks are lock files in Dir, such as go.sum. The client downloads their packages with the user's own settings, verifies them, and places them
+	// where the build's tools find them. nil selects the lock files at the top of Dir that the command's tool uses. An empty list selects none.
 	Locks []string
-	// NeedPackages applies if Locks is nil and the packages of a detected lock file cannot be downloaded. If true,
-	// the order is refused. If false, the build continues without those packages.
+	// NeedPackages makes the order fail if the packages of an automatically detected lock file (see Locks) cannot be
+	// downloaded. Without it, the build continues without those packages.
 	NeedPackages bool
 	// Fetch lists extra files for the build. They are downloaded and verified like packages.
 	Fetch []deps.File
 	// Products are the paths in Dir where builds write their results. Files under these paths are uploaded only if git
 	// tracks them.
 	Products []string
-	// Made is a list of results of other builds. They are added to the files of Dir as inputs of this build.
+	// Made lists outputs of other builds that this build gets as inputs, in addition to the files in Dir.
 	Made []upload.Made
 	// Upload, if set, replaces the upload of Dir: it stores the action's inputs and returns their size. Action must
 	// then be complete, because it is submitted unchanged. No package is fetched.
 	Upload func(context.Context, cas.Uploader) (sizeBytes int64, _ error)
 
-	// Reports are paths relative to Dir. The farm keeps these files if the command makes them, but never compares them.
+	// Reports are paths of side outputs, relative to Dir. The farm keeps these files if the command makes them, but never compares them.
 	Reports []string
 	// Warm lists directories under the command's home directory. Each worker keeps their contents between this account's
 	// builds. See CleanWarm.
@@ -85,17 +83,16 @@ type Order struct {
 	Validators uint32 // how many other workers rebuild the action
 	SamplePPM  uint32 // the probability of a rebuild, in millionths; 0 means always
 	Vary       build.Dimensions
-	Expect     []build.Expected // published digests of the outputs
+	Expect     []build.Expected // the digests that the outputs should have, such as those published with a release
 	Cached     bool             // reuse this account's earlier verified result, if there is one
 
-	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's
-	// earlier builds of the command. ExpectTime is not part of the action, and is not sent to farms with rules
-	// before 9.
+	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's earlier
+	// builds of the command. It is not part of the action, and is not sent to farms whose rules are older than version 9.
 	ExpectTime time.Duration
 
 	// These amounts are in micro-credits. nil selects the pool's default.
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
-	// WorthPerMinute is how much each minute of waiting for the result costs the requester. It needs a pool with auctions.
+	// WorthPerMinute is what the requester would pay to get the result one minute sooner. It needs a pool with auctions.
 	WorthPerMinute *escrow.Credits
 }
 
@@ -104,11 +101,11 @@ type Placed struct {
 	ID      [32]byte         // the build's id
 	Pool    *gavelv1.Pool    // the build's pool
 	Receipt *gavelv1.Receipt // the farm's signed receipt for the build
-	Reused  bool             // the build is an earlier one of this account, and costs nothing
+	Reused  bool             // the farm answered with an earlier build of this account, at no cost
 }
 
-// NewOrder returns an order to run command on the files in dir. The outputs, paths relative to
-// dir, are the result. An order without outputs is a test, and its exit status is the result.
+// NewOrder returns an order to run command on the files in dir. outputs are the paths, relative to dir, that make up
+// the result. An order without outputs is a test, and its exit status is the result.
 func NewOrder(dir string, command []string, outputs ...string) (*Order, error) {
 	clean, err := cleanPaths("output", outputs)
 	if err != nil {
@@ -148,8 +145,8 @@ func (o *Order) suitsTrial(info *gavelv1.InfoResponse) error {
 	return nil
 }
 
-// OneWord returns advice if the first word of a command contains spaces, as in -- "make all". It returns "" if
-// there are no spaces, or if dir has a file of that name.
+// OneWord returns advice for a user who quoted a whole command as one argument, as in -- "make all". It returns "" if
+// command[0] has no spaces, or if dir has a file of that name.
 func OneWord(dir string, command []string) string {
 	if len(command) == 0 || len(strings.Fields(command[0])) < 2 {
 		return ""
@@ -185,7 +182,7 @@ func checkDir(dir string) error {
 	return farmdir.CheckSources(dir)
 }
 
-// cleanPaths cleans and sorts the values of a flag, as an action requires.
+// cleanPaths normalises, sorts and deduplicates a list of paths, as an action requires. `flag` names the command-line flag in errors.
 func cleanPaths(flag string, list []string) ([]string, error) {
 	var out []string
 	for _, p := range list {
@@ -199,8 +196,8 @@ func cleanPaths(flag string, list []string) ([]string, error) {
 	return slices.Compact(out), nil
 }
 
-// Submit uploads the inputs, submits the build and returns the build's id. Each call submits a new build, even for
-// the same order. If the farm lacks workers because some are absent, Submit waits for them for up to two minutes.
+// Submit uploads the inputs, submits the build and returns the build's id. Each call submits a new build, even for the
+// same order. If too few workers are online for the build, Submit waits up to two minutes for absent ones to return.
 func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	placed, err := f.Place(ctx, o)
 	if err != nil {
@@ -254,7 +251,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	return placed, nil
 }
 
-// refusedOption returns the option that made the farm refuse the build, or "" if no option is at fault.
+// refusedOption returns the name of the command-line flag that made the farm refuse the build, or "" if no flag is at fault.
 func (d *draft) refusedOption(err error) string {
 	refused, ok := errors.AsType[*api.RefusedError](err)
 	if !ok {
@@ -328,8 +325,8 @@ func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits
 	return *o.MaxPrice, nil
 }
 
-// Terms returns the terms that the requester signs, and the pool. Fields that depend on the upload are
-// not set yet. Terms does not look at earlier builds, so without ExpectTime it assumes one second.
+// Terms returns the terms that the requester signs, and the chosen pool. The fields that depend on the upload are left
+// unset. If ExpectTime is 0, Terms assumes a run time of one second; unlike Place, it does not look at earlier builds.
 func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms, *gavelv1.Pool, error) {
 	pool, err := choosePool(info.Pools, o.Pool)
 	if err != nil {

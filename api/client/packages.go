@@ -30,8 +30,7 @@ type extraInputs struct {
 	files []deps.Here
 }
 
-// The method bring downloads the packages in an order's lock files, and the files in the order's Fetch list. It returns nil
-// if there is nothing to download. `rules` is the farm's rules version.
+// bring downloads the packages in an order's lock files, and the files in its Fetch list. It returns nil if there is nothing to download.
 func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraInputs, error) {
 	locks, found, err := o.lockFiles(f.Tell)
 	toolchain := ""
@@ -96,9 +95,8 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 	return out, nil
 }
 
-// namesWorkRoot returns the part of an order (the command or a variable) that mentions a path in sandbox.WorkRoot,
-// or "". The sources are normally in that directory. A build with packages moves them to a subdirectory, which
-// would break such a path.
+// namesWorkRoot returns "the command" or "variable NAME" if that part of the order mentions a path in sandbox.WorkRoot, and
+// "" otherwise. Adding packages would break such a path, because it moves the sources from WorkRoot into a subdirectory.
 func (o *Order) namesWorkRoot() string {
 	if slices.ContainsFunc(o.Action.Argv, sandbox.NamesWorkRoot) {
 		return "the command"
@@ -127,8 +125,8 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	return locks, false, refusal.OfOption("lock", err)
 }
 
-// The method statable returns an error if the order has a source commit and the farm's rules cannot attest packages together
-// with a commit. Under those rules, the attestation would wrongly say that the inputs are only the commit's files.
+// statable returns an error if the order names a source commit, but the farm's rules are too old to list packages in
+// an attestation. The attestation would then wrongly say that the commit's files are the only inputs.
 func (o *Order) statable(rules build.Rules) error {
 	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
@@ -136,9 +134,8 @@ func (o *Order) statable(rules build.Rules) error {
 	return refusal.Unsubmitted(fmt.Errorf("this farm uses rules %d, but building a commit with packages needs rules %d: switch the farm with gavel cluster rules newest, or leave --source out", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
 }
 
-// place uploads packages and adds them to the action's inputs, which are already uploaded. `given` holds the
-// user's environment variables, which override those that the packages need. place returns the packages' total
-// size.
+// place uploads the packages and returns their total size. It gives the action a new input root with two subdirectories: the sources, which
+// are already uploaded, and the packages. `given` holds the user's environment variables, which override those that the packages need.
 func (f *Farm) place(ctx context.Context, a *reapi.Action, b *extraInputs, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
 	var root cas.Digest
 	var totals tree.Totals

@@ -49,7 +49,7 @@ func Doing(b *gavelv1.Build) (what string, sinceMillis int64) {
 	return "the farm has been comparing the results", sinceMillis
 }
 
-// sinceWhen describes a build's current step and how long that step has lasted, in farm time.
+// sinceWhen says what a build is doing and for how long, or returns "". farmMillis is the current farm time.
 func sinceWhen(b *gavelv1.Build, farmMillis int64) string {
 	what, since := Doing(b)
 	if what == "" || since <= 0 || farmMillis < since {

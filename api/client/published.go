@@ -14,9 +14,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// TransparencyLog returns a source for the farm's log. The source normally reads over this connection. If the
-// coordinators run an earlier release, or the key has no account, the source reads from the farm's log URL
-// instead. If that URL is needed and the farm has none, the source is nil.
+// TransparencyLog returns a reader of the farm's transparency log. It normally reads over this connection. If the coordinators run an earlier
+// release, or the key has no account, it reads from the farm's log URL instead; if the farm then has no such URL, the result is nil, nil.
 func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	log := published{f.Client}
 	switch _, err := log.Read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes); status.Code(err) {
@@ -36,7 +35,7 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	return tlog.HTTPSource(info.LogUrl, nil), nil
 }
 
-// The type published is a tlog.Source that reads the transparency log from a farm's coordinators.
+// published is a tlog.Source that reads the transparency log from a farm's coordinators.
 type published struct{ from *api.Client }
 
 // Read implements tlog.Source.

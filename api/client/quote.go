@@ -17,8 +17,7 @@ import (
 // salesAsked is how many of a pool's most recent paid builds are used to estimate a builder's price.
 const salesAsked = 5
 
-// Quote is the estimated cost of a build. Amounts are micro-credits, and all
-// are 0 in a private pool.
+// Quote is the estimated cost of a build. Amounts are micro-credits, and all are 0 in a private pool.
 type Quote struct {
 	Pool string `json:"pool"`
 	Lane string `json:"lane"`
@@ -37,7 +36,7 @@ type Quote struct {
 	Rate          int64 `json:"rate,omitempty"`
 	ValidatorRate int64 `json:"validator_rate,omitempty"`
 
-	// ExpectedMillis is how long the command is expected to run. Basis is "given", "earlier builds" or "guess".
+	// ExpectedMillis is the command's expected run time. Basis says where that figure comes from: "given", "earlier builds" or "guess".
 	ExpectedMillis int64  `json:"expected_millis"`
 	Basis          string `json:"basis"`
 	CPUMillis      int64  `json:"cpu_millis,omitempty"` // the thousandths of a core that a rate pool charges for
@@ -46,9 +45,8 @@ type Quote struct {
 	SamplePPM      uint32 `json:"sample_ppm"` // the probability of a rebuild, in millionths
 }
 
-// Quote estimates the cost of an order. It uploads and submits nothing. Prices come from settled builds and from
-// workers' asks (price offers) that are already public, so a quote reveals nothing about an ask that is still
-// sealed.
+// Quote estimates the cost of an order, without uploading or submitting anything. It uses only public prices, from
+// settled builds and from workers' revealed asks (price offers), so a quote gives nothing away about a sealed ask.
 func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	d, err := f.draft(ctx, order)
 	if err != nil {
@@ -104,7 +102,7 @@ func (f *Farm) quoteRate(ctx context.Context, d *draft, market *build.Market, q 
 	return nil
 }
 
-// quoteFlat estimates a draft's price from the pool's newest builds.
+// quoteFlat fills in q for a pool with prices that is not a rate pool. It estimates the builder's price from the pool's newest paid builds.
 func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: salesAsked, SoldIn: d.pool.Name})
 	if err != nil {
@@ -131,7 +129,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	case d.rules.Lane == build.LaneLottery:
 		q.Builder, q.PriceKnown = int64(min(params.ValidatorFee, params.UploadFee)), true
 	default:
-		if own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid); len(own) > 0 { // prefer the same command's price, because bids may depend on the build's size
+		if own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid); len(own) > 0 { // prefer this command's last price: bids may depend on its size
 			sales = own[:1]
 		}
 		q.Builder = int64(usual((*gavelv1.Build).GetPayment, t.Reserve))

@@ -19,7 +19,7 @@ type Recent struct {
 	// State is the build's current state. Verdict is empty until the build has a verdict.
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
-	// Stopped says that a rate pool ended the command before its timeout.
+	// Stopped is true if the command ran into a rate pool's time limit, which was shorter than the command's own timeout.
 	Stopped bool `json:"stopped,omitempty"`
 	// ExitCode is the command's exit code, if a result was delivered.
 	ExitCode *uint32 `json:"exit_code,omitempty"`
@@ -28,7 +28,7 @@ type Recent struct {
 	Outputs []string `json:"outputs"`
 	// Overview says how the build ended and how well its result was checked, as on the farm's web pages.
 	Overview *overview.Overview `json:"overview"`
-	// Submitted is estimated from farm time, which stands still while a farm is down.
+	// Submitted is an estimate, because it is computed from the farm's clock, which stops while the farm is down.
 	Submitted time.Time `json:"-"`
 }
 
@@ -65,8 +65,7 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	return out, nil
 }
 
-// overviewOf returns the overview of a build. If the store fails, the overview
-// lacks the name and the command.
+// overviewOf returns the overview of a build. If the store cannot be read, the overview lacks the build's name and command.
 func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overview {
 	facts := &overview.Facts{Build: b}
 	if store, err := f.blobs(); err == nil {
