@@ -6,9 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// DirectAnswerBytes returns the message that a worker signs for a direct answer: the 32 bytes
-// of H("direct answer" ‖ cluster ‖ worker ‖ action ‖ manifest). action and manifest are
-// SHA-256 digests.
+// DirectAnswerBytes returns the message that a worker signs for a direct answer, which is a result that a client gets before the verdict.
+// The message is the 32-byte hash H("direct answer" ‖ cluster ‖ worker ‖ action ‖ manifest), where action and manifest are SHA-256 digests.
 func DirectAnswerBytes(cluster, worker, action, manifest [32]byte) []byte {
 	return (&build.RefuteAnswer{Worker: worker, Action: action, Signed: manifest}).AnswerBytes(cluster)
 }

@@ -19,7 +19,7 @@ var (
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 )
 
-// Unaccepted reports whether err means that the farm went through a disaster recovery that the caller has not accepted in
+// Unaccepted reports whether err says that the farm went through a disaster recovery that the caller has not accepted in
 // Options.Recoveries. In that case the client has sent nothing but an Info request.
 func Unaccepted(err error) bool { return errors.As(err, new(*build.UnacceptedError)) }
 

@@ -33,19 +33,19 @@ type failover struct {
 	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
 	secure    bool // coordinators on other machines must speak TLS
-	given     int  // the number of endpoints from Options; the rest were discovered
+	given     int  // the first `given` endpoints come from Options; the rest were discovered
 
 	mu        sync.Mutex // guards the fields below
-	racing    *race      // the running search for a coordinator that answers, or nil
+	racing    *race      // the running race (parallel connection attempts), or nil
 	endpoints []string
 	conns     []*link                     // indexed like endpoints; conns[i] is nil until a coordinator has answered at endpoints[i]
 	current   int                         // index of the endpoint that answered last
 	doubted   map[int]bool                // endpoints at which a call timed out
-	replaced  []*link                     // broken connections, oldest first
+	replaced  []*link                     // broken connections that stay open so that their calls can finish, oldest first
 	fallbacks map[string]*secure.Fallback // for each endpoint, the fallback to a connection without TLS
 	creds     *Credentials                // nil for anonymous callers and until the cluster is known
-	members   []build.Coordinator         // the coordinators that may be called; nil allows all, until the first membership change
-	greeting  time.Duration               // how long the last connection that f.run opened and chose took to connect
+	members   []build.Coordinator         // the only coordinators that may be called; nil (no membership change yet) allows all
+	greeting  time.Duration               // how long the last race winner with a new connection took to connect
 	closed    bool
 }
 
@@ -66,7 +66,7 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// renews reports whether err is an authentication failure that a new token may cure. If so, it calls Credentials.refused.
+// renews reports whether err is an authentication failure that a new token may cure. If so, it tells f.creds to discard the cached token.
 func (f *failover) renews(err error) bool {
 	if status.Code(err) != codes.Unauthenticated {
 		return false
@@ -143,8 +143,8 @@ func (f *failover) credentials() []grpc.CallOption {
 	return []grpc.CallOption{grpc.PerRPCCredentials(f.creds)}
 }
 
-// fallback returns the plain-text fallback for a coordinator of an earlier release, or nil if plain
-// text is forbidden. The caller holds f.mu.
+// fallback returns the endpoint's fallback to an unencrypted connection, which coordinators of earlier releases need.
+// It returns nil if TLS is required. The caller holds f.mu.
 func (f *failover) fallback(endpoint string) *secure.Fallback {
 	if f.secure {
 		return nil
@@ -174,8 +174,7 @@ func (f *failover) dial(endpoint string) (*link, error) {
 	return l, err
 }
 
-// doubt marks an endpoint at which a call timed out. The next call then looks
-// for a responsive coordinator again.
+// doubt marks an endpoint at which a call timed out. pick then avoids that endpoint until the endpoint wins a new race.
 func (f *failover) doubt(at int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -198,7 +197,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 	renewed := false
 	for {
 		limit := min(infoTimeout, max(time.Until(deadline), raceHeadStart))
-		if len(tried) > 0 { // the endpoints tried so far are reachable and can be retried, so wait only briefly for the rest
+		if len(tried) > 0 { // this round has already reached a coordinator, which can be retried, so wait only briefly for the others
 			limit = min(limit, raceHeadStart+2*pause)
 		}
 		conn, at, opts, err := f.pick(ctx, method, tried, limit)
@@ -227,9 +226,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			tried[at] = true
 			roundEnds = len(tried) >= f.known()
 		}
-		// Choose the error to report if the call finally fails. Prefer an error that a coordinator sent to the error from
-		// f.pick, which only says that nobody answered. Also keep the earlier error if the deadline shortened the last try
-		// (`hurried`), because that try may have failed only for lack of time.
+		// Choose the error to report if the call finally fails. A coordinator's own error says more than f.pick's, which only
+		// means that nobody answered. Also keep the earlier error if the deadline shortened this try (`hurried`), because the
+		// try may have failed only for lack of time.
 		hurried := last != nil && limit < infoTimeout && !time.Now().Before(deadline)
 		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !isUnfit(last) && !hurried {
 			last = err
@@ -271,8 +270,7 @@ func attempt(ctx context.Context, limit time.Duration, try func(context.Context)
 	return err
 }
 
-// unservedError is the error of a call that no coordinator could serve. It
-// wraps ErrNoCluster and the last error.
+// unservedError is the error of a call that no coordinator could serve. It wraps both ErrNoCluster and the error of one failed try.
 type unservedError struct {
 	endpoints []string
 	last      error

@@ -12,9 +12,9 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// follow polls the current coordinator for membership changes until ctx ends. It also asks the other coordinators
-// periodically, because a removed coordinator may not know of its removal or may hide it. It asks them at once if the
-// current coordinator has no leader or does not answer.
+// follow polls the current coordinator for membership changes until ctx ends. Every surveyTurns polls it asks all
+// coordinators, because the current one may have been removed, and may not know that or may hide it. It also asks all
+// coordinators at once if the current one has no leader or does not answer.
 func (c *Client) follow(ctx context.Context) {
 	for turn := 1; retry.Pause(ctx, followEvery); turn++ {
 		c.conn.mu.Lock()
@@ -34,8 +34,8 @@ func (c *Client) reconnect(ctx context.Context) {
 	_, _, _, _ = c.conn.pick(ctx, gavelv1.Farm_Info_FullMethodName, nil, infoTimeout) // after a failure, follow tries again at its next poll
 }
 
-// askRosters adopts the membership changes that one coordinator reports. It returns true if that coordinator seems
-// up to date.
+// askRosters asks one coordinator for membership changes, and adopts them. It returns false if that coordinator may
+// be out of date: it has no leader, does not answer, or sends changes that the client refuses.
 func (c *Client) askRosters(ctx context.Context, conn *link) bool {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()

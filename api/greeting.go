@@ -25,8 +25,8 @@ const challengeBytes = 32
 // sent that server nothing but an Info request.
 var ErrStranger = errors.New("this server does not prove that it is the expected farm")
 
-// strangerError says that a server did not prove its identity, but that another server may still answer. It has the
-// code Unavailable, so that the call is retried. It does not wrap ErrStranger, because callers give up on that error.
+// strangerError is a retryable form of ErrStranger: a server did not prove its identity, but another server may still
+// answer. Its gRPC code is Unavailable. It does not wrap ErrStranger, because callers give up when they see ErrStranger.
 type strangerError string
 
 func (e strangerError) Error() string              { return e.GRPCStatus().Err().Error() }
@@ -60,8 +60,8 @@ func Greet(info *gavelv1.InfoResponse, signer Signer, challenge []byte) error {
 	return nil
 }
 
-// greet makes the first call to a coordinator, which is always Info. If ReadGenesis is set, the coordinator must
-// prove that it is a current member.
+// greet makes the first call on a new connection, which is always Info, and checks the server's identity. If
+// Options.ReadGenesis is set, the server must also sign a challenge to prove that it is a current coordinator.
 func (c *Client) greet(ctx context.Context, conn *link) error {
 	in := &gavelv1.InfoRequest{}
 	if c.readGenesis != nil {
@@ -85,7 +85,7 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 		return err
 	}
 	id, err := c.identify(info, in.Challenge, &server)
-	if err != nil && grown { // the check failed, but the server named new members; return a retryable error to try them
+	if err != nil && grown { // the server failed the check, but reported new coordinators; a retryable error lets the client try those
 		return strangerError(err.Error())
 	}
 	if err != nil {

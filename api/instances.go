@@ -1,5 +1,5 @@
 package api
 
-// ImagesInstance is the REAPI instance name for the blobs of images.
-// Coordinators keep them separate from the inputs and outputs of builds.
+// ImagesInstance is the REAPI instance name under which the blobs of container images are stored. Coordinators keep
+// these blobs separate from the inputs and outputs of builds.
 const ImagesInstance = "images"

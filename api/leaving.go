@@ -20,8 +20,8 @@ func Unfit(why string) error { return status.Error(codes.Unavailable, unfitPrefi
 
 func isUnfit(err error) bool { return strings.HasPrefix(status.Convert(err).Message(), unfitPrefix) }
 
-// failoverStream wraps a stream. If a coordinator ends the stream with a retryable error but stays connected, the wrapper
-// switches the client to another coordinator. Without the switch, the caller's retry would reach the same coordinator.
+// failoverStream is a stream that switches the client to another coordinator if the current one ends the stream with
+// a retryable error but stays connected. Without the switch, the caller's retry would reach the same coordinator.
 type failoverStream struct {
 	grpc.ClientStream
 	ctx  context.Context

@@ -5,7 +5,7 @@ import "time"
 const (
 	// MaxTokenLifetime limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
-	// renewPause limits how often a client replaces a token that coordinators refuse: the token must be at least this old.
+	// renewPause is how old a refused token must be before the client replaces it. This limits how often the client signs tokens.
 	renewPause = time.Second
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute
@@ -32,32 +32,31 @@ const (
 	// raceHeadStart is how long the client waits for the coordinator that answered last, before it also contacts
 	// the others. RFC 8305 (Happy Eyeballs) recommends this value.
 	raceHeadStart = 250 * time.Millisecond
-	// maxConnectPatience is the longest that a transfer waits for a connection to another coordinator. It allows for
+	// maxConnectPatience is the longest that a blob transfer waits for a new connection to a coordinator. It allows for
 	// three round trips around the world.
 	maxConnectPatience = 1500 * time.Millisecond
 	// maxReplaced limits how many broken connections stay open so that their calls can finish.
 	maxReplaced = 8
-	// keepaliveTime and keepaliveTimeout decide when a silent coordinator counts as gone,
-	// even if its machine still answers. gRPC raises keepaliveTime to at least 10 s. gRPC
-	// also closes a connection if sent data stays unacknowledged for keepaliveTimeout.
+	// keepaliveTime is the silence after which gRPC pings a coordinator; gRPC raises it to at least 10 s.
+	// keepaliveTimeout is how long gRPC waits for the reply, or for the acknowledgement of sent data, before it closes
+	// the connection. The pings detect a hung coordinator even if its machine still answers TCP.
 	keepaliveTime    = 10 * time.Second
 	keepaliveTimeout = 2 * time.Second
-	// probeEvery is the interval of TCP keepalive probes on an idle connection. A vanished machine is thus noticed
-	// within 3 s. An assignment lasts 4.5 or 5 s, so a worker still has time to renew it at another coordinator.
+	// probeEvery is the interval of health checks, and of TCP keepalive probes on an idle connection. A vanished machine is
+	// noticed within 3 s. An assignment expires after 4.5 or 5 s, so a worker still has time to renew it at another coordinator.
 	probeEvery = time.Second
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
-	// workingStream is how long a stream must stay open to count as healthy if it delivers no message. A healthy stream can
-	// be silent, such as the log of a build that prints nothing. A stream to a stopped coordinator breaks sooner.
+	// workingStream is how long a stream without messages must stay open to count as healthy. A healthy stream can be silent,
+	// such as the log of a build that prints nothing. A stream to a stopped coordinator breaks in less than this time.
 	workingStream = 15 * time.Second
-	// pollSlack delays a health check a little, because an answer to a membership poll would make the check unnecessary.
+	// pollSlack delays a health check a little, so that the next membership poll can be answered first and make the check unnecessary.
 	pollSlack = 100 * time.Millisecond
 
-	// spreadBytes is the minimum size of a blob transfer that may go to any coordinator, for load balancing.
-	// Smaller transfers always use the client's current coordinator. They are a small part of the traffic, so
-	// balancing them gains little. But builds wait for them one after another, so each failed try at another
-	// coordinator would delay a build.
+	// spreadBytes is the size from which blob transfers are spread over all coordinators, for load balancing. Smaller transfers
+	// always use the client's current coordinator. Spreading them would gain little, because they are a small part of the traffic.
+	// It could also slow a build, which waits for them one after another and so would feel each failed try at another coordinator.
 	spreadBytes = 256 << 10
 	// restTime is how long a coordinator gets no blob transfers after it has failed a transfer or was slow to
 	// connect.
@@ -71,9 +70,9 @@ const (
 	// commandValidity is how long a command is valid: long enough for retries, and short
 	// enough that nobody can replay the command much later.
 	commandValidity = 5 * time.Minute
-	// infoMaxAge is how long a cached Info is used. A command's expiry is the farm time in that Info, plus the
-	// Info's age, plus commandValidity. A farm may refuse an expiry more than an hour ahead. Limiting the age keeps
-	// the expiry within that hour, even if farm time has stood still since the Info.
+	// infoMaxAge is how long a cached Info is used. The client sets a command's expiry to the farm time in that Info,
+	// plus the Info's age, plus commandValidity. A farm may refuse an expiry more than an hour ahead. infoMaxAge keeps
+	// the expiry within that hour, even if the farm's clock has stood still since the Info was fetched.
 	infoMaxAge = 10 * time.Minute
 
 	// MaxMessageBytes is the largest gRPC message that a coordinator accepts. It fits a CAS batch of 4 MiB and its

@@ -29,7 +29,7 @@ func (c *Client) Recall(ctx context.Context, in *gavelv1.RecallRequest) (*gavelv
 // Provenance returns the gRPC client of the service that signs statements about steps and files.
 func (c *Client) Provenance() gavelv1.ProvenanceClient { return gavelv1.NewProvenanceClient(c.conn) }
 
-// Explain says why a build, or the actions of one build tool invocation, ran again.
+// Explain asks the farm why a build ran again, or why the actions of one invocation of a build tool did.
 func (c *Client) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gavelv1.Explanation, error) {
 	return gavelv1.NewExplainerClient(c.conn).Explain(ctx, in)
 }

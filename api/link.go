@@ -18,7 +18,7 @@ type link struct {
 	*grpc.ClientConn
 	socket oneShotCredentials
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
-	// noTunnel says why the HTTP proxy has not opened a tunnel. It is nil without a proxy, or once the tunnel is open.
+	// noTunnel is the reason why the HTTP proxy has not connected to the server. It is nil without a proxy, or once the proxy has connected.
 	noTunnel atomic.Pointer[webproxy.Error]
 	// polled is when the server last answered a membership poll (Client.askRosters). Such an answer counts as a health
 	// check.
@@ -33,8 +33,8 @@ func (l *link) untilProbe() time.Duration {
 	return 0
 }
 
-// open checks a coordinator's identity, and waits until gRPC reports the connection as ready. The wait is needed
-// because gRPC lets calls use a new connection shortly before it reports that state.
+// open checks a coordinator's identity, and then waits until gRPC reports the connection as Ready. The wait is needed
+// because a call can succeed on a new connection shortly before gRPC reports Ready.
 func (f *failover) open(ctx context.Context, l *link) error {
 	err := f.greet(ctx, l)
 	if err == nil {

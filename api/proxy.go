@@ -12,8 +12,8 @@ import (
 	"gavel/internal/base/webproxy"
 )
 
-// proxyError says that an HTTP proxy did not connect to a coordinator. It has the retryable code Unavailable, because a
-// proxy also fails while the coordinator restarts.
+// proxyError says that an HTTP proxy could not connect to a coordinator. It has the retryable code Unavailable,
+// because the cause may be only that the coordinator is restarting.
 type proxyError struct {
 	text string // describes the failures of all coordinators that were tried
 	one  *webproxy.Error

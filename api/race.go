@@ -44,8 +44,8 @@ func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	return f.racing, true
 }
 
-// finish ends a race and passes err to the calls that wait for the race. If the call that started the race was cancelled,
-// `whole` is false. The waiting calls then do not get err, because they were not cancelled themselves.
+// finish ends a race and passes err to the calls that wait for it. `whole` is false if the race was cut short because
+// its starter's context ended. The waiting calls then do not get err, because their own contexts may still be live.
 func (f *failover) finish(r *race, err error, whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -56,7 +56,7 @@ func (f *failover) finish(r *race, err error, whole bool) {
 	close(r.over)
 }
 
-// asked reports whether the race contacted all endpoints that the caller has not tried yet.
+// asked reports whether the race covered every endpoint outside `tried`, so that its error also holds for a call that skips `tried`.
 func (r *race) asked(tried map[int]bool) bool {
 	for at := range r.without {
 		if !tried[at] {
@@ -79,9 +79,9 @@ func (f *failover) ready(tried map[int]bool) (*link, int) {
 	return nil, 0
 }
 
-// run contacts all untried endpoints in parallel and uses the first that answers, so a dead endpoint causes no
-// delay. The endpoint that answered last gets a short head start, as in RFC 8305. run returns only after all its
-// f.greet calls have ended, because f.greet changes the client's state and calls Options.Remember.
+// run runs a race: it contacts all untried endpoints in parallel and makes the first that answers the current one. So a
+// dead endpoint causes no delay. The endpoint that answered last gets a short head start, as in RFC 8305. run returns
+// only after all its f.greet calls have ended, because f.greet changes the client's state and calls Options.Remember.
 func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Duration) error {
 	var greetings sync.WaitGroup
 	defer greetings.Wait()
@@ -210,9 +210,9 @@ func (f *failover) replace(old *link) {
 	}
 }
 
-// allFailedError returns the error to report when all parallel connection attempts have failed. The error is normally
-// retryable, but it is permanent in two cases. One: the farm was recovered, and the caller has not accepted that. Two: every
-// attempt failed permanently, as with "wrong cluster", and no other endpoints were tried (`others` is false).
+// allFailedError returns the error of a race in which every attempt failed. `others` is true if the race skipped endpoints
+// that the call had already tried. The error is retryable, except in two cases: the farm went through a disaster recovery
+// that the caller has not accepted; or `others` is false and every attempt failed permanently, as with "wrong cluster".
 func (f *failover) allFailedError(lost []entrant, others bool) error {
 	slices.SortFunc(lost, func(a, b entrant) int { return a.at - b.at })
 	f.mu.Lock()
@@ -221,7 +221,7 @@ func (f *failover) allFailedError(lost []entrant, others bool) error {
 	var proxied []*webproxy.Error
 	final, stranger := !others, false
 	for _, e := range lost {
-		if Unaccepted(e.err) { // do not retry: the farm was recovered, so the coordinators that did not answer are gone for good
+		if Unaccepted(e.err) { // do not retry: after a disaster recovery, the coordinators that did not answer are gone for good
 			return e.err
 		}
 		if proxy := new(webproxy.Error); errors.As(e.err, &proxy) {

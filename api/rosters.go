@@ -13,8 +13,8 @@ import (
 // coordinators pose as the farm, or the farm was restored from an older copy of its directories.
 var ErrForked = errors.New("the server's membership changes contradict those that this client knows")
 
-// Rosters returns the farm's membership changes that the client knows of. They are verified if Options had
-// CoordinatorKeys or ReadGenesis. The caller must not modify them.
+// Rosters returns the farm's membership changes that the client knows of. Their signatures have been verified only if
+// Options.CoordinatorKeys or Options.ReadGenesis was set. The caller must not modify the result.
 func (c *Client) Rosters() build.Rosters {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,8 +86,8 @@ func (c *Client) removed(id []byte) bool {
 	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
-// adopt adds the rosters that a server reports, and returns true if any was new. The server has left the first `known`
-// rosters out of `changes`. The client returns to an earlier roster only if the caller has accepted a recovery of the farm.
+// adopt adds the rosters that a server reports, and returns true if any was new. `changes` is the server's list of rosters without its
+// first `known` entries. The client drops a roster that it already has only after a disaster recovery that the caller has accepted.
 func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
@@ -112,10 +112,9 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 	return true, nil
 }
 
-// extend decodes `changes` and appends them to the first `known` rosters of `have`. It returns nil if no change is
-// new. If founders (the genesis keys) is nil, only the signatures of recoveries are checked. The changes may
-// contradict `have` only if they include a newer recovery, because a recovered farm may have lost its latest
-// rosters.
+// extend returns the first `known` rosters of `have`, followed by the decoded `changes`. It returns nil if no change is new. It
+// checks the signatures of the new rosters; if founders (the genesis keys) is nil, it checks only those of disaster recoveries. The
+// changes may contradict `have` only if they include a newer recovery, because a recovered farm may have lost its latest rosters.
 func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
 	if n := known + len(changes); n > build.MaxRosters {
 		return nil, fmt.Errorf("the server lists %d membership changes, but a farm can have at most %d", n, build.MaxRosters)

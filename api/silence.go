@@ -54,8 +54,8 @@ func (f *failover) otherAnswers(ctx context.Context, but int) bool {
 	return err == nil && respondsInTime(ctx, other)
 }
 
-// answersAnew checks a server over a new connection, because an upload may be
-// saturating the old one.
+// answersAnew reports whether endpoint `at` answers a health check over a new connection. The old connection may only
+// seem dead because an upload saturates it.
 func (f *failover) answersAnew(ctx context.Context, at int) bool {
 	f.mu.Lock()
 	conn, err := f.dial(f.endpoints[at])

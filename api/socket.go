@@ -45,8 +45,8 @@ func (o oneShotCredentials) dial(open func(context.Context, string) (net.Conn, e
 	}
 }
 
-// ClientHandshake implements credentials.TransportCredentials. gRPC calls it for each new connection, including
-// connections through a proxy.
+// ClientHandshake implements credentials.TransportCredentials, and refuses every connection but the first. gRPC calls
+// it for each new connection, including connections through a proxy.
 func (o oneShotCredentials) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if !o.used.CompareAndSwap(nil, &c) {
 		return nil, nil, errBroken

@@ -42,7 +42,7 @@ func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts 
 		for _, d := range q.Digests {
 			size += d.GetSizeBytes()
 		}
-	case *bspb.QueryWriteStatusRequest: // the upload must resume at the coordinator that answers this call
+	case *bspb.QueryWriteStatusRequest: // a resumed upload must go to the coordinator that answers this query
 		s.turns.keepUploads()
 	}
 	if o := s.otherFor(ctx, size); o != nil {
@@ -58,8 +58,8 @@ func (s spreading) Invoke(ctx context.Context, method string, in, out any, opts 
 	return s.conn.Invoke(ctx, method, in, out, opts...)
 }
 
-// otherFor chooses a coordinator for a transfer of this size. It returns nil if the transfer should use the
-// client's own coordinator, which is the one that serves all other calls.
+// otherFor chooses a coordinator for a transfer of this size. It returns nil if the transfer should go to the
+// client's current coordinator, which serves all other calls.
 func (s spreading) otherFor(ctx context.Context, size int64) *otherCoordinator {
 	if size < spreadBytes {
 		return nil
@@ -75,7 +75,7 @@ func (s spreading) pauseAfterError(o *otherCoordinator, err error) {
 	}
 }
 
-// firstFailure returns the error of the first blob in a batch that has one.
+// firstFailure returns the first per-blob error in the response to a batch call, or nil.
 func firstFailure(answer any) error {
 	switch a := answer.(type) {
 	case *repb.BatchUpdateBlobsResponse:
@@ -90,8 +90,8 @@ func firstFailure(answer any) error {
 	return nil
 }
 
-// keepUploads sends all uploads to the client's current coordinator for restTime. It is called before an upload is retried
-// or resumed. All uploads are redirected because the client cannot tell which one is the retry.
+// keepUploads makes all uploads go to the client's current coordinator for the next restTime. It is called before an
+// upload is retried or resumed. It applies to all uploads because the client cannot tell which one is the retry.
 func (t *transferTurns) keepUploads() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -134,7 +134,7 @@ func (t *transfer) begin(first any) error {
 	if t.stream != nil || t.err != nil {
 		return t.err
 	}
-	var of cas.Resource // an invalid name gives the size 0
+	var of cas.Resource // the blob; an invalid resource name leaves its size 0, so the transfer is not spread
 	switch q := first.(type) {
 	case *bspb.ReadRequest:
 		name, _ := cas.PlainName(q.ResourceName)
@@ -181,7 +181,7 @@ func (t *transfer) RecvMsg(m any) error {
 	case t.upload && status.Code(err) != codes.InvalidArgument: // InvalidArgument means wrong content, which every coordinator refuses
 		t.from.turns.keepUploads()
 		return status.Errorf(codes.Unavailable, "the coordinator at %s did not accept the blob, so upload the blob again: %s", t.at.address, status.Convert(err).Message())
-	case request == nil: // no request is kept to repeat; the caller resumes a broken download itself
+	case request == nil: // the download has already delivered bytes, so the caller must resume it; a refused upload also ends here
 		return err
 	}
 	if err := t.beginAtOwn(); err != nil {

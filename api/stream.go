@@ -22,14 +22,13 @@ func isCut(err error) bool {
 	return code == codes.Canceled || code == codes.DeadlineExceeded
 }
 
-// receive reads a server stream to its end. If the stream breaks because the coordinator is gone, receive reopens
-// the stream at another coordinator. It yields an error if the server refuses, if ctx ends, or if a broken stream
-// delivers no message within `patience`.
+// receive reads a server stream to its end. If the stream breaks because the coordinator is gone, receive reopens the stream at another coordinator.
+// It yields an error if the server refuses, if ctx ends, or if the stream stays broken for longer than `patience`. A patience of 0 means no limit.
 func receive[M any](ctx context.Context, patience time.Duration, open func(context.Context) (grpc.ServerStreamingClient[M], error), yield func(*M, error) bool) {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream when the consumer stops
 	defer cancel()
 	broken, backoff := time.Now(), retry.Backoff{First: backoffFirst, Most: backoffLast}
-	renewed := false // true if the token was refused, and so discarded by failoverStream, since the last message
+	renewed := false // allows one retry with a new token between two messages; failoverStream discards the refused token
 	for {
 		stream, err := open(ctx)
 		opened := time.Now()
@@ -95,9 +94,8 @@ func (c *Client) Work(ctx context.Context) iter.Seq2[*gavelv1.Assignments, error
 	}
 }
 
-// ReadLog yields the chunks of a build's log in order, each once. With `follow` it
-// waits for new chunks until the log is complete. If the build moves to another
-// worker, that worker's chunks follow from offset 0, under another assignment.
+// ReadLog yields the chunks of a build's log in order, each once. If `follow` is true, it waits for new chunks until the log is
+// complete. If the build moves to another worker, the new worker's chunks come next; they start at offset 0 and name the new assignment.
 func (c *Client) ReadLog(ctx context.Context, id [32]byte, follow bool) iter.Seq2[*gavelv1.LogChunk, error] {
 	return c.readLog(ctx, &gavelv1.ReadLogRequest{Build: id[:], Follow: follow})
 }

@@ -65,7 +65,7 @@ func (t *Token) signingBytes() []byte {
 // errToken is wrapped by every refusal of a token.
 var errToken = errors.New("token refused")
 
-// check compares a token with this coordinator's cluster, audience and clock.
+// check verifies a token: its cluster, audience, expiry, account and signature.
 func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 	left := time.Duration(t.ExpiresWallMillis-now.UnixMilli()) * time.Millisecond
 	switch {
@@ -86,9 +86,9 @@ func (t *Token) check(cluster [32]byte, audience string, now time.Time) error {
 	return nil
 }
 
-// Authenticate checks an incoming call's token, and returns the AccountID of the key that signed it. This id is
-// usually the id of the key's account. If the key replaced an earlier key, only the farm state knows the account.
-// Errors are gRPC statuses with the code Unauthenticated.
+// Authenticate checks an incoming call's token, and returns the build.AccountID (the hash) of the key that signed it.
+// That hash is usually the caller's account id. But an account keeps its id when its key is replaced, and then only
+// the farm state maps the new key to the account. Errors are gRPC statuses with the code Unauthenticated.
 func Authenticate(ctx context.Context, cluster [32]byte, audience string, now time.Time) ([32]byte, error) {
 	values := metadata.ValueFromIncomingContext(ctx, tokenKey)
 	if len(values) != 1 {
@@ -143,11 +143,11 @@ func NewCredentials(cluster [32]byte, audience string, signer Signer) *Credentia
 	return &Credentials{cluster: cluster, audience: audience, signer: signer, now: time.Now}
 }
 
-// GetRequestMetadata is called by gRPC for every call.
+// GetRequestMetadata returns the token for a call, and signs a new one if needed. gRPC calls it before every RPC.
 func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.now().Round(0) // use wall time as coordinators do; the monotonic clock stops during suspend
+	now := c.now().Round(0) // Round(0) drops the monotonic clock, which stops during suspend; coordinators check wall time
 	if age := now.Sub(c.signed); c.text == "" || age < 0 || age > MaxTokenLifetime/2 {
 		t := Token{Cluster: c.cluster, Key: c.signer.PublicPKIX(), Audience: c.audience, ExpiresWallMillis: now.Add(MaxTokenLifetime).UnixMilli()}
 		t.Account = build.AccountID(t.Key)
@@ -161,8 +161,8 @@ func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string
 	return map[string]string{tokenKey: c.text}, nil
 }
 
-// refused discards the cached token after a coordinator has refused it, so that the next call signs a new one. A token
-// younger than renewPause is kept: many calls may report the same refusal, and no new token helps a revoked key.
+// refused discards the cached token after a coordinator has refused it, so that the next call signs a new one. A token younger than
+// renewPause is kept, because many calls may report the same refusal, and because signing again does not help if the key is revoked.
 func (c *Credentials) refused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

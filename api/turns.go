@@ -14,9 +14,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// transferTurns spreads a client's blob transfers over the coordinators, round-robin. In this file, the client's
-// "own" coordinator is the one that serves all other calls. That is usually the leader, because the leader is the
-// fastest to answer the initial Info call.
+// transferTurns holds the round-robin state that spreads a client's blob transfers over the coordinators. In this
+// file, the client's "own" or "current" coordinator is the one that serves all other calls. It is usually the leader,
+// because the leader is the fastest to answer the initial Info call.
 type transferTurns struct {
 	mu      sync.Mutex
 	next    uint32               // the round-robin counter; it starts at random, so that clients do not all pick the same coordinator
@@ -81,7 +81,7 @@ func (c *Client) InTurn(ctx context.Context) (conn grpc.ClientConnInterface, ok 
 	return nil, false
 }
 
-// inTurn is like InTurn, but returns nil for the client's own coordinator.
+// inTurn is like InTurn, but returns nil where InTurn returns ok = false.
 func (c *Client) inTurn(ctx context.Context) *otherCoordinator {
 	c.mu.Lock()
 	all := c.info.GetCoordinators()
@@ -129,9 +129,9 @@ func (f *failover) readyAt(at int) *link {
 	return f.conns[at]
 }
 
-// connect opens a connection to address and checks the coordinator's identity. The connection is stored in f.conns, so that
-// it is health-checked and closed like the others, but it does not become the current one. connect returns nil on a failure
-// or a timeout. The timeout grows with f.greeting, because the farm may be far away.
+// connect opens a connection to address and checks the coordinator's identity. It returns nil on a failure or a timeout. The
+// timeout grows with f.greeting, the time that an earlier connection took, because the farm may be far away. The connection
+// is stored in f.conns, so that it is health-checked and closed like the others, but it does not become the current one.
 func (f *failover) connect(ctx context.Context, address string) *link {
 	f.mu.Lock()
 	conn, err := f.dial(address)

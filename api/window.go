@@ -11,8 +11,8 @@ import (
 // firstPatience is how long WindowLogin waits for the first endpoint before it tries the others.
 const firstPatience = 2 * time.Second
 
-// WindowLogin asks for a link to a coordinator's pages. A login is valid at only one coordinator.
-// WindowLogin prefers the first endpoint, so that the pages have the same address every day.
+// WindowLogin asks for a login link to a coordinator's web pages. The login is valid only at that coordinator.
+// WindowLogin prefers the first endpoint, so that the user gets the same address every time.
 func (c *Client) WindowLogin(ctx context.Context, in *gavelv1.WindowLoginRequest) (*gavelv1.WindowLoginResponse, error) {
 	c.pickFirst(ctx)
 	return gavelv1.NewWindowClient(c.conn).Login(ctx, in)

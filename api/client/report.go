@@ -38,8 +38,8 @@ type Report struct {
 	Status string `json:"status"`
 	Reason string `json:"reason"`
 	Winner string `json:"winner"`
-	// Undrawn says that no random draw chose Winner. The build's terms named Winner as the builder, because that
-	// worker had already given direct answers for the build's actions.
+	// Undrawn says that Winner was named in the build's terms, not drawn at random. Winner had already run the build's
+	// actions, and had given the results to the client as direct (provisional) answers.
 	Undrawn    bool     `json:"undrawn,omitempty"`
 	Price      *int64   `json:"price,omitempty"`
 	Payment    *int64   `json:"payment,omitempty"`
@@ -48,10 +48,10 @@ type Report struct {
 	Validators []Seat   `json:"validators"`
 	Panel      []Seat   `json:"panel"`
 	Outputs    []Output `json:"outputs"`
-	// NotCompared lists the reports, and the files that a command had written when it timed out. These files come
-	// from a single machine, and no attestation covers them.
+	// NotCompared lists the side outputs: the command's report files, and the files that it had written if it timed out.
+	// These files come from a single machine, and no attestation covers them.
 	NotCompared []Output `json:"not_compared,omitempty"`
-	// Tests summarises the JUnit reports in NotCompared. MissingReports lists declared reports that were not made.
+	// Tests summarises the JUnit files in NotCompared. MissingReports lists the --report paths that the command did not write.
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
 	// Warm lists the workers that had warm directories. WarmOnly says that no machine built the delivered result cold.
@@ -62,7 +62,7 @@ type Report struct {
 	Poisoned []string `json:"poisoned,omitempty"`
 	// Streams lists the non-empty stdout and stderr streams. Only builds from a Remote Execution client have them.
 	Streams []Stream `json:"streams,omitempty"`
-	// Expected lists the digests that were given with gavel submit --expect.
+	// Expected lists the published digests (gavel submit --expect) that the outputs are compared with.
 	Expected []Expected `json:"expected,omitempty"`
 	ExitCode uint32     `json:"exit_code"`
 	// Signal names the signal that ended the command. If the command is a shell, this may be the signal that ended
@@ -74,17 +74,17 @@ type Report struct {
 	// building, so its agreement proves little. For a shift, GuessableRows lists the rows that produced no bytes.
 	Guessable     bool     `json:"guessable,omitempty"`
 	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
-	// DeadLinks lists the output links whose target is not an output.
+	// DeadLinks lists the symbolic links among the outputs whose target is not an output.
 	DeadLinks []DeadLink `json:"dead_links,omitempty"`
-	// LogError holds a failed command's error message and the lines around it. It is set only if the error was printed
-	// before the lines in LogEnd.
+	// LogError holds a failed command's error message and the log lines around it. It is empty unless the message came
+	// earlier in the log than the lines in LogEnd.
 	LogError []string `json:"log_error,omitempty"`
 	// LogEnd has the last lines that a failed command printed.
 	LogEnd       []string `json:"log_end,omitempty"`
 	Attestations []string `json:"attestations"`
-	// Summary is the path of the cluster's verification summary. It is empty until the build is in the log.
+	// Summary is the path of the saved verification summary. It is empty until the build is in the transparency log.
 	Summary string `json:"summary,omitempty"`
-	// WithdrawnBy is the challenge that later refuted the result, if any.
+	// WithdrawnBy is the id of the challenge that later proved the result wrong, if there is one.
 	WithdrawnBy string `json:"withdrawn_by,omitempty"`
 	// Contradicted says that more machines contradict the builder's result than confirm it. The
 	// result is not handed out, so the report has no outputs.
@@ -97,9 +97,9 @@ type Report struct {
 	Lane  string `json:"lane"`
 	// Bids lists the revealed bids. It is set after the verdict.
 	Bids []Bid `json:"bids,omitempty"`
-	// Finish is set only if the requester pays for speed (Order.WorthPerMinute), and only after the verdict.
+	// Finish says when the winner finished. It is set after the verdict, and only if the requester pays for speed (Order.WorthPerMinute).
 	Finish *Finish `json:"finish,omitempty"`
-	// Priority is the highest amount offered for moving up in the queue. PriorityCharge is the amount charged.
+	// Priority is the most that the requester offered to pay for moving up in the queue. PriorityCharge is the amount charged.
 	Priority       int64  `json:"priority,omitempty"`
 	PriorityCharge int64  `json:"priority_charge,omitempty"`
 	Epoch          uint64 `json:"epoch,omitempty"` // the build's epoch, if the pool is a batch pool
@@ -109,13 +109,13 @@ type Report struct {
 	// ExpectedMillis is the run time that the requester declared. Bill is the cost of a settled build in a rate pool.
 	ExpectedMillis int64 `json:"expected_millis,omitempty"`
 	Bill           *Bill `json:"bill,omitempty"`
-	// Replaces lists the stopped or interrupted builds that this build replaces, oldest first. The requester paid for those too.
+	// Replaces lists the earlier tries of this build that were stopped or interrupted, oldest first. The requester paid for those too.
 	Replaces []*Report `json:"replaces,omitempty"`
 
 	// Fined lists the workers that lost some stake but were not slashed. For example, if the build may be non-deterministic,
 	// a worker whose result differs from the panel's choice is fined instead of slashed.
 	Fined []Fine `json:"fined,omitempty"`
-	// KindsLeftOut lists the machine kinds that were excluded because too few operators or machines have them.
+	// KindsLeftOut lists the machine kinds that could not work on the build, because too few independent parties have such machines.
 	KindsLeftOut []string `json:"kinds_left_out,omitempty"`
 
 	// Varied lists the dimensions (properties of the build environment) that validators were asked to vary. DependsOn lists
@@ -123,10 +123,10 @@ type Report struct {
 	Varied    []string     `json:"varied,omitempty"`
 	DependsOn []Dependence `json:"depends_on,omitempty"`
 
-	// Overview summarises the build's outcome and how well it was checked, as in the window. [NewReport] leaves it nil.
+	// Overview summarises the build's outcome and how well it was checked, as the farm's web pages do. [NewReport] leaves it nil.
 	Overview *overview.Overview `json:"overview,omitempty"`
 
-	Command   []string `json:"-"` // set if the build failed because a program was not found
+	Command   []string `json:"-"` // the command line; set only if the build failed because a program was not found
 	Slashed   []string `json:"-"`
 	Lapsed    []Fine   `json:"-"` // the fines of workers that did not finish a run or open a bid
 	Delivered bool     `json:"-"`
@@ -143,8 +143,8 @@ type Fine struct {
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
 }
 
-// The function fines returns the amounts that a build's workers had to pay, to the treasury or for other workers' runs. It
-// omits slashed workers, and the payments that Report.Lapsed lists.
+// fines sums, for each worker of a build, what the worker had to pay to the treasury or for other workers' runs. It
+// omits slashed workers, and the fines that Report.Lapsed lists.
 func fines(b *gavelv1.Build) (out []Fine) {
 	for _, a := range b.Attempts {
 		if slices.Contains(b.Slashed, a.Worker) || slices.ContainsFunc(out, func(f Fine) bool { return f.Worker == a.Worker }) {
@@ -166,15 +166,14 @@ func fines(b *gavelv1.Build) (out []Fine) {
 	return out
 }
 
-// Bid is an opened bid, in micro-credits and milliseconds.
+// Bid is a worker's revealed bid. Price and Score are in micro-credits.
 type Bid struct {
 	Worker       string `json:"worker"`
 	Price        int64  `json:"price"`
 	FinishMillis int64  `json:"finish_millis"`
 	Finished     bool   `json:"finished,omitempty"` // the bid offers a result that the worker already has
 	Defaulted    bool   `json:"defaulted,omitempty"`
-	// Score is the value that the requester puts on the bid's finish time, minus the bid's price. Score is set if
-	// the requester pays for speed.
+	// Score is what the bid's finish time is worth to the requester, minus Price. It is nil unless the requester pays for speed.
 	Score *int64 `json:"score,omitempty"`
 }
 
@@ -182,13 +181,13 @@ type Bid struct {
 type Seat struct {
 	Worker   string        `json:"worker"`
 	Operator string        `json:"operator"`
-	Digest   digest.Digest `json:"digest"` // digest of the worker's result; empty if the worker opened no result
+	Digest   digest.Digest `json:"digest"` // digest of the worker's result; empty if the worker revealed no result
 	Agreed   bool          `json:"agreed"` // the worker's result equals the delivered one
 	// LackedBytes says that the worker had the delivered result's digest, but not the files. Such a worker does
 	// not count as agreeing.
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
-	// Kind is the worker's machine kind. KindPanel says that the worker sat on a panel of machines of that kind. Such a
-	// panel is drawn when one machine of the kind gets a different result.
+	// Kind is the worker's machine kind. KindPanel says that the worker was drawn because another machine of its kind got
+	// a differing result. Such a panel has only machines of that kind.
 	Kind      string `json:"kind,omitempty"`
 	KindPanel bool   `json:"kind_panel,omitempty"`
 	// Finding is the outcome ("same", "depends", …) of the worker's extra builds in a varied environment. Tried lists the
@@ -203,11 +202,11 @@ type Output struct {
 	Path   string        `json:"path"`
 	Digest digest.Digest `json:"digest"`
 	Size   uint64        `json:"size"`
-	// ExpectedMatch says whether the file has the published digest. It is nil if no digest was published.
+	// ExpectedMatch says whether the file has the digest that was given with --expect. It is nil if none was given for this file.
 	ExpectedMatch *bool `json:"expected_match,omitempty"`
 }
 
-// NewReport makes a report from the farm's view of a build.
+// NewReport makes a report from the farm's record of a build. It fetches nothing, so the report lists no outputs; see Gather.
 func NewReport(b *gavelv1.Build) *Report {
 	r := &Report{
 		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: b.Reason, Status: b.Status, Winner: b.Winner,
@@ -285,7 +284,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
 	defer beside.Wait()
 	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
-	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // a build's worker may not read its outputs or attestations
+	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // the caller is only a worker of the build, so may not read outputs or attestations
 		r.Tell(b)
 		return r, nil
 	}
@@ -334,8 +333,8 @@ func notWritable(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// Tell extends the report's reason. It adds how the command failed, advice if nobody bid, and the dimensions that the
-// result depends on. It also compares the outputs with the published digests.
+// Tell adds explanations to r.Reason: how the command failed, advice if nobody bid, and which settings of the
+// environment changed the result. It also compares the outputs with the digests that were given with --expect.
 func (r *Report) Tell(b *gavelv1.Build) {
 	if r.expect(b.Expected); r.Stopped() {
 		return
@@ -360,8 +359,8 @@ func exitCode(b *gavelv1.Build) uint32 {
 	return b.ExitCode
 }
 
-// explainLabel prefixes the reason with "unverified" if nobody rebuilt the result, because the verdict's name
-// alone does not say so.
+// explainLabel prefixes r.Reason with "unverified" if the verdict is "unsampled", because that word does not tell a
+// user that nobody rebuilt the result.
 func (r *Report) explainLabel(b *gavelv1.Build) {
 	switch {
 	case r.Verdict != build.Unsampled.String():
@@ -383,7 +382,7 @@ func sentences(a, b string) string {
 // maxManifestBytes limits the size of a manifest that is read into memory. It is enough for 200,000 outputs.
 const maxManifestBytes = 256 << 20
 
-// readManifest reads the manifest of a result. The manifest must be stored already. Only the requester may read it.
+// readManifest reads a result's manifest, the list of its outputs. The manifest must be in the store already. Only the requester may read it.
 func readManifest(ctx context.Context, from cas.Store, sum []byte, size uint64) (*build.Manifest, error) {
 	if len(sum) != 32 || size > maxManifestBytes {
 		return nil, fmt.Errorf("reading the result: its manifest is invalid (digest length %d, size %d bytes)", len(sum), size)

@@ -28,8 +28,8 @@ const (
 	absentPause    = time.Second
 )
 
-// submit calls send, which submits the terms t. If the farm refuses because workers are absent, submit retries for up to
-// absentPatience. If the cached result is gone from the store, submit clears t.Cached and retries.
+// submit calls send, which must submit the terms t. If the farm refuses because workers are absent, submit retries for up to
+// absentPatience. If the farm refuses because the cached result is gone from the store, submit clears t.Cached and retries.
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
@@ -57,8 +57,8 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 	}
 }
 
-// resultEvicted reports whether the farm refused a build because its cached result is gone. It matches the text,
-// because released coordinators have no separate code for this refusal.
+// resultEvicted reports whether the farm refused a build because its cached result is gone. It compares the refusal's
+// text, because coordinators of published releases have no separate error code for this case.
 func resultEvicted(refused *api.RefusedError) bool {
 	return strings.HasPrefix(refused.Detail, assured.ResultEvicted)
 }
@@ -86,7 +86,7 @@ func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, 
 	if err != nil {
 		return id, err
 	}
-	request := wire.NewHasher("replace").Var(ended.Id).Sum() // a fixed request id, so that two concurrent callers create only one build
+	request := wire.NewHasher("replace").Var(ended.Id).Sum() // derived from the ended build, so that two concurrent callers create only one build
 	receipt, err := f.submit(ctx, t, pool, func() (*gavelv1.Receipt, error) {
 		return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
 	})
@@ -96,9 +96,8 @@ func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, 
 	return [32]byte(receipt.Subject), nil
 }
 
-// nextTerms returns the terms and the pool for the replacement of a stopped or interrupted build. A stopped build gets more
-// time. If the budget is above the minimum, the user has set it as a limit for all tries together, so nextTerms subtracts
-// the cost of the ended build.
+// nextTerms returns the terms and the pool for the replacement of a stopped or interrupted build. A stopped build gets more time. A budget above
+// the minimum must have been set by the user, and limits all tries together. So nextTerms subtracts the ended build's cost from such a budget.
 func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(ended.Terms, t); err != nil {

@@ -30,14 +30,14 @@ type Watch struct {
 	Placed func(*Placed)
 	// Changed is called for each change of the placed build, and of the builds that replace it.
 	Changed func(*gavelv1.Build)
-	// Ended is called once for each call of Placed, with the last build's report. It is not called if waiting fails.
+	// Ended is called once after each call of Placed, with the report of the placed build or of its last replacement. It
+	// is not called if waiting for the build fails.
 	Ended func(*Report)
 }
 
-// Run builds an order as gavel submit does, and returns the last build's report. It submits the order with Place and waits
-// like Finish. If warm directories may have spoiled the result, Run submits the order again without them. If more machines
-// contradict the result than confirm it, Run submits the order again, up to three times. An order with a Budget is not
-// submitted again for these two reasons, because the budget limits the total cost.
+// Run builds an order as gavel submit does, and returns the last build's report. It submits the order with Place and waits like Finish.
+// Run places the order again in two cases: without warm directories, if these may have spoiled the result; and up to three times, if more
+// machines contradict the result than confirm it. An order with a Budget is never placed again, because the budget limits the total cost.
 func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) {
 	var poisoned []string
 	for t := (tries{order: new(*order)}); ; t.placements++ {
@@ -80,7 +80,8 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 // build, and its Budget limits their total cost. If these limits or the account's credits allow no further build,
 // Finish returns the stopped build's report.
 //
-// Finish also resubmits a build, at most three times, if it ends during the call because workers stopped responding.
+// Finish also resubmits a build that was interrupted because workers stopped responding. It does so at most three
+// times, and only if the interruption happens during the call.
 func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build)) (*Report, error) {
 	r, _, err := f.finish(ctx, id, tries{}, seen)
 	return r, err
@@ -102,15 +103,15 @@ const maxInterruptions = 3
 
 type tries struct {
 	order         *Order // nil if the caller has only the build's id
-	live          bool   // the caller has seen the build without a verdict
+	live          bool   // the build got its verdict while the caller was waiting, not before
 	interruptions int    // builds lost to unresponsive workers since the order was last placed
 	placements    int    // how often the order was placed again
 }
 
-// next returns the reason to run a finished build again, or notAgain. It also counts interruptions in t. The argument own is
-// true if the caller's account submitted the build.
+// next returns the reason to run the finished build b again, or notAgain. It also counts interruptions in t. The
+// argument own is true if the caller's account submitted b.
 func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
-	replaceable := own && len(b.Order) == 0 && b.Size.GetRows() == 0 // a REAPI front end resubmits its own builds
+	replaceable := own && len(b.Order) == 0 && b.Size.GetRows() == 0 // the REAPI front end resubmits its own builds (shifts, token builds)
 	switch {
 	case replaceable && r.Stopped():
 		return againStopped

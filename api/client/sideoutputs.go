@@ -66,7 +66,7 @@ func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (stre
 	return streams, files, nil
 }
 
-// withNotCompared returns a manifest with m's outputs and the given side outputs, which it puts below notComparedDir.
+// withNotCompared returns a new manifest that lists m's outputs and, in the directory notComparedDir, the side outputs `files`.
 func withNotCompared(m *build.Manifest, files []build.Output) *build.Manifest {
 	out := &build.Manifest{Outputs: slices.Clone(m.Outputs)}
 	for _, f := range files {

@@ -19,8 +19,7 @@ const (
 	// firstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
 	// because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
 	firstGuess = time.Minute
-	// shortGuess is the run time that Order.Terms declares by default. It is short because callers of Terms build
-	// many small actions.
+	// shortGuess is the run time that Order.Terms declares by default. It is short because callers of Order.Terms build many small actions.
 	shortGuess = time.Second
 	// earlierAsked is how many earlier builds of a command are used to estimate its run time.
 	earlierAsked = 16
@@ -60,7 +59,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	o := new(*order)
 	o.Action.Env, o.Action.Argv = slices.Clone(o.Action.Env), slices.Clone(o.Action.Argv)
 	if o.Action.Salt != nil {
-		o.Withhold() // use a new salt, because each salt may hide only one build's command
+		o.Withhold() // choose a fresh salt, because two builds must not share one
 	}
 	d = &draft{order: o}
 	if d.info, err = f.Info(ctx); err != nil {
@@ -125,9 +124,9 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 			break
 		}
 	}
-	// If earlier builds ran with a warm cache, declare enough time for a cold run, so that the rate pool does not stop a
-	// cold run. The exception is a warm build with --verify never. Its requester pays for all of the declared time, and only
-	// one worker runs it, so stopping it causes no dispute between workers.
+	// If earlier builds ran with a warm cache, declare enough time for a cold run, or the rate pool would stop such a
+	// run. A warm build with --verify never is exempt, for two reasons. Its requester pays for all of the declared time.
+	// And it runs on only one worker, so a stop cannot make workers disagree.
 	if d.rules.Lane == build.LaneRate && !(d.order.Once && len(d.order.Warm) > 0) {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
@@ -138,8 +137,7 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	return nil
 }
 
-// guessed returns a message that tells the user that the run time was guessed, and how that affects the build in a
-// rate pool.
+// guessed returns a notice for the user. The notice says that the run time was guessed, and what follows from that in a rate pool.
 func (d *draft) guessed() string {
 	text := fmt.Sprintf("no earlier build shows how long this command takes, so gavel tells pool %s to expect %s (set it with --expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
 	if d.order.Once {

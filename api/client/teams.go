@@ -22,13 +22,14 @@ type Team struct {
 	CIRules  []string `json:"ci_rules"` // CI jobs that match these rules are members too
 	// Operator says that the team is named after an operator and includes all of that operator's requesters.
 	Operator bool `json:"operator"`
-	// SharedUploads says that the whole team gets the results that a member uploads. SetTeam ignores this field.
+	// SharedUploads says that results which a member uploads to the cache are served to the whole team. SetTeam ignores this field.
 	SharedUploads bool `json:"shared_uploads"`
-	// SharedLogs says that the members read each other's logs in private pools. SetTeam ignores this field.
+	// SharedLogs says that members may read each other's build logs in private pools. SetTeam ignores this field.
 	SharedLogs bool `json:"shared_logs"`
 }
 
-// withoutTeams explains an Unimplemented error: the farm's release is too old for teams. Other errors go to refusal.Plain.
+// withoutTeams turns a gRPC Unimplemented error into the message that the farm's release is too old for teams. It
+// passes other errors through refusal.Plain.
 func withoutTeams(err error) error {
 	if status.Code(err) == codes.Unimplemented {
 		return refusal.Because(errors.New("the farm runs an earlier release, which supports neither teams nor uploads: upgrade its coordinators"))
@@ -78,18 +79,18 @@ func (f *Farm) RemoveTeam(ctx context.Context, name string) error {
 	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeam, &build.SetTeam{Name: name, Remove: true})
 }
 
-// ShareUploads sets whether the whole team gets the results that a member uploads. It needs the admin's key.
+// ShareUploads sets whether results that a member uploads to the cache are served to the whole team. It needs the admin's key.
 func (f *Farm) ShareUploads(ctx context.Context, team string, shared bool) error {
 	return f.changeTeam(ctx, build.RuleTeams, "teams", build.TypeTeamUploads, &build.SetTeamUploads{Name: team, Shared: shared})
 }
 
-// ShareLogs sets whether the members of a team read each other's logs in private pools. It needs the admin's key.
+// ShareLogs sets whether the members of a team may read each other's build logs in private pools. It needs the admin's key.
 func (f *Farm) ShareLogs(ctx context.Context, team string, shared bool) error {
 	return f.changeTeam(ctx, build.RuleTeamLogs, "shared logs", build.TypeTeamLogs, &build.SetTeamLogs{Name: team, Shared: shared})
 }
 
-// changeTeam sends a command that changes a team. If the farm lacks the rule `needs`, changeTeam returns an error that names
-// the feature `what`.
+// changeTeam sends the command m, which changes a team. If the farm's rules version is too old for the rule `needs`,
+// changeTeam returns an error instead. `what` is the feature's name in that error.
 func (f *Farm) changeTeam(ctx context.Context, needs build.Rule, what string, kind build.Type, m wire.Record) error {
 	info, err := f.Info(ctx)
 	if err != nil {

@@ -29,7 +29,7 @@ const (
 // verdict.
 type Tests struct {
 	junit.Counts
-	// Unread gives the reason for each report that could not be counted.
+	// Unread has the path and the error of each report file that could not be read or parsed.
 	Unread []string `json:"unread,omitempty"`
 }
 
@@ -93,7 +93,7 @@ func readTests(ctx context.Context, from cas.Store, files []build.Output) *Tests
 	return t
 }
 
-// CheckReports returns an error if a path in Reports is outside Dir or overlaps an output.
+// CheckReports returns an error if o.Reports has too many paths, or a path that is outside o.Dir or overlaps an output.
 func (o *Order) CheckReports() error {
 	reports, err := cleanPaths("report", o.Reports)
 	if err != nil {
@@ -144,7 +144,7 @@ func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	case !o.Action.Test && !private:
 		return refusal.Malformed("pool %s is not private, so it allows --verify never only for a test (a command without --output). To verify only a sample of your builds, give a share such as --verify 5%%", t.Pool)
 	}
-	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // a priced pool still needs t.Validators, to size the stake and a challenge's panel
+	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // a pool with prices keeps t.Validators, which sizes the stake and a challenge's panel
 		t.Validators = 1
 	}
 	return nil

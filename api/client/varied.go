@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// DimensionWords has a readable name for each dimension: a setting that validators can vary, such as the number of CPUs.
+// DimensionWords maps each dimension to its name in messages. A dimension is a setting of the environment that validators can vary.
 var DimensionWords = map[string]string{
 	"path": "the build path", "hostname": "the host name", "uid": "the user id", "umask": "the umask", "locale": "the locale",
 	"timezone": "the time zone", "clock": "the clock", "cpus": "the number of CPUs", "order": "the directory order", "addresses": "address randomisation",

@@ -45,7 +45,7 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 		return nil, context.Cause(following)
 	}
 	if last.State != build.Settled.String() && last.State != build.Pricing.String() {
-		// The stream ends at the context's deadline, but the context may expire a moment later.
+		// The server may have ended the stream at the context's deadline, a moment before the context expires here. Wait for that.
 		if !retry.Pause(following, time.Second) {
 			return nil, context.Cause(following)
 		}
@@ -54,8 +54,8 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 	return Gather(ctx, f, last, EvidencePatience)
 }
 
-// cutOff returns context.Cause(ctx) if the deadline of ctx caused err. Otherwise it returns err. The server may end a stream
-// a moment before ctx itself expires.
+// cutOff returns context.Cause(ctx) if the deadline of ctx is past or within deadlineSlack, and err otherwise. The
+// slack is needed because the server may end a stream a moment before ctx itself expires.
 func cutOff(ctx context.Context, err error) error {
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > deadlineSlack {
 		return err
@@ -68,15 +68,15 @@ func cutOff(ctx context.Context, err error) error {
 // deadline counts as a timeout.
 const deadlineSlack = 100 * time.Millisecond
 
-// majorityInterval is the time between two checks that the farm has a leader. If the farm has no leader for
-// majorityPatience, the wait fails with an error. An election takes only a second or two.
+// majorityInterval is the time between two checks that the farm has a leader. majorityPatience is how long Wait
+// tolerates a farm without a leader before it fails. An election takes only a second or two.
 const (
 	majorityInterval = 3 * time.Second
 	majorityPatience = 30 * time.Second
 )
 
-// watchMajority cancels a wait when a majority of the coordinators is no longer running. Without this check the wait would
-// never end, because an isolated coordinator keeps reporting its last known state.
+// watchMajority calls `lost` when the farm has had no leader for majorityPatience, which means that no majority of the coordinators
+// is running. Without this check Wait would never end, because an isolated coordinator keeps reporting its last known state.
 func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) {
 	since := time.Now()
 	for ctx.Err() == nil {
@@ -112,9 +112,9 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 	return r, nil
 }
 
-// Verify checks an output file of this build against the farm's summary and the saved evidence: signatures, the log,
-// the draw and the verdict. It also fetches the steps that made the build's inputs, and checks them as gavel verify
-// BUILD does. Publish the file only if the returned report's Confirmed method returns true.
+// Verify checks one output file of the build that r describes. It checks the file against the saved verification summary
+// and evidence: signatures, the log, the draw and the verdict. It also fetches the steps that made the build's inputs, and
+// checks them as gavel verify BUILD does. Publish the file only if the returned report's Confirmed method returns true.
 func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Report, error) {
 	if r.Unsaved {
 		return nil, refusal.Because(fmt.Errorf("the attestations of build %s are not saved, because you may not write to the attestation directory: use DownloadInputs to save them in a directory of your own", r.Build))

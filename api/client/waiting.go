@@ -17,9 +17,9 @@ import (
 // maxNamedWorkers is the maximum number of worker names in one message.
 const maxNamedWorkers = 5
 
-// whyWaits returns the reasons why a build makes no progress, such as a broken store, which delays every build. Coordinators
-// of earlier releases report no reasons. On such a farm, whyWaits derives the reasons for a build without a builder from the
-// farm's lists of workers, accounts and builds.
+// whyWaits returns the reasons why a build makes no progress. A store outage comes first, because it delays every
+// build. Otherwise the coordinator gives the reasons. Coordinators of earlier releases give none, so for a queued
+// build whyWaits then derives the reasons from the farm's lists of workers, accounts and builds.
 func (f *Farm) whyWaits(ctx context.Context, b *gavelv1.Build, info *gavelv1.InfoResponse) []string {
 	if info.StoreOutage && b.State != build.Settled.String() {
 		return []string{f.storeTrouble(ctx) + "; all deadlines are paused until the store works again"}
@@ -56,9 +56,8 @@ func (f *Farm) storeTrouble(ctx context.Context) string {
 	return "the farm's store is full or unavailable"
 }
 
-// WhyQueued explains why a queued build has no builder yet, on a farm of an earlier release. It uses the given
-// worker, account and build lists. Newer farms hide which workers are busy, and give their own reasons in
-// Report.Waiting.
+// WhyQueued explains why a queued build has no builder yet, from the given lists of workers, accounts and builds. It is meant for
+// farms of earlier releases. Newer farms hide which workers are busy, and report the reasons themselves (see Report.Waiting).
 func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.Worker, accounts []*gavelv1.Account, queue []*gavelv1.Build) []string {
 	if info.Handover == raftfsm.HandoverDraining.String() {
 		return []string{"the coordinators are changing their group key, so no build starts until the running builds have ended"}

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// CleanWarm converts the arguments of --warm (~/DIR or /tmp/DIR) to the paths that build.Terms stores.
+// CleanWarm converts the arguments of --warm (~/DIR or /tmp/DIR) to the form that build.Terms stores: sorted paths relative to /tmp.
 func CleanWarm(list []string) (dirs []string, err error) {
 	for _, given := range list {
 		dir := given
@@ -78,9 +78,8 @@ func (o *Order) ranCold(r *Report) bool {
 // without warm directories.
 func (r *Report) NeedsCold() bool { return len(r.Poisoned) > 0 && r.Verdict != build.Judged.String() }
 
-// slowestWarm returns the longest run time among the earlier builds, or 0 if none of them used a warm cache. The
-// caller declares at least this time. The next run may have no cache, and a rate pool would stop that run if the
-// declared time came from a fast, warm run.
+// slowestWarm returns the longest run time among the earlier builds, warm or cold. It returns 0 if none of them used a warm cache.
+// Declare at least this time: the next run may be cold, and a rate pool would stop it if the declared time came from a fast, warm run.
 func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	warm := false
 	for _, b := range earlier {
@@ -93,7 +92,7 @@ func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	if !warm {
 		return 0
 	}
-	if len(earlier) == earlierAsked { // the list may be cut off before the last cold run, so also use the newest declared time
+	if len(earlier) == earlierAsked { // a full list may not reach back to the last cold run, so also use the newest build's declared time
 		return max(millis, earlier[0].Size.GetMillis())
 	}
 	return millis

@@ -11,8 +11,8 @@ import (
 	"gavel/api/refusal"
 )
 
-// WindowLink returns a one-time login link to a coordinator's web pages. If `logs` is true, WindowLink sends the
-// secret LogKey to that coordinator, which can then read all logs that are encrypted to that key.
+// WindowLink returns a one-time login link to a coordinator's web pages. If `logs` is true, WindowLink sends the account's
+// private log key (see LogKey) to that coordinator. The coordinator can then read all build logs that are encrypted to that key.
 func (f *Farm) WindowLink(ctx context.Context, logs bool) (*gavelv1.WindowLoginResponse, error) {
 	request := &gavelv1.WindowLoginRequest{}
 	if logs {

@@ -11,8 +11,8 @@ import (
 	"gavel/api/client/farmdir"
 )
 
-// Withhold hides the order's command and environment in the attestations, which show a salted hash of them
-// instead. Each call chooses a new random salt.
+// Withhold keeps the order's command and environment out of the attestations, which then show only a salted hash of
+// the two. Each call chooses a new random salt.
 func (o *Order) Withhold() {
 	o.Action.Salt = new([32]byte)
 	_, _ = rand.Read(o.Action.Salt[:]) // never fails
@@ -22,8 +22,8 @@ func (o *Order) Withhold() {
 // saved beside the build's attestations.
 const withheldName = "withheld.json"
 
-// keepWithheld saves the file that reveals a command which Withhold has hidden. If saving fails, the build continues,
-// because the salt can still be read from the farm's copy of the action.
+// keepWithheld saves the file that reveals the order's command, if Withhold has hidden the command. If saving fails,
+// the build continues, because the salt can still be read from the farm's copy of the action.
 func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 	w := o.Action.Withheld()
 	if w == nil {

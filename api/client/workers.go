@@ -29,13 +29,13 @@ type Worker struct {
 	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
 	// suspended, or removed.
 	State     string   `json:"state"`
-	Busy      uint32   `json:"busy"` // the number of assignments that the worker has not answered yet
+	Busy      uint32   `json:"busy"` // the number of assignments for which the worker has not sent a result yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
-	// SeatsHidden says that State and Busy omit the worker's runs as a validator of other accounts' builds.
+	// SeatsHidden says that State and Busy do not count the worker's validator runs for accounts other than the caller's.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
 	// Kind is the machine kind that the admin has set for the worker. KindTooSmall lists the pools in which too few
-	// independent parties have that kind. There the worker gets no work that needs a stake.
+	// independent parties have machines of that kind. In those pools the worker gets no work that needs a stake.
 	Kind         string      `json:"kind,omitempty"`
 	KindTooSmall []SmallKind `json:"kind_too_small,omitempty"`
 	// Suspended says that the worker sent wrong results. Private pools then use the worker only if no verdict is
@@ -45,13 +45,13 @@ type Worker struct {
 	Reinstate     string `json:"reinstate,omitempty"`
 	PenaltyPoints uint32 `json:"penalty_points,omitempty"`
 	PenaltyBuild  string `json:"penalty_build,omitempty"`
-	// OutvotedShifts counts the builds in which other workers outvoted a result that this worker had given a client as a
-	// direct (provisional) answer. LastOutvotedShift is the last such build.
+	// OutvotedShifts counts the builds in which this worker gave a client a direct (provisional) answer, and other
+	// workers then outvoted that answer. LastOutvotedShift is the id of the last such build.
 	OutvotedShifts    uint32 `json:"outvoted_shifts,omitempty"`
 	LastOutvotedShift string `json:"last_outvoted_shift,omitempty"`
 	// DrainedByAdmin says that the worker takes no work until the admin resumes it.
 	DrainedByAdmin bool `json:"drained_by_admin,omitempty"`
-	// TwinWallMillis is the last wall-clock time at which two processes used the worker's key at once.
+	// TwinWallMillis is the last time, in Unix milliseconds, at which two processes used the worker's key at once; 0 means never.
 	TwinWallMillis int64 `json:"twin_wall_millis,omitempty"`
 	// Stake and StakeNeeded are in micro-credits. StakeNeeded is the stake that a build with default terms needs in the
 	// worker's pool. Understaked says that Stake is less than StakeNeeded; State does not reflect that.
@@ -140,8 +140,8 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 	return out, nil
 }
 
-// withoutWorkers replaces the farm's refusal of a build's platform if the farm has no workers at all, as is usual for a new
-// farm. The original message would mislead, because it suggests choosing another platform.
+// withoutWorkers replaces the refusal "no worker offers the platform" with a clearer one if the farm has no workers at
+// all, as is usual for a new farm. The original message would mislead, because it suggests choosing another platform.
 func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodePlatform {
 		return err
@@ -153,7 +153,7 @@ func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	return &api.RefusedError{Code: build.CodePlatform, Detail: "the farm has no workers. Its admin invites one with `gavel cluster invite --worker --operator NAME`"}
 }
 
-// Itself returns the worker that owns this connection's key. It fails if that worker does not have the given name.
+// Itself returns the worker whose key f signs with. It fails if there is no such worker, or if that worker is not called `name`.
 func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	all, err := f.Workers(ctx)
 	if err != nil {
@@ -170,7 +170,7 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. Run the command on the machine of %s, with --farm set to the worker's directory. If that machine is lost, the admin runs `gavel worker remove %[1]s` (since rules 9) or `gavel keys revoke %[1]s`", name))
 }
 
-// Drain stops this connection's worker from taking new work. If drain is false, the worker takes work again.
+// Drain stops w from taking new work, or lets w take work again if drain is false. f must sign with w's key; see Itself.
 func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	platforms := w.Platforms
 	if !drain && len(platforms) == 0 {
@@ -183,10 +183,9 @@ func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	return err
 }
 
-// AwaitIdle waits until no build needs w, this connection's worker, so that the worker's process can end safely.
-// The worker must already be draining. Even so, builds that began before the drain may still choose the worker in
-// a random draw. At each change, `seen` gets two counts: the builds that the worker takes part in, and the builds
-// that may still choose the worker.
+// AwaitIdle waits until no build needs w, so that w's process can end safely. f must sign with w's key, and w must
+// already be draining. Builds that began before the drain may still draw w, so AwaitIdle waits for those too. It reports
+// progress to `seen`: `part` counts the builds that w takes part in, and `may` counts the builds that may still draw w.
 func (f *Farm) AwaitIdle(ctx context.Context, w *Worker, seen func(part, may int)) error {
 	begun, err := f.buildsThatMayDraw(ctx, w)
 	if err != nil {
@@ -218,8 +217,8 @@ func (f *Farm) buildsThatMayDraw(ctx context.Context, w *Worker) ([][32]byte, er
 	return mayDraw(w, info.Pools, running), nil
 }
 
-// mayDraw returns the builds in a worker's pools whose auction has already opened. A build's eligible workers are
-// fixed when its auction opens.
+// mayDraw returns the ids of the builds that have left the queue, in the pools that w serves. These builds may still
+// draw w, because a build's eligible workers are fixed when its auction opens.
 func mayDraw(w *Worker, pools []*gavelv1.Pool, running []*Listed) (ids [][32]byte) {
 	for _, b := range running {
 		serves := slices.ContainsFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == b.Pool && (p.Name == w.Pool || p.Shares == w.Pool) })
@@ -246,7 +245,7 @@ func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
 	return ctx.Err()
 }
 
-// awaitNone waits until no build needs this connection's worker. It calls `seen` when the number of such builds changes.
+// awaitNone waits until no build needs the worker whose key f signs with. It calls `seen` when the number of such builds changes.
 func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 	last := 0
 	for ctx.Err() == nil {
@@ -295,8 +294,8 @@ func countBuildsNeeding(a *gavelv1.Assignments) int {
 	return max(len(builds), len(a.Reveals))
 }
 
-// Remove takes this connection's worker out of the farm. The worker then offers no platforms, and its free stake
-// returns to its account. Remove returns the amount of that stake. The worker must be idle.
+// Remove takes the idle worker w out of the farm; f must sign with w's key. The worker then offers no platforms, and
+// its free stake goes back to its account. Remove returns the amount of that stake.
 func (f *Farm) Remove(ctx context.Context, w *Worker) (escrow.Credits, error) {
 	if _, err := f.Do(ctx, build.TypeUpdate, &build.Update{MinFee: escrow.Credits(w.minFee), Draining: true}); err != nil {
 		return 0, err

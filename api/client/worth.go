@@ -28,9 +28,8 @@ func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
 // startMillis is the time allowed for the auction and for fetching inputs, in addition to the command's run time.
 const startMillis = 60_000
 
-// fallingValue returns a step function that approximates `most` − perMinute · t, where t is the elapsed
-// time. The steps end when the value reaches 0 or t reaches lastMillis. The start time of step i grows with i², so
-// the early steps are narrow enough to distinguish short builds.
+// fallingValue returns a step function that starts at `most` and falls by about perMinute each minute. It stops falling at the value 0 or at the
+// time lastMillis, whichever comes first. The start time of step i grows with i², so the early steps are narrow enough to distinguish short builds.
 func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
 	v := auction.Constant(most)
 	if perMinute <= 0 || most <= 0 {
@@ -54,11 +53,11 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 	return v
 }
 
-// Finish holds the time at which an auction's winner finished, and the result's value to a requester who pays for speed.
-// Under rules version 10, Worth depends on that time only if the winner promised a finish time.
+// Finish says when an auction's winner finished, and what the result was then worth to a requester who pays for
+// speed. Under rules version 10, Worth depends on Millis only if the winner promised a finish time.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
-	Worth  int64 `json:"worth"`  // in micro-credits; the payment is Worth minus the report's Reference
+	Worth  int64 `json:"worth"`  // in micro-credits; the winner is paid Worth minus Report.Reference
 }
 
 func finishOf(b *gavelv1.Build) *Finish {

@@ -12,7 +12,7 @@ import (
 // plainError wraps an error that contains a gRPC status. Its text omits gRPC's prefix before the status message.
 type plainError struct {
 	cause error
-	said  statusError // the gRPC status error; it is the field `cause`, or is wrapped by that field
+	said  statusError // the gRPC status error in the chain of `cause`; it may be `cause` itself
 }
 
 // statusError is an error that the farm returned over gRPC.
@@ -27,7 +27,7 @@ func (e *plainError) Error() string {
 
 func (e *plainError) Unwrap() error { return e.cause }
 
-// Plain removes the gRPC prefix from the text of a farm's error. It returns other errors unchanged.
+// Plain removes the prefix "rpc error: code = … desc = " from the text of a farm's error. It returns other errors unchanged.
 func Plain(err error) error {
 	if err == nil || errors.Is(err, api.ErrNoCluster) {
 		return err

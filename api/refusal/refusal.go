@@ -18,7 +18,7 @@ type Error struct {
 	tail string // text that the Error method appends to the text of Err
 }
 
-// Error returns the text of the wrapped error, followed by the sentence that Unsubmitted adds.
+// Error returns the text of the wrapped error. If Unsubmitted made r, the text ends with "Nothing was submitted".
 func (r *Error) Error() string { return r.Err.Error() + r.tail }
 
 // Unwrap returns the wrapped error.
@@ -32,8 +32,8 @@ func Malformed(format string, args ...any) error {
 // Because returns the error for a request that is well-formed but cannot be carried out.
 func Because(err error) error { return &Error{Err: err} }
 
-// Unsubmitted returns the same error as the function Because, for a refused build. Its text ends with "Nothing was
-// submitted"; the field Err stays unchanged.
+// Unsubmitted is like [Because], for a build that was refused. It adds "Nothing was submitted" to the error's text,
+// but not to the wrapped error in the field Err.
 func Unsubmitted(reason error) error { return &Error{Err: reason, tail: ". Nothing was submitted"} }
 
 // OptionError says which option of an order caused an error. It has the text of the wrapped error.
@@ -49,7 +49,7 @@ func (e *OptionError) Error() string { return e.Err.Error() }
 // Unwrap returns the wrapped error.
 func (e *OptionError) Unwrap() error { return e.Err }
 
-// OfOption marks an error as caused by an option. It returns err itself if err is nil or option is "".
+// OfOption wraps err in an OptionError that names the option at fault. It returns err itself if err is nil or option is "".
 func OfOption(option string, err error) error {
 	if err == nil || option == "" {
 		return err
@@ -64,5 +64,5 @@ func (absent) Is(target error) bool { return target == api.ErrNoCluster }
 
 func (a absent) Unwrap() error { return a.error }
 
-// NoFarm marks an error as caused by a farm that does not answer.
+// NoFarm wraps err so that it matches api.ErrNoCluster (the farm does not answer). The error's text stays the same.
 func NoFarm(err error) error { return absent{err} }

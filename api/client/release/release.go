@@ -1,6 +1,5 @@
-// Package release checks a release against a clone of its project, as gavel verify FOLDER does. The check needs git,
-// but no farm and no account. It downloads only the packages that the release's folder lacks, and the farm's status
-// list if Request.Online is set.
+// Package release checks a release against a clone of its project, as gavel verify FOLDER does. The check needs git, but no farm and no account. It
+// downloads only two things: dependency packages that are missing from the release's folder, and, if Request.Online is set, the farm's status list.
 package release
 
 import (
@@ -16,8 +15,8 @@ import (
 
 // Request names the release to check, and the farms and keys to trust.
 type Request struct {
-	// The embedded Request's File is the release's folder, or one file in that folder. The fields Cluster, Policy, Status
-	// and the other requirements are optional. Check ignores the fields Bundle, Key, With and Alone.
+	// In the embedded dossier.Request, set File to the release's folder or to one file in that folder. Cluster, Policy,
+	// Status and the other requirements are optional. Check ignores Bundle, Key, With and Alone.
 	dossier.Request
 	// Clone is a directory inside a git clone that has the release's tag. If it is empty, the working directory is used.
 	Clone string
@@ -26,8 +25,8 @@ type Request struct {
 	Tag string
 	// Proofs are the paths of the proofs. If there are none, Check uses the proof in the folder.
 	Proofs []string
-	// Online makes Check fetch each farm's recent status list, which names withdrawn results and revoked keys. Check uses an
-	// address in Logs, or else the log that the commit names. Check returns an error if it gets no list.
+	// Online makes Check fetch each farm's recent status list, which names withdrawn results and revoked keys. Logs holds the
+	// URLs to fetch from; the default is the transparency log that the commit names. Check returns an error if it gets no list.
 	Online bool
 	Logs   []string
 }
@@ -48,10 +47,10 @@ type Report struct {
 	Files []string
 	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
-	// Machines is how many independent machines got the same result, in the job with the fewest such machines. Only the
-	// first farm is counted.
+	// Machines is the number of independent machines that got the same result. It is the lowest such number among the
+	// release's jobs, and counts only the first farm.
 	Machines int
-	// Dissent has a sentence for each job in which a worker got another result. Notes lists warnings that do not fail the check.
+	// Dissent has a sentence for each job in which a worker got a differing result. Notes lists warnings that do not fail the check.
 	Dissent, Notes []string
 }
 
