@@ -25,7 +25,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// SubmitFlags are the flags of submit.
+// SubmitFlags holds the flags of gavel submit.
 type SubmitFlags struct {
 	Farm         string
 	JSON         bool
@@ -48,7 +48,7 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
-	set          *pflag.FlagSet // all flags; package ordering reads from here the flags that have no field in this struct
+	set          *pflag.FlagSet // the command's flag set; flags that have no field in this struct are read from here
 
 	Given func(flag string) bool
 }
@@ -66,7 +66,7 @@ func SubmitCommand() *cobra.Command {
 	return c
 }
 
-// command defines the arguments and flags of gavel submit on c, and makes c call `run`.
+// command defines the arguments and flags of gavel submit on c. When c runs, it makes an order, connects to the farm, and calls `run`.
 func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.Context, *cli.Terminal, *client.Farm, *client.Order) error) *cobra.Command {
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
@@ -126,7 +126,7 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	f.voice.AddVerbose(c)
 }
 
-// addMarket adds the same flags as AddMarket, except --verbose. The command gavel quote uses them too.
+// addMarket is AddMarket without --verbose. gavel quote gets these flags too.
 func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags := c.Flags()
 	f.set = flags
@@ -238,7 +238,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 	return nil, Undecided(ctx, farm, hex.EncodeToString(w.id[:]), err)
 }
 
-// ExitStatus returns the exit status of submit for a report.
+// ExitStatus returns the exit status of gavel submit for a report, as --on-unverified demands.
 func (f *SubmitFlags) ExitStatus(r *client.Report) int { return r.ExitStatus(f.onUnverified == "warn") }
 
 // announce shows a build that the farm has accepted, and saves its receipt.
@@ -258,8 +258,8 @@ func notSubmitted(err error) error {
 	return RefusedAs("the build was not submitted, and you pay nothing", err)
 }
 
-// RefusedAs returns the error for a request that the farm did not accept. The argument `what` tells the user what did not
-// happen. The exit status is 2, unless the user interrupted the call or the farm cannot serve it.
+// RefusedAs converts the error of a request that the farm did not accept into a message and an exit status. `what` tells
+// the user what did not happen. The exit status is 2, unless the user interrupted the call or the farm is unavailable.
 func RefusedAs(what string, err error) error {
 	var e *cli.Exit
 	var r *refusal.Error
@@ -280,7 +280,7 @@ func RefusedAs(what string, err error) error {
 	return cli.Refused(fmt.Errorf("%s: %w", what, refusal.Plain(err)))
 }
 
-// Undecided returns the error for an accepted build whose outcome is not known.
+// Undecided converts an error from waiting for an accepted build into a message and an exit status. `text` is the build's id in hex.
 func Undecided(ctx context.Context, f *client.Farm, text string, err error) error {
 	next := fmt.Sprintf("The build goes on: `gavel wait %s%s` waits for it again, `gavel status` shows it, and `gavel cancel` cancels it", client.ShortID(text), f.Again())
 	var told *cli.Exit
