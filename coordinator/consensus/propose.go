@@ -106,7 +106,7 @@ func (n *Node) enqueue(ctx context.Context, commands []build.Command, direct boo
 	}
 }
 
-// measure checks that the commands can be encoded and fit into one entry.
+// measure sets c.bytes. It fails if the commands exceed a limit of one Raft entry, or include a tick.
 func (c *call) measure() error {
 	if len(c.commands) > build.MaxBatch {
 		return fmt.Errorf("%d commands in one call, at most %d are allowed", len(c.commands), build.MaxBatch)
@@ -196,8 +196,7 @@ func (n *Node) decide(batch []*call) {
 	}
 }
 
-// leadInTime is like n.lead, but if the farm's clock is stale, it first proposes a tick: the command that advances the
-// clock.
+// leadInTime is like lead, but first proposes a tick if the farm's clock is stale. A tick is the command that advances that clock.
 func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
 	stale, age := n.ticker.stale()
 	if !stale || len(commands) == 0 && !n.ticker.behind() {
@@ -261,7 +260,7 @@ func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
 	return outcomes, future.Index(), nil
 }
 
-// apply submits commands to Raft as one entry.
+// apply submits commands to Raft as one entry, and does not wait for the commit.
 func (n *Node) apply(commands []build.Command) raft.ApplyFuture {
 	return n.raft.Apply(wire.Encode(&build.Batch{Commands: commands}), enqueueTimeout)
 }
@@ -336,12 +335,12 @@ func (n *Node) tick(t build.Tick) error {
 // flushTime proposes a tick, so that farm time catches up after the cluster was idle.
 func (n *Node) flushTime(ctx context.Context) {
 	if n.ticker.behind() {
-		_, _, _ = n.ProposeHere(ctx, nil) // an empty call makes leadInTime propose the tick, and handle its failure
+		_, _, _ = n.ProposeHere(ctx, nil) // on an empty call, leadInTime proposes the tick and handles a failure
 	}
 }
 
-// tickOf returns the commands of a tick's Raft entry. Each request id is the Raft term followed by a counter, so it is
-// unique without randomness.
+// tickOf encodes a tick as the commands of one Raft entry. A command's request id is the Raft term followed by a counter, so
+// the id is unique without randomness.
 func (n *Node) tickOf(t build.Tick) (entry []build.Command) {
 	for _, part := range split(t) {
 		c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&part)}

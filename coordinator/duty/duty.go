@@ -32,10 +32,10 @@ type Proposer interface {
 
 // Peers reaches the other coordinators.
 type Peers interface {
-	// Partial sends a partial signature to a coordinator.
+	// Partial sends another coordinator this node's partial beacon signature p for the demand d.
 	Partial(ctx context.Context, to ID, d raftfsm.Demand, p beacon.Partial) error
-	// Vouch asks a coordinator to sign build.VouchBytes. kind is TypeMismatch or TypeStored. If the coordinator refuses,
-	// the error says why.
+	// Vouch asks a coordinator to sign a claim about an assignment: that its outputs are stored (TypeStored), or that its opening does
+	// not match its commitment (TypeMismatch). The signature covers build.VouchBytes. If the coordinator refuses, the error says why.
 	Vouch(ctx context.Context, to ID, kind build.Type, buildID, assignment ID) (signature []byte, err error)
 }
 
@@ -52,7 +52,7 @@ type Store interface {
 
 // Salts checks the salted digests of builds.
 type Salts interface {
-	// Check returns the record that coordinators sign for b.Attempts[attempt]. The attempt's outputs must be stored.
+	// Check checks the salted digests of b.Attempts[attempt], and returns the findings for coordinators to sign. The outputs must be stored.
 	Check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
 }
 
@@ -72,7 +72,7 @@ type Config struct {
 	Genesis  *raftfsm.Genesis
 	Self     ID               // this coordinator's id
 	Dir      string           // an existing directory for the beacon's secret files
-	SealKey  *seal.PrivateKey // the private half of this coordinator's SealKey
+	SealKey  *seal.PrivateKey // decrypts the shares of results and of the beacon key that were sealed for this coordinator
 	Source   Source
 	Propose  Proposer
 	Peers    Peers
@@ -98,7 +98,7 @@ type Duties struct {
 	loops    sync.WaitGroup
 }
 
-// New prepares the duties of a coordinator, and Run performs them. A node that is not in a roster only archives builds.
+// New returns a coordinator's Duties, which Run then performs. If the node is not in a roster, its only duty is to archive builds.
 func New(c Config) (*Duties, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

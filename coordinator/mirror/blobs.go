@@ -28,20 +28,20 @@ var (
 	_ cas.Noter   = (*Blobs)(nil)
 )
 
-// Blobs mirrors a store. The optional callback `live` returns the hashes of the blobs that peers should copy from this store
-// when they compare their stores with it.
+// Blobs mirrors the store `here`. The optional callback `live` limits the blobs that peers copy in a comparison: only blobs
+// whose hashes it returns are listed to them.
 func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *Blobs {
 	return &Blobs{m.Add(name, localBlobs{here, live}, retain), here}
 }
 
-// Missing implements cas.Store. It guarantees that all other blobs of ds are stored on a majority of the coordinators.
+// Missing implements cas.Store. Every blob of ds that it does not return is stored on a majority of the coordinators.
 func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
 	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
 }
 
-// Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer. Peers do not report when
-// a single blob was last used. So a copy that background work makes counts as used now, unless ctx carries a time of use.
+// Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer. The peer does not say when the blob was
+// last used. So a copy made for background work (lastuse.Routine) counts as used now, unless ctx carries the blob's time of last use.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	times, routine := lastuse.From(ctx)
 	r, err := b.here.Open(ctx, d)
@@ -63,7 +63,7 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return r, b.shelf.named(err)
 }
 
-// ReadMany implements bulk.Reader for the blobs of this machine.
+// ReadMany implements bulk.Reader. It reads only this machine's copies, and asks no peer.
 func (b *Blobs) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	found := b.here.ReadMany(ctx, ds)
 	b.shelf.used(slices.Collect(maps.Keys(found))...)
@@ -83,7 +83,7 @@ func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 		}
 		return b.shelf.Spread(ctx, d.String())
 	}
-	content := make([]byte, d.Size) // use a new buffer, because a slow peer may be sent it after this call returns
+	content := make([]byte, d.Size) // use a new buffer, because a write to a slow peer may still read it after this call returns
 	if _, err := io.ReadFull(cas.Verify(d, r), content); err != nil {
 		return err
 	}

@@ -23,12 +23,12 @@ func (m *Mirror) Run(ctx context.Context) {
 	running.Go(func() { m.repair(ctx) })
 	for retry.Pause(ctx, checkEvery) {
 		for _, p := range m.config.Members.Others() {
-			running.Go(func() { _, _ = m.check(ctx, p) }) // check records the answer itself
+			running.Go(func() { _, _ = m.check(ctx, p) }) // check stores its outcome in m.peers
 		}
 	}
 }
 
-// check asks a peer about its store. It also tells the peer if the peer has missed a write.
+// check asks a peer whether its store works, and records the answer in m.peers. It also tells the peer if the peer has missed a write.
 func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
@@ -57,8 +57,8 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	return nil, err
 }
 
-// transfer returns the context for a transfer from a peer. The context ends if there is no progress for checkLimit and
-// the peer has failed its last check. gRPC would take much longer to drop the connection.
+// transfer returns the context for a transfer from a peer. The context ends if `progress` is not called for checkLimit and
+// the peer has failed its last check. gRPC would take much longer to drop the connection. Call `end` after the transfer.
 func (m *Mirror) transfer(ctx context.Context, from members.Peer) (_ context.Context, progress, end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	idle := time.NewTimer(checkLimit)
@@ -84,8 +84,8 @@ func (m *Mirror) Trouble() error {
 	return cmp.Or(m.config.Service.Trouble(), m.config.Disk.Trouble())
 }
 
-// Outage returns one store's error if fewer than a majority of the members have a working store. Workers can then
-// neither fetch inputs nor deliver outputs. Outage calls no peer.
+// Outage returns an error if fewer than a majority of the members have a working store. Workers can then neither fetch inputs nor
+// deliver outputs. The error is that of one failing store; if no store reported one, Outage returns nil. Outage calls no peer.
 func (m *Mirror) Outage() error {
 	now, why := m.roster(), m.Trouble()
 	working := 0

@@ -45,12 +45,12 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	return s.copyFrom(ctx, with, copies, wanted)
 }
 
-// copyFrom lists a peer's shelf once, and copies missing items. An absent item is copied only if the filter `chosen` accepts
-// it or Mirror.Evidence requires it.
+// copyFrom lists a peer's shelf once, and copies the items that are absent or outdated here. An absent item is copied only
+// if the filter `chosen` accepts it or Mirror.Evidence requires it.
 func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	began := time.Now() // count ages from now, so that a slow listing does not make a use look more recent
+	began := time.Now() // ages are subtracted from this time, so that a slow listing does not make a use look more recent
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
@@ -151,8 +151,8 @@ func (m *Mirror) compareSoon() {
 	}
 }
 
-// Compared reports whether the stores have been compared since the members last changed. Until then, fewer than a
-// majority may have an item, so removing another member could lose it.
+// Compared reports whether the stores have been compared since the members last changed. Before that comparison, an item may
+// be on only a minority of the members, so removing another member could lose it.
 func (m *Mirror) Compared() bool {
 	changed := m.config.Members.Changed()
 	m.mu.Lock()

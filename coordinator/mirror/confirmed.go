@@ -6,13 +6,13 @@ import (
 )
 
 // confirmed caches for a few seconds which items a majority has stored and marked as used. One action looks up the same
-// blobs many times, and only the first lookup needs to ask the peers.
+// blobs many times, and the cache lets all lookups but the first skip the peers.
 type confirmed struct {
 	mu     sync.Mutex // guards the fields below
 	roster <-chan struct{}
 	began  time.Time           // when the map `recent` was started
 	recent map[string]struct{} // the items confirmed since `began`
-	before map[string]struct{} // the items confirmed in the previous half of confirmedFor
+	before map[string]struct{} // the items confirmed in the confirmedFor/2 before `began`
 }
 
 // age drops old entries, and all entries if the members have changed. The caller holds c.mu.

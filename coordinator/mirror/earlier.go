@@ -12,16 +12,16 @@ import (
 	"gavel/cas"
 )
 
-// Earlier is a shelf in the shared directory that coordinators of earlier releases use. It has the methods of Local.
+// Earlier is a shelf in the directory that coordinators of earlier releases share instead of mirroring. Its methods work like those of Local.
 type Earlier interface {
 	Version(key string, used time.Time) (uint64, error)
 	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
 	Put(ctx context.Context, items []Item) error
 }
 
-// Share lets this node work beside older coordinators, which share a directory and do not mirror. The directory counts
-// as their copy: each write also goes there, and each lookup asks there first. shelves maps names to the directory's
-// shelves. A nil map ends the sharing.
+// Share lets this node work beside older coordinators, which share a directory and do not mirror. The directory counts as
+// those coordinators' copy: each write also goes to it, and each lookup reads it first. `shelves` holds the directory's
+// shelves by name. A nil map ends the sharing.
 func (m *Mirror) Share(shelves map[string]Earlier) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -39,7 +39,7 @@ func (m *Mirror) shares(err error) bool {
 	return status.Code(err) == codes.Unimplemented && m.shared() != nil
 }
 
-// Unmirrored lists the members that have not yet shown that they mirror. They may still use the shared directory.
+// Unmirrored names the other members that have never answered a check from this mirror. They may still use the shared directory.
 func (m *Mirror) Unmirrored() (names []string) {
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) {
@@ -74,7 +74,7 @@ func (s *Shelf) level(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// copyItem updates an item in `to` from `from`. version is the item's current version in `to`.
+// copyItem copies an item from the shelf `from` to the shelf `to`. version is the version that `to` has now.
 func copyItem(ctx context.Context, from, to Earlier, key string, version uint64) error {
 	r, _, err := from.Open(ctx, key, version)
 	if err != nil {

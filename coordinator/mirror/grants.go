@@ -24,7 +24,7 @@ type grants struct {
 	shelf *Shelf
 }
 
-// grantKey returns the function that makes the keys of an account's grants: ACCOUNT/HASH/SIZE.
+// grantKey returns a function that maps a digest to the key of the account's grant for that blob: ACCOUNT/HASH/SIZE.
 func grantKey(account [32]byte) func(cas.Digest) string {
 	prefix := hex.EncodeToString(account[:]) + "/"
 	return func(d cas.Digest) string { return prefix + d.String() }
@@ -64,7 +64,7 @@ func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) er
 	return later.Do(ctx, func() error { return cmp.Or(g.shelf.named(synced()), <-spread) })
 }
 
-// localGrants is a Local whose items have no content.
+// localGrants is the Local of the grants. A grant consists only of its key, so the items have no content.
 type localGrants struct{ accounts *scope.Accounts }
 
 func (l localGrants) Version(key string, _ time.Time) (uint64, error) {

@@ -3,32 +3,31 @@ package mirror
 import "time"
 
 const (
-	// smallBytes is the largest item that is sent in a batch. A batch is full at batchBytes, so that it stays below gRPC's
-	// 4 MiB even with its last item and its keys.
+	// smallBytes is the size of the largest item whose content is sent in a batch. A batch is full at batchBytes, which
+	// leaves room for one more item and the keys within gRPC's limit of 4 MiB.
 	smallBytes = 512 << 10
 	batchBytes = 2 << 20
 	// linkBytes is the size up to which a blob has no file of its own in the store, and so cannot be hard-linked.
 	linkBytes = 64 << 10
-	// confirmedFor is how long this node remembers that a majority has an item. The peers may learn of a use that much later.
-	// maxConfirmed limits how many keys a shelf adds to this cache per confirmedFor/2.
+	// confirmedFor is how long this node caches that a majority has an item. So the peers may learn of the item's next use
+	// up to that much later. maxConfirmed limits how many keys a shelf adds to this cache per confirmedFor/2.
 	confirmedFor = 4 * time.Second
 	maxConfirmed = 32 << 10
 	// usesPause is the shortest time between two reports of used blobs to the peers. maxUses limits the blobs that are tracked.
 	usesPause = 20 * time.Millisecond
 	maxUses   = 1 << 16
-	// mergeWait limits how long callers wait for a shelf's previous call, so that they can be merged into the next call.
+	// mergeWait limits how long a call to the peers waits for the shelf's previous call. Meanwhile it collects the items of more callers.
 	mergeWait = 5 * time.Millisecond
 	// maxKeys limits the keys of one message. With the longest keys, that is about 1 MiB.
 	maxKeys = 4096
 	// A large item is sent in messages of partBytes. At most `streams` large items are read at once.
 	partBytes = 256 << 10
 	streams   = 8
-	// maxLate limits the writes to one peer that continue after a majority has them, because each holds a batch in memory.
-	// A peer that is slower copies the missed items later. lateLimit is the timeout of such a write.
+	// maxLate limits the background writes to one slow peer, which continue after a majority has answered. Each holds a batch in
+	// memory. Further writes are cancelled, and the peer copies those items later. lateLimit is the timeout of a background write.
 	maxLate   = 64
 	lateLimit = 30 * time.Minute
-	// checkEvery is how often each peer is asked about its store, and checkLimit how long it may
-	// take to answer.
+	// checkEvery is how often each peer is asked whether its store works. checkLimit is how long the peer may take to answer.
 	checkEvery = time.Second
 	checkLimit = 3 * time.Second
 	// minorityGrace is how long a lookup waits for the remaining peers after a majority has answered that it lacks an item.

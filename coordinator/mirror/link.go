@@ -9,11 +9,11 @@ import (
 	"gavel/coordinator/members"
 )
 
-// Beside sets the directories in which other coordinators on this machine keep this store. Large blobs are then
-// hard-linked from there, so they need no transfer and are stored only once. Call Beside before Register.
+// Beside tells b where other coordinators on this machine keep their copies of this store: `dir` maps a name to a directory. Large
+// blobs are then hard-linked from there, so they need no transfer and are stored only once. Call Beside before Register.
 func (b *Blobs) Beside(dir func(coordinator string) string) { b.shelf.links = &links{b.here, dir} }
 
-// links makes the hard links of one store.
+// links hard-links blobs into this store from the stores of other coordinators on the same machine.
 type links struct {
 	here *disk.Store
 	dir  func(coordinator string) string
@@ -30,8 +30,8 @@ func (l *links) possible(key string) bool {
 
 // take hard-links a peer's blob, and reports whether it succeeded. l may be nil.
 //
-// Unless the blob was just uploaded (fresh), take verifies it by reading it. The peer's file may be the same one that
-// this node has set aside as damaged. In that case a normal transfer follows, and the peer finds the damage too.
+// Unless the blob was just uploaded (fresh), take reads it to verify it, because the peer's file may be a link to the file
+// that this node has set aside as damaged. If so, take fails, a normal transfer follows, and the peer finds the damage too.
 func (l *links) take(ctx context.Context, from members.Peer, key string, fresh bool) bool {
 	d, err := cas.ParseDigest(key)
 	if l == nil || err != nil {

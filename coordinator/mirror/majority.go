@@ -113,8 +113,8 @@ func (r *round[T]) await(ctx context.Context) error {
 	return unavailable(fmt.Sprintf("it needs %d coordinators for a majority, but the call succeeded on only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
-// linger waits briefly for the remaining peers that passed their last check. After a change of members or the loss of a
-// copy, only a minority of the current members may have an item.
+// linger waits up to minorityGrace for the open calls to peers that passed their last check. The wait is needed because only
+// a minority may have an item after the members change or a copy is lost.
 func (r *round[T]) linger(ctx context.Context, m *Mirror) {
 	ctx, cancel := context.WithTimeout(ctx, minorityGrace)
 	defer cancel()
@@ -132,7 +132,7 @@ func (r *round[T]) stop() {
 	}
 }
 
-// leave lets the open calls continue in the background, unless a peer already has too many such calls.
+// leave lets the open calls continue in the background. It cancels the call to a peer that already has maxLate background calls.
 func (r *round[T]) leave(m *Mirror) {
 	if len(r.open) == 0 {
 		return

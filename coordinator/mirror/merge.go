@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// merger joins the items of concurrent callers, so that one call to each peer serves them all. A single caller does not
-// wait. While one call waits for its majority, the next call collects items for at most mergeWait.
+// merger combines the items of concurrent callers, so that one call to each peer serves them all. A call starts at once if
+// none is in flight. Otherwise it collects items until the previous call has its majority, but for at most mergeWait.
 type merger[I, R any] struct {
 	mu   sync.Mutex    // guards the fields below, and the items of next
 	next *merged[I, R] // the call that is collecting items; may be nil
@@ -23,8 +23,8 @@ type merged[I, R any] struct {
 	err    error
 }
 
-// join adds items to the next call, and returns the index of the first item. If there is no next call, join creates one
-// that calls run. All callers must pass the same run.
+// join adds items to the call that is collecting items. It returns that call, and the index of items[0] in it. If there is
+// no such call, or it is full, join starts a new call that will execute `run`. All callers must pass the same `run`.
 func (g *merger[I, R]) join(items []I, bytes int, run func([]I) (R, error)) (call *merged[I, R], at int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

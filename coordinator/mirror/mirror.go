@@ -20,8 +20,8 @@ type Local interface {
 	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
 	// unless a later one is recorded.
 	Version(key string, used time.Time) (uint64, error)
-	// Open returns the data that updates a copy at version `from`, or an error that wraps cas.ErrNotFound. The result `size` is
-	// the data's length in bytes, or negative if the data depends on `from`.
+	// Open returns the data that a peer with version `from` needs to update its copy, or an error that wraps
+	// cas.ErrNotFound. The result `size` is the data's length in bytes, or negative if the data depends on `from`.
 	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
 	// Put stores data that Open returned on another machine. It never lowers a version.
 	Put(ctx context.Context, items []Item) error
@@ -29,13 +29,13 @@ type Local interface {
 	List(ctx context.Context, visit func(Stamp) error) error
 }
 
-// Estimator is a Local whose Version is too slow to call for every item.
+// Estimator is an optional interface of a Local whose Version method is too slow to call for every item of a comparison.
 type Estimator interface {
 	// Estimate returns the version that List reports for an item. That version is usually, but not always, the true one.
 	Estimate(key string) uint64
 }
 
-// Item is an item that is passed to Local.Put.
+// Item is one item's data from another machine, as passed to Local.Put.
 type Item struct {
 	Key     string
 	From    uint64 // the version that was passed to Open
@@ -52,7 +52,7 @@ type Stamp struct {
 // Config configures New.
 type Config struct {
 	Members *members.Set
-	// Disk receives the errors of this machine's files.
+	// Disk tracks the health of this machine's disk. The mirror reports file errors to it.
 	Disk *health.Watch
 	// Service is the health of the external service that stores the blobs. It is nil if the blobs are mirrored.
 	Service *health.Watch
@@ -69,8 +69,8 @@ type Mirror struct {
 	// Retain, unless nil, returns the current retention time of a shelf's unused items. It overrides the time that was
 	// passed to Add. Set it before the first comparison.
 	Retain func(shelf string) time.Duration
-	// Choose has a function for each shelf that may be too large for this machine. The function may call `lacking` to list the
-	// missing items. It returns a filter for the items to copy; nil copies none. Set Choose before the first comparison.
+	// Choose maps the name of a shelf that may not fit on this machine to a function that picks the items to copy. The function may
+	// call `lacking` to list the missing items. It returns a filter, or nil to copy nothing. Set Choose before the first comparison.
 	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
 	// Evidence, unless nil, reports whether a comparison must copy an item regardless of its age and of free space.
 	Evidence func(shelf, key string) bool
@@ -122,7 +122,7 @@ type Shelf struct {
 	name   string
 	local  Local
 	retain time.Duration
-	links  *links // nil unless peers have their files on this machine
+	links  *links // nil unless Blobs.Beside was called
 	uses   *uses  // nil unless ShareUses was called
 
 	confirmed *confirmed

@@ -10,7 +10,7 @@ import (
 	"gavel/cas/names"
 )
 
-// Names mirrors the BLAKE3 names of blobs.
+// Names mirrors the table that maps a blob's BLAKE3 digest to its SHA-256 digest.
 func (m *Mirror) Names(here *names.Table, retain time.Duration) *names.Table {
 	return here.WithCopies(nameCopies{m.Add("names", localNames{here}, retain)})
 }
@@ -25,7 +25,7 @@ func (c nameCopies) Spread(ctx context.Context, other cas.Digest) error {
 	return c.shelf.Spread(ctx, other.String())
 }
 
-// localNames is a Local whose keys are BLAKE3 names. The content is the SHA-256 in hex.
+// localNames is the Local of the name table. An item's key is a blob's BLAKE3 digest, and its content is the blob's SHA-256 in hex.
 type localNames struct{ table *names.Table }
 
 func (l localNames) own(key string) (cas.Digest, bool, error) {

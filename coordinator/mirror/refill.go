@@ -13,7 +13,7 @@ import (
 	"gavel/coordinator/members"
 )
 
-// The values of Mirror.loss.
+// The values of Mirror.loss. `whole` means that the store has lost nothing. `emptied` means that it has lost items and is not refilled yet.
 const (
 	whole = iota
 	// partial means that a damaged store has been refilled from a majority, but may still lack items. An item that this node
@@ -22,7 +22,7 @@ const (
 	emptied
 )
 
-// certainHeader marks a call that a store may answer only if it has lost no items.
+// certainHeader is the gRPC header of a lookup under [Certain]. A store that may have lost items refuses such a lookup.
 const certainHeader = "gavel-mirror-certain"
 
 var errEmptied = status.Error(codes.Unavailable, "this coordinator's store was damaged, and is still being restored from the other coordinators")
@@ -38,9 +38,9 @@ type certainKey struct{}
 // that have lost no items count towards the majority that lacks the blob.
 func Certain(ctx context.Context) context.Context { return context.WithValue(ctx, certainKey{}, true) }
 
-// Refill copies the items that this machine lacks. After Emptied, it succeeds only if it has copied the stores of all other
-// members, or so many undamaged stores that every majority includes one of them. The result `all` is true if it has copied
-// all other members' stores.
+// Refill copies the items that this machine lacks. After Emptied, it succeeds only if it has copied from all other members,
+// or from so many undamaged members that every majority includes one of them. The result `all` is true if it has copied from
+// all other members.
 func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 	failed, err := m.compareAll(ctx, everything)
 	if err != nil {
@@ -79,7 +79,7 @@ func lossAfter(r *round[any], wholes int) int32 {
 	return partial
 }
 
-// testifies reports whether this store is complete enough to answer that an item is absent.
+// testifies reports whether this store's answer "absent" can be trusted. If certain is set, the store must have lost nothing.
 func (m *Mirror) testifies(certain bool) bool {
 	loss := m.loss.Load()
 	return loss == whole || loss == partial && !certain
@@ -89,7 +89,7 @@ func asksCertain(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, certainHeader), "1")
 }
 
-// witnesses returns the context and the roster for an existence check. This node counts only if testifies allows it.
+// witnesses returns the context and the roster for asking peers about items. This node has no vote if its answer "absent" cannot be trusted.
 func (m *Mirror) witnesses(ctx context.Context) (context.Context, roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {

@@ -27,7 +27,7 @@ func (m *Mirror) Register(g grpc.ServiceRegistrar, caller func(context.Context) 
 	gavelv1.RegisterMirrorServer(g, &server{mirror: m, caller: caller})
 }
 
-// admit checks a call with the given number of keys, and returns its shelf and its caller.
+// admit authenticates a call and checks its number of keys. It returns the named shelf and the calling coordinator's id.
 func (s *server) admit(ctx context.Context, name string, keys int) (*Shelf, build.ID, error) {
 	id, err := s.caller(ctx)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServe
 }
 
 func sendParts(r io.Reader, size int64, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
-	// Start with small parts if the size is unknown, because the new part of a log is usually only a few lines.
+	// Start with small messages if the size is unknown. The item is then a log, whose new data is usually only a few lines.
 	for room := max(size, 4<<10); ; room *= 2 {
 		room = min(room, partBytes)
 		part := make([]byte, room)

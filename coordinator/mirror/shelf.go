@@ -82,19 +82,19 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, 
 	return r.roster, r.await(ctx)
 }
 
-// survey holds the versions of some items on this node and on a majority.
+// survey holds the versions of some items: this node's in `here`, and the answering peers' in the round.
 type survey struct {
 	*round[[]uint64]
 	keys []string
 	here []uint64
 }
 
-// survey asks a majority for the versions of items. With thorough, it waits briefly for the rest if an item seems absent.
+// survey asks a majority for the versions of items. If thorough is set and an item seems absent, it waits briefly for the other peers too.
 func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
 	if err := s.level(ctx, keys...); err != nil {
 		return nil, err
 	}
-	here, err := s.versions(keys) // check locally first, so that a malformed key cannot fail a merged call
+	here, err := s.versions(keys) // check locally first, so that a malformed key cannot fail a call that other callers share
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 	return s.confirm(ctx, ds, key)
 }
 
-// confirm is like missing, but always asks the peers.
+// confirm is like Shelf.missing, but bypasses the cache s.confirmed and always asks the peers.
 func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
 	for part := range slices.Chunk(ds, maxKeys) {
 		v, err := s.survey(ctx, keysOf(part, key), false)
@@ -268,7 +268,7 @@ func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 
 type lookup func(context.Context, []cas.Digest) ([]cas.Digest, error)
 
-// unconfirmed filters out the digests whose items are on this machine and were recently confirmed on a majority.
+// unconfirmed returns the digests that the peers must be asked about. It omits items that are both on this machine and in s.confirmed.
 func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) ([]cas.Digest, error) {
 	roster := s.mirror.config.Members.Changed()
 	known := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return !s.confirmed.has(roster, key(d)) })

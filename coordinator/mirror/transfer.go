@@ -18,7 +18,7 @@ import (
 	"gavel/coordinator/members"
 )
 
-// pack reads the items of keys in order, and stops when one message is full.
+// pack reads the items with the given keys into one message, in order. It stops when the message is full.
 func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
 	batch, total := &gavelv1.MirrorItems{Shelf: s.name}, 0
 	for _, key := range keys[:min(len(keys), maxKeys)] {
@@ -104,8 +104,8 @@ func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enou
 	return nil
 }
 
-// read copies a large item from a peer. Many callers may need the item at once, so they take turns. A caller does
-// nothing if this machine already has the version `enough`.
+// read copies a large item from a peer. Concurrent callers for the same item take turns. If `enough` is not 0 and this
+// machine already has at least that version, read does nothing.
 func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough uint64) error {
 	leave, err := s.mirror.turn(ctx, s.name+"/"+key)
 	if err != nil {
@@ -173,7 +173,7 @@ func (p *parts) Read(to []byte) (int, error) {
 	return n, nil
 }
 
-// Bytes wraps content in the results of Local.Open.
+// Bytes returns content as a reader and a size, for use in implementations of Local.Open.
 func Bytes(content []byte) (io.ReadCloser, int64, error) {
 	return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil
 }

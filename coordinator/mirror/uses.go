@@ -23,9 +23,9 @@ type uses struct {
 	untold map[cas.Digest]struct{} // guarded by mu
 }
 
-// ShareUses returns a loop that tells a majority which blobs are read here. If peers have evicted such a blob, the loop
-// copies it to a majority again, so a blob in use survives the loss of any one coordinator. The callback `every` returns the
-// shortest time between two reports of one blob. Call ShareUses before the first read.
+// ShareUses returns a loop that tells a majority of the coordinators which blobs were read on this machine. If peers have
+// evicted such a blob, the loop copies it to a majority again, so a blob in use survives the loss of any one coordinator.
+// The callback `every` returns the shortest time between two reports of one blob. Call ShareUses before the first read.
 func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)) {
 	u := &uses{every: every, wake: make(chan struct{}, 1), untold: map[cas.Digest]struct{}{}}
 	u.told, _ = lru.New[cas.Digest, time.Time](maxUses) // fails only if the size is not positive

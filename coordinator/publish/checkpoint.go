@@ -68,11 +68,11 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 			return err
 		}
 	}
-	// A new key must be published before the first checkpoint that it signed.
+	// A new key must be published in the trusted root before the first checkpoint that the key signed.
 	if events, _, err := p.events(p.rooted, at.Leaves); err != nil {
 		return err
 	} else if len(events) > 0 {
-		// Readers learn new members and group keys from the status list, so publish that list first too.
+		// Readers learn of new members and group keys from the status list, so that list must also precede the checkpoint.
 		if slices.ContainsFunc(events, handsOver) {
 			if err := p.statusAt(ctx, at.Leaves); err != nil {
 				return err
@@ -171,8 +171,8 @@ func checkLine(by *tlog.Cosigner, note, line []byte) error {
 	return by.Verify(note, line)
 }
 
-// witnessed adds the signatures of the witnesses that answer in time. A witness does not sign if it has already signed a
-// larger checkpoint for another coordinator.
+// witnessed returns the note with the signatures of the witnesses that answer in time. A witness refuses if another
+// coordinator has already had it sign a larger checkpoint.
 func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -216,9 +216,9 @@ func (c *cosigned) Code(w *wire.Coder) { w.U64(&c.Size); w.Bytes32(&c.Root) }
 // wrong log. Keep both checkpoints as evidence.
 var ErrInconsistent = errors.New("the checkpoint is not consistent with this coordinator's log")
 
-// Cosign signs a checkpoint of the cluster's log if this node's own log begins with the same leaves. If the checkpoint
-// is ahead, Cosign waits briefly for this node to catch up. The node keeps its last cosigned checkpoint on disk, and
-// signs nothing if its log no longer matches that checkpoint.
+// Cosign signs a checkpoint of the cluster's log if the checkpoint covers a prefix of this node's own log. If the checkpoint
+// is ahead, Cosign waits briefly for this node to catch up. The node keeps its largest cosigned checkpoint on disk, and
+// signs no further checkpoint of the log if its log no longer matches that one.
 func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == evidence.StatusOrigin(p.origin) {
 		return p.cosignStatus(ctx, note)

@@ -5,11 +5,11 @@ import "time"
 const (
 	// Default is how long an unused blob is kept. A month gives an auditor time to fetch the blob.
 	Default = 30 * 24 * time.Hour
-	// Least is the shortest time that can be configured. Uses are recorded with a delay, and
-	// inputs are uploaded some time before their build is submitted.
+	// Least is the shortest retention time that can be configured. A shorter time could remove needed blobs, because uses
+	// are recorded with a delay, and inputs are uploaded some time before their build is submitted.
 	Least = time.Hour
-	// Per retention period, at least sweepsPerRetain sweeps run, and a busy blob's use is recorded at least usesPerRetain
-	// times.
+	// sweepsPerRetain is the minimum number of sweeps in one retention period. usesPerRetain is the minimum number of times
+	// in that period that the use of a constantly used blob is recorded.
 	sweepsPerRetain = 4
 	usesPerRetain   = 8
 	// seldom is the longest time between two sweeps, and between two records of a blob's use.

@@ -20,10 +20,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file writes the answers of an invocation to a majority of the coordinators. gate.go reads them from a majority.
+// This file records on a majority of the coordinators which results a Bazel invocation got. gate.go reads the records from a majority.
 
 const (
-	// maxTargetBytes bounds a target's name, and maxAnswerBytes the rest of an answer.
+	// maxTargetBytes limits the name of the Bazel target in an answer. maxAnswerBytes limits the answer's size without that name.
 	maxTargetBytes = 1024
 	maxAnswerBytes = 2048
 	// partAnswers is the maximum number of answers in one message.
@@ -68,7 +68,7 @@ func (s *Server) NoteHit(ctx context.Context, account, id build.ID, row int) err
 	return s.NoteAnswer(ctx, account, m.ToolInvocationId, &gavelv1.InvocationAnswer{Step: remote.StepMessage(lineage.Step{Build: id, Row: row}), Plain: plain, Target: m.TargetId})
 }
 
-// NoteStart creates a record for the caller's invocation. The invocation is then known even if it gets no answer.
+// NoteStart creates an empty record for the caller's invocation, so that gavel confirm finds even an invocation that got no answer.
 func (s *Server) NoteStart(ctx context.Context, account build.ID) {
 	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may not find the invocation
 }
@@ -79,8 +79,8 @@ func (s *Server) recordsAnswers() (has bool) {
 	return has
 }
 
-// share stores part of an invocation's record on a majority of the coordinators. If plain is set, the answer is already
-// confirmed. Then share tries once and ignores a failure, so that the cache still serves it in a network partition.
+// share stores part of an invocation's record on a majority of the coordinators. plain means that the part needs no later check. share
+// then tries only once and ignores a failure, so that the cache can still serve confirmed results during a network partition.
 func (s *Server) share(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
 	if invocation == "" {
 		return nil
@@ -131,7 +131,7 @@ func (s *Server) copyOnce(ctx context.Context, part *gavelv1.InvocationRecord, h
 	return nil
 }
 
-// quorum returns whether this coordinator counts towards a majority, the other coordinators that count, and the majority's size.
+// quorum reports whether this coordinator counts towards a majority. It also returns the peers that count, and the size of a majority.
 func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
 	self, others := s.Farm.Members.Now()
 	others = slices.DeleteFunc(slices.Clone(others), func(p members.Peer) bool { return p.Standing != members.Counting })
@@ -145,7 +145,7 @@ func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
 type outbox struct {
 	mu      sync.Mutex // guards the fields below
 	parts   []*gavelv1.InvocationRecord
-	results []chan<- error // one for each part; nil if nobody waits
+	results []chan<- error // results[i] receives the outcome of sending parts[i]; nil if nobody waits for it
 	sending bool
 	failing bool // the last call has failed
 }
@@ -158,7 +158,7 @@ func (s *Server) outboxOf(p members.Peer) *outbox {
 	return o.(*outbox)
 }
 
-// put queues a part for sending. It reports whether the outcome will be sent on the channel result.
+// put queues a part, and reports whether `result` will receive the outcome. It will not if hurried is set and the last call failed.
 func (o *outbox) put(to members.Peer, part *gavelv1.InvocationRecord, result chan<- error, hurried bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -22,11 +22,11 @@ type question struct {
 
 	rules  map[owner]string // caches the results of ruleOf
 	owners map[owner]right
-	steps  map[lineage.Step]right // rights to single steps, in addition to the rights by owner
+	steps  map[lineage.Step]right // the caller's rights to single steps, which may exceed its right to their owner's steps
 	silent []string               // the coordinators that did not answer
 	listed map[build.ID]bool      // the withdrawn builds in the status list; nil until the list is read
-	failed error                  // the first error in looking up a right or a withdrawal; it fails the call
-	beside []lineage.Step         // the steps in ProducersRequest.Beside
+	failed error                  // the first error from looking up a right or a withdrawal; the Lineage call then fails
+	beside []lineage.Step         // the last steps of the proof that the caller is assembling (ProducersRequest.Beside)
 }
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {
@@ -46,7 +46,7 @@ const (
 	public right = iota
 	// readable also lets the caller read the step's command and inputs.
 	readable
-	// own is like readable. It also means that the step's result may be an input of the caller's builds.
+	// own grants the same access as readable. In addition, the caller's builds may have used the step's result as an input.
 	own
 )
 
@@ -64,8 +64,8 @@ func (q *question) relation(o owner) right {
 	if o.Account == q.caller {
 		return own
 	}
-	// An isolated job gets only public rights, because it may run a stranger's code and commands may hold secrets. A key
-	// without an account has no team and pays for no job, so there is no need to ask the peers about it.
+	// An isolated CI job may run a stranger's code, so it must not read other accounts' commands, which may hold secrets. A
+	// caller without an account has no team and pays for no job, so it gets `public` without a call to the peers.
 	if q.mate.Isolated || !q.Farm.Known(q.caller) {
 		return public
 	}
@@ -81,8 +81,8 @@ func (q *question) relation(o owner) right {
 	return own
 }
 
-// jobOf returns the CI rule and the payer of an owner that is a CI job. Before version 9 of the farm's rules, they are
-// known only while the job has an account.
+// jobOf returns the CI rule and the payer of the CI job o. Before version 9 of the farm's rules, both are known only while
+// the job's account exists.
 func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 	run, err := q.Farm.Runs.Get(q.ctx, o.Job)
 	if run != nil {
@@ -102,8 +102,8 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 // right returns the caller's access right to a run. Call q.look on the run first.
 func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
 
-// look determines the caller's rights to runs of other accounts. The right is `own` if the cache gave the caller the result.
-// It is `readable` if the caller has uploaded the same action and inputs, as the cache requires for such a hit.
+// look fills q.steps with the caller's rights to other accounts' runs. The right is `own` if the cache gave the caller the run's result. It
+// is `readable` if the caller has uploaded the same action and inputs, which the cache also requires before it shares a result.
 func (q *question) look(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run

@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The log records neither cache hits nor direct answers. Each coordinator records its own, so a query asks all coordinators.
+// Cache hits and direct answers are not in the log. Each coordinator records those that it served, so a query must ask all coordinators.
 
 // Answered implements gavelv1.LineageServer.
 func (s *Server) Answered(ctx context.Context, in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
@@ -116,7 +116,7 @@ func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv
 	return out
 }
 
-// filterGiven returns the steps whose results an account has received from the cache.
+// filterGiven returns those of the steps whose results the cache has served to the account. It asks all coordinators.
 func (q *question) filterGiven(account build.ID, steps []lineage.Step) (out []lineage.Step, err error) {
 	for part := range slices.Chunk(steps, remote.MaxAsked) {
 		all, err := q.everywhere(&gavelv1.AnsweredRequest{Account: account[:], Steps: remote.StepMessages(part)})
@@ -139,7 +139,7 @@ type unlogged struct {
 	signature []byte // the worker's signature of a direct answer
 }
 
-// provisional returns the matching answers that have no verdict or were refuted. It omits those the caller may not read.
+// provisional asks all coordinators for provisional answers that are refuted or have no verdict yet. It omits those the caller may not read.
 func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err error) {
 	all, err := q.everywhere(in)
 	for _, a := range all.GetAnswers() {
@@ -149,7 +149,7 @@ func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err
 		if step, err := remote.Step(a.RefutedBy); err == nil {
 			u.run.Step, u.run.Assurance.Verdict = step, assurance.Undecided
 			if b, _ := q.Farm.FindHere(q.ctx, step.Build); b != nil && b.Requester == u.run.Account {
-				u.run.owner = ownerOf(b) // unlike the answer, the build also identifies the CI job
+				u.run.owner = ownerOf(b) // the answer names only the account, but the build also names the CI job
 			}
 		}
 		if q.towards(u.run.owner) != public && wire.Decode(a.Manifest, u.result) == nil {

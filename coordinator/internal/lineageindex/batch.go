@@ -20,7 +20,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// batch collects the index entries of several builds. It reads the store outside of any transaction.
+// batch collects the index entries of several builds in memory, so that no bbolt transaction is open while blobs are read from the store.
 type batch struct {
 	*Index
 	store  cas.Opener
@@ -59,12 +59,12 @@ func (b *batch) commit(next uint64) error {
 	})
 }
 
-// ran is a run together with the data that is needed to index it.
+// ran is a run with the workers, action and manifests from which batch.add derives the run's index entries.
 type ran struct {
 	run
 	worker []build.ID      // the workers that produced the result
 	action *action.Action  // nil if the action is no longer in the store
-	result *build.Manifest // the result of this step only
+	result *build.Manifest // the step's result; in a shift, only this row's part
 	upheld *build.Manifest // for a refuted run: the delivered result, or nil
 }
 
@@ -98,7 +98,7 @@ func (b *batch) add(ctx context.Context, r *ran) error {
 	return err
 }
 
-// addInputs indexes the directories and packages of a run, and returns the nodes that hold them.
+// addInputs indexes a run's input tree and packages. It returns the nodes of the input root and, if there is one, of the package list.
 func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
 	if r.action == nil {
 		return nil, errGone
@@ -149,7 +149,7 @@ func (b *batch) addDirectory(ctx context.Context, d cas.Digest, day uint32, lack
 	case lacking[d]:
 		return errGone
 	}
-	lacking[d] = true // assume the worst; the entry is ignored once the directory is fully indexed
+	lacking[d] = true // set in advance; a fully indexed directory returns above, before the map is read
 	raw, err := readBlob(ctx, b.store, d)
 	if err != nil {
 		return err
@@ -181,14 +181,14 @@ func (b *batch) keep(d cas.Digest, day uint32) error {
 	sum := d.Sum()
 	known, err := b.markOf(sum)
 	if err == nil && known.day < day {
-		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // the files and subdirectories of a directory keep their old marks
+		b.put(bucketBlobs, mark{day: day}.bytes(), sum[:]) // if the blob is also a directory, the marks of its contents are not renewed
 	}
 	return err
 }
 
-// mark is the index entry that protects a blob from sweeps, because proofs need the blob. Other blobs have the zero mark.
+// mark is the entry in bucketBlobs for a blob that proofs need. Sweeps keep recently marked blobs. Other blobs have the zero mark.
 type mark struct {
-	day   uint32 // the day on which the last build that used the blob settled
+	day   uint32 // the settlement day of the newest build that used the blob
 	whole bool   // the blob is a directory, and its whole tree is indexed
 }
 

@@ -16,7 +16,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// recipes are the actions of a build's steps, with the blobs that they were read from.
+// recipes holds the decoded actions of a build's steps, and the raw blobs from which they were decoded.
 type recipes struct {
 	rows    int              // 0 unless the build is a shift
 	actions []*action.Action // one for each step; nil if they are no longer in the store
@@ -136,7 +136,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 		if s.upheld, err = stepResults(ctx, b.store, delivered, s.rows); unlessGone(err) != nil {
 			return err
 		}
-		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // record the unreadable rows, so that a recall reports them as not searched
+		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // a recall will report these unreadable rows as not searched
 			for row := range s.rows {
 				key := keyOf(item, row, 0)
 				b.put(bucketGone, wire.Encode(&o), key[:])
@@ -151,7 +151,7 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 	for i, result := range s.upheld {
 		r := s.ran(i, 0, result)
 		r.worker = authors(&t.Build, r.Row)
-		if r.Row != lineage.Alone && result.Status.ResourceLimit() { // the row was left out of the shift
+		if r.Row != lineage.Alone && result.Status.ResourceLimit() { // the row hit a resource limit, so it was left out of the shift
 			continue
 		}
 		if err := b.add(ctx, r); err != nil {
@@ -174,7 +174,7 @@ func (b *batch) keepEnds(s *settled, m *build.Manifest) error {
 	return nil
 }
 
-// ran returns the data for indexing step i of the build.
+// ran returns step i of the build, ready for batch.add. variant is 0 for the delivered result, and otherwise the attempt's index plus 1.
 func (s *settled) ran(i, variant int, result *build.Manifest) *ran {
 	row := i
 	if s.rows == 0 {
@@ -199,8 +199,8 @@ func ownerOf(b *build.Build) owner {
 	return owner{Account: b.Requester, Job: b.Job, Isolated: b.Isolated}
 }
 
-// authors returns the workers that may have given a step's delivered result to the requester: the uploader, the builder if
-// it had the same result, and a worker that gave direct answers before another builder replaced it.
+// authors returns the workers from which the requester may have got a step's delivered result. They are the uploader, the
+// builder if it had the same result, and the worker that gave direct answers (Terms.Builder) if another builder replaced it.
 func authors(b *build.Build, row int) (out []build.ID) {
 	if int(b.Uploader) < len(b.Attempts) {
 		out = append(out, b.Attempts[b.Uploader].Worker)
@@ -215,7 +215,7 @@ func authors(b *build.Build, row int) (out []build.ID) {
 	return out
 }
 
-// otherAnswers returns the attempts whose results were not delivered, but may have been provisional answers.
+// otherAnswers returns the indexes of the builders' attempts whose results were not delivered, but may have been provisional answers.
 func otherAnswers(t *build.Transcript) (attempts []int) {
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]
@@ -226,8 +226,8 @@ func otherAnswers(t *build.Transcript) (attempts []int) {
 	return attempts
 }
 
-// addRefuted indexes the steps in which an attempt differs from the delivered result. The store has the attempt's
-// manifest only if the worker uploaded it before the verdict.
+// addRefuted indexes an attempt's result as refuted, for each step in which it differs from the delivered result. The
+// attempt's manifest is in the store only if the worker uploaded it before the verdict.
 func (b *batch) addRefuted(ctx context.Context, s *settled, attempt int) error {
 	a := &s.Build.Attempts[attempt]
 	m, err := readManifest(ctx, b.store, &a.Opening.Summary)

@@ -57,8 +57,8 @@ func (q *question) answerEvidence(in *gavelv1.EvidenceRequest, send func(*gavelv
 	return send(last)
 }
 
-// statusFor waits until the status list shows all withdrawals of these builds, and returns the list. The wait is needed
-// because a reader trusts only the list, and the list is signed a moment after a withdrawal.
+// statusFor returns the status list, once it shows all withdrawals of these builds. It must wait, because a verifier learns
+// of withdrawals only from the list, and the list is signed a moment after each withdrawal.
 func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 	var awaited []build.ID
 	q.Farm.FSM.Read(func(st *raftfsm.State) {
@@ -128,7 +128,7 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	return out, q.look(runs)
 }
 
-// delivered returns the run of a step's delivered result. If the index lacks the run, delivered waits for it to catch up.
+// delivered returns the run of a step's delivered result. If the run is not indexed, delivered waits for the index and looks again.
 func (q *question) delivered(s lineage.Step) (*run, error) {
 	r, err := q.Index.delivered(s)
 	if r == nil && err == nil {
@@ -155,7 +155,7 @@ func named(s lineage.Step) string {
 	return fmt.Sprintf("row %d of build %x", s.Row, s.Build[:6])
 }
 
-// sendBuild sends the evidence of one build and of some of its steps.
+// sendBuild sends the evidence of a build and of its given steps. If known is set, the caller already has the build's attestation files.
 func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 	out := &gavelv1.BuildEvidence{Id: id[:]}
 	var upheld []lineage.Step
@@ -194,8 +194,8 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 }
 
 // addFiles waits until a checkpoint covers a build, and then adds the build's attestation files to out. The workers'
-// statements reveal the command, so addFiles adds them only if out already has an action. A shift's command reveals
-// only the number of rows.
+// statements reveal the command, so they are added only if the caller may read a step, that is, if out.Actions is not empty.
+// One readable row of a shift is enough, because the shift's own command reveals only the number of rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 	ctx, cancel := g.forLog()
 	defer cancel()
@@ -224,7 +224,7 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		return err
 	}
 	if alone, err := g.Index.delivered(lineage.Step{Build: b.ID, Row: lineage.Alone}); err != nil || alone != nil {
-		return err // not a shift, so do not send the content of an output that is merely named like the exit statuses
+		return err // not a shift: an output with the name of the exit statuses' file is an ordinary output, and must not be sent
 	}
 	out.Ends, err = endsOf(g.ctx, g.Store, m)
 	return g.lacks(err, "the exit statuses of its rows", lineage.Step{Build: b.ID, Row: lineage.Alone})

@@ -18,10 +18,10 @@ import (
 //   - bucketResults: the same item, written once the removal is complete
 //   - bucketRuns: the number of removed runs
 
-// Expire removes the steps of builds that settled more than a day before the given time, and the directories that only they
-// used. It keeps the runs that s.survey returns. It also keeps each build's position in the log, so that an expired step can
-// be told from one that is not indexed yet. Expire reads the whole index, so it does nothing until 1/expireShare of its
-// log items have expired. After a crash, the next call resumes the work.
+// Expire removes the steps of builds that settled before the day of `before`, and the directories that only those steps
+// used. It keeps the runs that Server.survey returns. It also keeps each build's position in the log, to tell an expired
+// step from one that is not indexed yet. Because Expire reads the whole index, it does nothing until 1/expireShare of the
+// indexed log items have expired. After a crash, the next call resumes the work.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)
@@ -34,8 +34,8 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	}
 	old := func(k runKey) bool { return k.item() < end.item() && !stays[k] && !x.revived[k.item()] }
 	oldRun := func(_ reading, k, _ []byte) bool { return old(runKey(k)) }
-	// Delete the references to a run before the run itself. Delete a directory's mark before the directory's entries, because
-	// the mark promises that the entries exist.
+	// The order matters. References to a run are deleted before the run. A directory's mark in bucketBlobs is deleted before
+	// its entries in bucketUses, because the mark says that those entries exist.
 	for _, step := range []struct {
 		in   bucket
 		goes func(r reading, k, v []byte) bool
@@ -104,7 +104,7 @@ func (x *Index) beginExpiry(day uint32) (end *runKey, err error) {
 	})
 }
 
-// remove deletes keys of a bucket in short transactions, so that follow can write between them.
+// remove deletes the keys of a bucket for which `goes` returns true. It uses short transactions, so that indexing can continue between them.
 func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v []byte) bool) (err error) {
 	for from := []byte{}; from != nil && err == nil; {
 		if err := ctx.Err(); err != nil {
@@ -153,7 +153,7 @@ func (x *Index) expiredItem(id [32]byte) (item uint64, is bool, err error) {
 	return item, is, err
 }
 
-// revive indexes a build again after a challenge has withdrawn its result. It does nothing unless the build has expired.
+// revive indexes an expired build again, because a challenge has withdrawn its result. It does nothing if the build has not expired.
 func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	item, expired, err := b.expiredItem(id)
 	if !expired {
@@ -164,8 +164,8 @@ func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	return err
 }
 
-// unsearched returns a time before which all expired steps settled, and the number of those steps. Both are 0 if no expired
-// step can have used the node. Set `noted` if the node is of a type that bucketExpired records.
+// unsearched describes the expired steps, which a recall cannot search: all settled before sinceMillis, and `steps` is their number.
+// Both are 0 if no expired step can have used the node `of`. Set `noted` for a worker or an image, whose uses bucketExpired records.
 func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
 	err = x.read(func(r reading) error {
 		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])

@@ -55,7 +55,7 @@ func (x *Index) addBatch(ctx context.Context, log Log, store cas.Opener, next, e
 	return next, b.commit(next)
 }
 
-// addLogged adds logged builds to the batch, starting at the item `from`. It returns the next item to index.
+// addLogged adds builds from the log items in [from, to) to the batch, and may stop early. It returns the next item to index.
 func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next uint64, err error) {
 	builds, err := log.LoggedBuilds(from, to)
 	if err != nil || len(builds) == 0 {
@@ -136,7 +136,7 @@ func (s *Server) wake() {
 	}
 }
 
-// current waits until this coordinator has applied all entries that the farm had committed.
+// current waits until this coordinator has applied all Raft entries that were committed before the call.
 func (q *question) current() error {
 	if err := q.Farm.CatchUp(q.ctx); err != nil {
 		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())

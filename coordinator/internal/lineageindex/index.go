@@ -1,6 +1,6 @@
-// Package lineageindex records which steps made and used each file, and implements the service Lineage. The index is
-// derived from the log and the store in the background, so its file may be deleted. It holds no commands and no
-// directories. They stay in the store, and the index protects them from sweeps.
+// Package lineageindex records which steps made and used each file, and implements the gRPC service Lineage. The index is
+// derived from the log and the store in the background, so it is safe to delete the index file. Commands and directories are
+// not copied into the index. They stay in the store, where the index protects them from sweeps.
 package lineageindex
 
 import (
@@ -26,15 +26,15 @@ const (
 	// bucketLayout has no keys. Its sequence number is the first log item that is not indexed. A release that changes the
 	// buckets must rename this one, so that the index is rebuilt.
 	bucketLayout  bucket = "layout 2"
-	bucketBuilds  bucket = "builds"  // build → its item
+	bucketBuilds  bucket = "builds"  // build id → the build's item number in the log
 	bucketRuns    bucket = "runs"    // runKey → run
 	bucketResults bucket = "results" // runKey → manifest
-	bucketMade    bucket = "made"    // file ‖ 8 bytes of the account ‖ rank ‖ inverted runKey → path
-	bucketUses    bucket = "uses"    // node ‖ 'n' ‖ the node that holds it, or node ‖ 'r' ‖ runKey → nothing
-	bucketBlobs   bucket = "blobs"   // SHA-256 of evidence → mark
+	bucketMade    bucket = "made"    // file's SHA-256 ‖ first 8 bytes of the account ‖ rank ‖ inverted runKey → the file's output path
+	bucketUses    bucket = "uses"    // keys only: node ‖ 'n' ‖ a directory or package list that contains it, or node ‖ 'r' ‖ a run that used it
+	bucketBlobs   bucket = "blobs"   // SHA-256 of a blob that proofs need → the day of its last use, which protects it from sweeps
 	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read
 	bucketWorkers bucket = "workers" // worker → its name and the time of its last build
-	bucketExpired bucket = "expired" // node of a worker or an image that an expired step used → nothing
+	bucketExpired bucket = "expired" // keys only: the nodes of the workers and images that expired steps used
 )
 
 var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bucketMade, bucketUses, bucketBlobs, bucketGone, bucketWorkers, bucketExpired}
@@ -42,9 +42,9 @@ var buckets = []bucket{bucketLayout, bucketBuilds, bucketRuns, bucketResults, bu
 // Index records which steps made and used each file. It is safe for concurrent use.
 type Index struct {
 	db *bbolt.DB
-	// writing is held from the first read of a batch to its commit, because a batch relies on the marks that it has read.
+	// writing is locked from a batch's first read to its commit, so that Expire cannot delete entries that the batch relies on.
 	writing sync.Mutex
-	// revived lists the items that were indexed again. A running Expire must keep them. The lock `writing` guards it.
+	// revived holds the log items of expired builds that were indexed again. A running Expire must keep them. The lock `writing` guards it.
 	revived map[uint64]bool
 }
 
@@ -137,8 +137,8 @@ type maker struct {
 	path string
 }
 
-// makers returns runs that made a file, beginning with the runs of the account `first`. The callback `near` sorts the other
-// owners into two groups, each limited by maxCandidates. It may call other coordinators, so it runs outside any transaction.
+// makers returns runs that made a file, beginning with those of the account `first`. The callback `near` splits the other owners into two
+// groups, and each group adds about maxCandidates runs at most. `near` may call other coordinators, so it runs outside any transaction.
 func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
 	prefixOf := func(account build.ID) []byte { return slices.Concat(file[:], account[:8]) }
 	owners, err := x.ownersOf(file)
@@ -192,8 +192,8 @@ func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }
 
-// makersOf returns one account's best-checked and newest runs that made a file. These runs may only have copied the file, so
-// makersOf adds two that may have created it: the oldest of the least checked runs, and a refuted run.
+// makersOf returns the best-checked and newest runs under prefix, which is a file and an account. These runs may only have copied the
+// file. So makersOf adds two runs that may have created it: the oldest of the least checked runs, and a refuted run.
 func (r reading) makersOf(prefix []byte) (out []maker, err error) {
 	var keys [][]byte
 	made := r.in(bucketMade)

@@ -6,8 +6,8 @@ const (
 	// maxProducers limits the producers that are returned for one file. maxOfOwner limits those of one account.
 	maxProducers = 32
 	maxOfOwner   = 16
-	// maxOwners limits the other accounts searched for one file. Only a very common file, such as the empty one, has more.
-	// maxCandidates limits the steps compared. The caller's team and the remaining accounts each have this limit.
+	// maxOwners limits the other accounts searched for one file. Only a very common file, such as the empty one, is made by more accounts.
+	// maxCandidates limits the runs compared for one file or action. For a file, the caller's team and all other accounts each have this limit.
 	maxOwners     = 4096
 	maxCandidates = 256
 	// maxRecalled limits the steps that one recall visits, because the recall keeps them in memory.
@@ -17,12 +17,12 @@ const (
 	// maxListedOutputs limits how many output files are listed for a recalled step.
 	maxListedOutputs = 1000
 
-	// batchWrites limits a batch, which is held in memory. A full batch ends after the current build.
+	// batchWrites limits the index entries of a batch, which is held in memory. A full batch still finishes its current build.
 	batchWrites = 100_000
-	// expireShare delays an expiry until 1/expireShare of the index's items have expired.
+	// expireShare makes Expire wait until 1/expireShare of the indexed log items have expired.
 	expireShare = 16
-	// batchPause is the time between two batches while no query waits. Digests are random keys, so one batch of many
-	// builds writes far fewer pages than one batch for each build.
+	// batchPause is the time between two batches while no query waits. The pause saves disk writes: keys are digests and so
+	// land on random pages, and one batch of many builds rewrites far fewer pages than one batch for each build.
 	batchPause = 10 * time.Second
 	// askPause is how often a query polls while it waits for the log.
 	askPause = 10 * time.Millisecond
@@ -31,8 +31,8 @@ const (
 	searchPatience = 3 * time.Second
 	// peerTimeout bounds the wait for another coordinator's record of answers.
 	peerTimeout = 5 * time.Second
-	// hopePause is how often a waiting query checks whether it can still succeed. Every gavel download makes a query, so
-	// an unhealthy coordinator must not delay the answer.
+	// hopePause is how often a waiting query checks whether it should give up, as on a full disk or a silent peer. Every
+	// gavel download makes a query, so an unhealthy coordinator must not delay the answer.
 	hopePause = 500 * time.Millisecond
 	// forgetPause is how often old records of cache hits are removed.
 	forgetPause = 6 * time.Hour

@@ -20,7 +20,7 @@ import (
 //   - a run whose result differs from a reproduced run of the same action, and all reproduced runs of that action;
 //   - each account's best run that made an input of a newer step, so that the input is not mistaken for a source file.
 //
-// day is the first day to keep, and end is the first run of that day. survey also fills bucketExpired.
+// day is the first day to keep, and end is the key of the first run to keep. survey also fills bucketExpired.
 func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey]bool, error) {
 	x, q := s.Index, s.ask(ctx, build.ID{})
 	stays, used := map[runKey]bool{}, map[node]bool{}
@@ -44,7 +44,7 @@ func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey
 	if err != nil || q.failed != nil {
 		return nil, errors.Join(err, q.failed)
 	}
-	var last []byte // the file and account of the last old run
+	var last []byte // the key prefix (file and account) of the previous old run; only an account's first, best run counts
 	err = x.eachKey(ctx, bucketMade, func(k []byte) error {
 		file, of := lineage.Sum(k), k[:len(lineage.Sum{})+8]
 		if makerKey(k).item() >= end.item() || bytes.Equal(of, last) || file == cas.Empty.Sum() {
@@ -77,7 +77,7 @@ func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey
 	})
 }
 
-// dispute returns r and the reproduced runs of its action. It returns nil unless one of them could refute r for some caller.
+// dispute returns r and the reproduced runs of r's action, if one of those runs has another result and could refute r. Otherwise it returns nil.
 func (x *Index) dispute(r *run) ([]*run, error) {
 	if r.Refuted || !r.refutable() {
 		return nil, nil

@@ -20,8 +20,8 @@ func waiting(ctx context.Context, limit time.Duration, hopeless func() bool) (co
 	return ctx, cancel
 }
 
-// forLog returns a context that limits a query's wait for the log and the index. The context ends early if the disk is
-// full, because neither can grow then. The caller should ask another coordinator.
+// forLog returns a context that limits a query's wait for the log and the index. The context ends early if the disk is full,
+// because the log and the index cannot grow then. The client should then ask another coordinator.
 func (q *question) forLog() (context.Context, context.CancelFunc) {
 	return waiting(q.ctx, askPatience, func() bool { return q.Full != nil && q.Full() })
 }

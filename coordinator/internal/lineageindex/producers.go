@@ -16,12 +16,12 @@ import (
 	"gavel/verify/evidence"
 )
 
-// producer is a run that made a file, in the form that the caller sees.
+// producer is a run that made a file, with the querying account's access right and relation to that run.
 type producer struct {
 	maker
 	right right
-	// The flag `mine` is set if the caller requested the run's action, or got its result from the cache. The flag `beside` is
-	// set if the owner of a step in ProducersRequest.Beside did so.
+	// `mine` is set if the querying account requested the run's action, or got its result from the cache. `beside` is set if
+	// the same holds for the owner of one of the proof's last steps (question.beside).
 	mine, beside bool
 	expired      bool // the run's evidence is no longer kept
 	// wrong is the manifest of an unsettled or refuted result. It is nil if the index has the manifest under the run's key.
@@ -70,8 +70,8 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 	return send(&gavelv1.ProducersResponse{Silent: q.silent})
 }
 
-// producers returns the producers of each file, best first. A result moves from the record of answers to the farm
-// state, and then to the index. producers reads these three in the same order, so that it misses no result.
+// producers returns the producers of each file, best first. A result is first in the record of provisional answers, then in the farm
+// state, and finally in the index. producers reads the three in that order, so that it cannot miss a result that moves on meanwhile.
 func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, error) {
 	found, asked := map[lineage.Sum][]producer{}, &gavelv1.AnsweredRequest{}
 	for _, file := range files {
@@ -128,7 +128,7 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 
 // choose returns the producers of a file that the caller may see, with their current status, the best first.
 func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
-	settled := math.MaxInt // the least p.distance among producers with the right `own` that are settled, unrefuted and unexpired
+	settled := math.MaxInt // the smallest distance of a settled, unrefuted and unexpired producer with the right `own`
 	for _, p := range all {
 		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // refuted and pending results are not public
 			continue
@@ -152,9 +152,9 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 	return q.best(slices.DeleteFunc(out, needless)), nil
 }
 
-// best sorts and limits the producers of a file. The caller's own come first. One refuted producer is always kept, so
-// that nobody can hide a forgery by making the same file often. Among equally checked runs the caller's run is first,
-// because the log names a CI job only for builds that the job submitted.
+// best sorts a file's producers and cuts the list to maxProducers, plus the steps in q.beside. Producers with the right `own` come
+// first. One refuted producer is always kept, so that nobody can hide a forgery by making the same file often. Among equally checked
+// runs the caller's run comes first, because the log names a CI job only for builds that the job submitted.
 func (q *question) best(all []producer) []producer {
 	slices.SortStableFunc(all, func(a, b producer) int {
 		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), trueFirst(!a.expired, !b.expired),

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// suspect is a node whose users a recall must list. If a recalled run made the node, `through` is that output's digest.
+// suspect is a node under recall: the runs that used it must be listed. If the node is a recalled run's output, `through` is its digest.
 type suspect struct {
 	node    node
 	through lineage.Sum
@@ -30,9 +30,9 @@ type recalled struct {
 	through lineage.Sum
 }
 
-// recall finds the runs that used the node `first`, then the runs that used their outputs, and so on. Its cost depends on
-// the size of the answer, not of the index. The callback `wanted` selects the runs to follow at each depth. The suspects in
-// `more` are treated like outputs of the runs that used `first`.
+// recall finds the runs that used the node `first`, then the runs that used their outputs, and so on. Its cost grows with
+// the number of runs found, not with the size of the index. The callback `wanted` selects the runs to follow at each depth.
+// `more` holds further suspects, which enter the search at depth 1.
 func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, depth int) ([]*run, error), visit func(recalled) error) error {
 	seen, through := map[node]bool{}, map[runKey]lineage.Sum{}
 	for depth, level := 0, []suspect{{node: first}}; len(level)+len(more) > 0; depth, level, more = depth+1, more, nil {
@@ -105,8 +105,8 @@ func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 	return n, false, errors.New("the request names no worker, image, file or package")
 }
 
-// answerRecall serves Recall. It follows the steps that the caller may read. In a recall of a worker or an image, it also
-// follows other accounts' steps that used it, because the log makes that use public. Only the admin sees those steps listed.
+// answerRecall serves Recall. It follows the steps that the caller may read. If a worker or an image is recalled, it also follows other
+// accounts' steps that used the worker or image, because the log makes that use public. Those steps are listed only for the admin.
 func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
 	if !q.Farm.Known(q.caller) {
 		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: use the key that you built with")
@@ -173,7 +173,7 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 
 // recallGaps reports why a recall may be incomplete: unreachable coordinators, steps with unknown inputs and unsettled
 // builds. Expired steps count as steps with unknown inputs, so that a client that ignores SinceMillis still learns of them.
-// inLog is the result of the function `asked`.
+// inLog is true if the node `of` is a worker or an image.
 func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.gone()

@@ -9,11 +9,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// An unchecked or warm result is refuted if the caller's account or team later reproduces the action cold, with the same
-// tools, and gets another result. gavel confirm makes such runs. Proofs, the signer and the caches all ask question.rival.
+// An unchecked or warm result is refuted if the caller's account or team later gets another result from a cold, confirmed run of the same
+// action with the same tools. gavel confirm makes such runs. Proofs, the signer and the caches all apply this rule through question.rival.
 
-// contradicted returns p unchanged, unless another run refutes p's file. In that case it returns a producer that is marked
-// as refuted and names the step of the refuting run.
+// contradicted returns p unchanged, unless a run that refutes p did not make the file. It then returns a producer that is
+// marked as refuted and names the refuting run's step.
 func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
 	against, err := q.rival(p.run, func(m *build.Manifest) bool {
 		_, agrees := has(m, file)
@@ -49,7 +49,7 @@ func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Ste
 	return against != nil, err
 }
 
-// rival returns a run that refutes r, or nil. It returns nil if any run confirms r's result.
+// rival returns a reproduced run that refutes r, or nil. If `agrees` accepts the result of any run that could refute r, rival returns nil.
 func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *run, _ error) {
 	if !r.refutable() {
 		return nil, nil
@@ -74,7 +74,7 @@ func (r *run) refutable() bool {
 	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
 }
 
-// canRefute reports whether the reproduced run r can refute `other`. r must be cold: old indexes list warm runs too.
+// canRefute reports whether the reproduced run r is cold, and had an image or the same tools as `other`. Old indexes list warm runs too.
 func (r *run) canRefute(other *run) bool {
 	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

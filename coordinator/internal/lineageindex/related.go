@@ -6,9 +6,9 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// A team's members may read each other's steps, but a proof follows the steps of only one account. See package walk.
+// A team's members may read each other's steps, but a proof follows only one account's steps. This file finds those steps for package walk.
 
-// distance is 0 if p.mine is set, 1 if only p.beside is set, and otherwise 2. Nearer producers are preferred.
+// distance ranks p, and lower is better: 0 if the caller requested or received it (p.mine), 1 if only p.beside is set, and otherwise 2.
 func (p *producer) distance() int {
 	if p.mine {
 		return 0
@@ -18,7 +18,7 @@ func (p *producer) distance() int {
 	return 2
 }
 
-// addBeside adds each step in q.beside to `found`, as a producer of its outputs. It returns the runs of the indexed steps.
+// addBeside adds each step of q.beside to `found`, under the wanted files that it made. It returns the runs of all indexed steps of q.beside.
 func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ error) {
 	for _, s := range q.beside {
 		r, err := q.Index.delivered(s)

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// runKey identifies a run. Its parts are the build's item number in the log (8 bytes), the row plus 1 (2 bytes), and the
-// attempt plus 1, or 0 for the delivered result (2 bytes). Numbers are big-endian, so keys sort in the order of the log.
+// runKey identifies a run. It holds the build's item number in the log (8 bytes), the row plus 1 (2 bytes), and a variant (2 bytes).
+// The variant is 0 for the delivered result, and otherwise the attempt's index plus 1. All are big-endian, so keys sort in log order.
 type runKey [12]byte
 
 func keyOf(item uint64, row, variant int) (k runKey) {
@@ -51,7 +51,7 @@ type run struct {
 	WallMillis int64
 	Assurance  assurance.Assurance
 	Refuted    bool
-	// Action is the digest of the farm's action. It is zero if the shift's rows had left the store before the run was indexed.
+	// Action is the digest of the step's action in the farm's format. It is zero if the action had left the store before the run was indexed.
 	Action lineage.Digest
 }
 

@@ -105,8 +105,8 @@ func (s *Server) publicError(err error) error {
 	return status.Errorf(codes.Unavailable, "%s cannot read its file index or its store at the moment", s.Farm.Name)
 }
 
-// InProcess returns a client for other services of this coordinator. The client takes the caller from each context, and does
-// not wait for verdicts. Create a new client for each call, because a client never asks a coordinator again after a failure.
+// InProcess returns a Lineage client for this coordinator's other services. The client takes the caller's identity from each context, and does not
+// wait for verdicts. Create a new client for each request, because a client never again asks a coordinator that once failed to answer.
 func (s *Server) InProcess() lineage.Farm { return &remote.Farm{Client: &inProcess{s: s}} }
 
 type inProcess struct {
@@ -141,7 +141,7 @@ func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in I
 	return all, p.s.publicError(cmp.Or(err, q.failed))
 }
 
-// Made returns builds that delivered a file. The log makes this fact public. Made waits up to searchPatience for the index.
+// Made returns up to `limit` builds that delivered a file. Anybody may ask, because the log is public. Made waits up to searchPatience for the index.
 func (s *Server) Made(ctx context.Context, file lineage.Sum, limit int) (ids []build.ID, err error) {
 	behind := s.indexed(ctx, searchPatience)
 	makers, err := s.Index.makers(file, build.ID{}, func(owner) bool { return false })

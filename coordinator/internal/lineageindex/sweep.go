@@ -43,7 +43,7 @@ func (x *Index) Empty() bool {
 // IsEvidence reports whether a blob may be evidence of an indexed build that is younger than Config.Retain.
 func (s *Server) IsEvidence(d cas.Digest) bool { return s.Index.needs(d.Hash, s.keptSince()) }
 
-// keptSince returns the wall time of the oldest build whose evidence must be kept.
+// keptSince returns the start of the retention period, or 0 if evidence is kept forever.
 func (s *Server) keptSince() (wallMillis int64) {
 	if retain := s.Retain(); retain > 0 {
 		return time.Now().Add(-retain).UnixMilli()

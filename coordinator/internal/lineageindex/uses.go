@@ -54,8 +54,8 @@ func unescaped(s string) string {
 	return s
 }
 
-// users calls visit with the runs that use a node, directly or inside another node. It skips the nodes in seen and adds
-// the visited nodes to seen, so a recall reads each directory once. visit must not read the index.
+// users calls visit for each run that used a node, directly or through a directory or package list that contains it. It skips the
+// nodes in `seen` and adds those it visits, so that a recall reads each directory once. visit must not read the index.
 func (x *Index) users(of node, seen map[node]bool, visit func(runKey) error) error {
 	for todo := []node{of}; len(todo) > 0; {
 		n := todo[len(todo)-1]

@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// known describes a worker as of its last build. The index stores it because the farm state forgets closed workers.
+// known is a worker's name and the time of its last build. The index stores them because the farm state forgets closed workers.
 type known struct {
 	id         build.ID // not encoded
 	Name       string
@@ -29,7 +29,7 @@ type known struct {
 // Code implements wire.Record.
 func (w *known) Code(c *wire.Coder) { c.String(&w.Name, math.MaxUint16); c.I64(&w.WallMillis) }
 
-// fits reports whether text names the worker: by its name, by the name of its expired record, or by a prefix of its id.
+// fits reports whether text is the worker's name, its name after expiry (NAME.ID, with 8 hex digits), or at least 8 leading digits of its id.
 func (w *known) fits(text string) bool {
 	id := hex.EncodeToString(w.id[:])
 	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))
@@ -43,7 +43,7 @@ func (b *batch) addWorkers(t *build.Transcript) {
 	}
 }
 
-// worker returns the worker that matches text, from the index or from accounts. It fails unless exactly one matches.
+// worker returns the id of the one worker that text names. It searches the index and `accounts`, and fails if none or several match.
 func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	found := map[build.ID]known{}
 	for _, w := range accounts {
