@@ -28,7 +28,7 @@ const (
 	MaxNotes       = 1000
 	maxNoteText    = 160
 	maxCallConsole = 1 << 20
-	// These limit the notes that wait while the farm is unreachable. Later notes are dropped.
+	// These limit the notes, and their console bytes, that stay queued while the farm is unreachable. Further notes are dropped.
 	maxWaitingNotes   = 20 * MaxNotes
 	maxWaitingConsole = 16 * maxCallConsole
 	// notesPause is how long notes are collected before they are sent, so that a busy farm gets few calls.
@@ -44,7 +44,8 @@ type Notes struct {
 	// Console is the key that encrypts Bazel's console output. If it is nil, that output is dropped. Set it before the first
 	// call.
 	Console *buildevents.Key
-	// Shared reports whether the account's team may read console output now. It may be nil. Set it before the first call.
+	// Shared reports whether the account's team may read console output. If so, the team's key replaces Console.
+	// Shared may be nil. Set it before the first call.
 	Shared func(context.Context) bool
 
 	send    func(context.Context, *gavelv1.InvocationNotes) error
@@ -53,7 +54,7 @@ type Notes struct {
 	mu      sync.Mutex // guards the fields below
 	waiting []*gavelv1.InvocationNote
 	console int             // the bytes of console text in the waiting notes
-	lost    map[string]bool // the invocations that have lost notes; at most MaxNotes
+	lost    map[string]bool // the invocations with dropped notes; at most MaxNotes entries
 }
 
 // NewNotes returns Notes that use send to reach the farm.
@@ -61,7 +62,7 @@ func NewNotes(send func(context.Context, *gavelv1.InvocationNotes) error) *Notes
 	return &Notes{send: send, lost: map[string]bool{}}
 }
 
-// consoleKey returns the key for the console of an invocation that begins now.
+// consoleKey returns the key that encrypts a new invocation's console output: the team's key or n.Console.
 func (n *Notes) consoleKey(ctx context.Context) *buildevents.Key {
 	ctx, cancel := context.WithTimeout(ctx, notesTimeout)
 	defer cancel()
@@ -160,7 +161,7 @@ func (n *Notes) Flush() {
 // Cached records that the action cache returned r. The invocation is taken from the request metadata in ctx.
 func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx, n, nil, r) }
 
-// NoteHit is like Notes.Cached, but also takes the request, which names the action.
+// NoteHit is like Notes.Cached, but also records the action's digest, which it takes from the request q.
 func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *repb.ActionResult) {
 	m := assured.MetadataOf(ctx)
 	note := noteOf(gavelv1.InvocationNote_KIND_CACHED, m, r)
@@ -185,8 +186,8 @@ func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
 	}
 }
 
-// whenVerified adds notes once an answer has its verdict: if the results differed, or if a worker's result was rejected. For
-// a provisional answer it waits in the background, and also notes how long the verdict took.
+// whenVerified waits for the verdict on answer a. It adds one note if the runs' results differed, and one if a worker's result was
+// rejected. For a provisional answer it waits in the background, and also notes how long the verdict took.
 func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step uint64) {
 	note := func(final pipeline.Answer) {
 		differs := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, a.Result)
@@ -224,7 +225,7 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step ui
 	}
 }
 
-// answered notes the outcome of an operation after a client has received its answer.
+// answered adds a note with an operation's outcome. It is called after the response was sent to a client.
 func (n *Notes) answered(m *repb.RequestMetadata, op *operation, asked time.Time) {
 	op.mu.Lock()
 	answer, id, runMillis, times, output := op.response, op.Build, op.runMillis, op.times, op.output

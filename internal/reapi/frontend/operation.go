@@ -22,21 +22,21 @@ const (
 	// abandonedAfter is how long an action continues while no client follows it. Bazel reconnects within seconds after a
 	// broken connection.
 	abandonedAfter = 15 * time.Second
-	// aliveEvery is how often a client is told that its action is still under way.
+	// aliveEvery is how often an operation's state is sent again, to show the client that its action is still under way.
 	aliveEvery = 10 * time.Second
 )
 
 var errAbandoned = fmt.Errorf("%w: no client has watched it for %v", pipeline.ErrCancelled, abandonedAfter)
 
-// operation is the execution of one action, which clients follow.
+// operation is one execution of an action. The clients that wait for its result are its followers.
 type operation struct {
 	key
 	cancel context.CancelCauseFunc
 	fresh  bool        // the operation skips the cache
-	hit    atomic.Bool // the result came from the cache; also true if the response says "not cached" because it waited for a build
+	hit    atomic.Bool // the result came from the cache, even if the response says "not cached" because the request waited for a build
 
 	invocation string                    // the invocation whose request started the operation
-	noted      *gavelv1.InvocationAnswer // the answer, for other invocations that share the operation; set before the operation ends
+	noted      *gavelv1.InvocationAnswer // the answer to record for other invocations that share the operation; set before the operation ends
 
 	mu sync.Mutex // guards the fields below
 	pipeline.Progress
@@ -59,7 +59,7 @@ func (op *operation) change(do func()) {
 	op.changed = make(chan struct{})
 }
 
-// advance records the action's stage. It ignores progress that a shift reports after the action has ended.
+// advance records the action's stage. It does nothing once the operation has ended, although the action's shift may still report progress.
 func (op *operation) advance(p pipeline.Progress) {
 	op.change(func() {
 		if op.response == nil {

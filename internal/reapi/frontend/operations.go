@@ -90,8 +90,8 @@ func (s *Server) WaitOperation(ctx context.Context, q *longrunningpb.WaitOperati
 	return last, err
 }
 
-// ListOperations implements Operations. It lists the session's operations by name, in pages of maxListBytes. If the
-// request names an instance, only that instance is listed. A page token is the first name of its page.
+// ListOperations implements Operations. It lists the session's operations, sorted by name, in pages of up to maxListBytes. If the
+// request names an instance, only that instance is listed. A page token is the name of the page's first operation.
 func (s *Server) ListOperations(ctx context.Context, q *longrunningpb.ListOperationsRequest) (*longrunningpb.ListOperationsResponse, error) {
 	session, err := s.admit(ctx)
 	if err != nil {
@@ -124,7 +124,7 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 		return err
 	}
 	raw, err := hex.DecodeString(path.Base(q.ResourceName))
-	// The log of a shift also contains the output of other actions.
+	// A shift's log also contains the output of other actions, so only a session with Owner set may read it.
 	own := func(op *operation) bool { p := op.progress(); return p.Build == [32]byte(raw) && !p.Shared }
 	if err != nil || len(raw) != 32 || !session.Owner && !slices.ContainsFunc(s.ops.inSession(session.ID), own) {
 		return status.Errorf(codes.NotFound, "there is no stream %.100q", q.ResourceName)

@@ -15,10 +15,10 @@ import (
 const (
 	// keptFor is how long clients can still look up an ended operation.
 	keptFor = 5 * time.Minute
-	// maxUnseenBytes limits the memory of operations that ended with no client connected, and await a poll or a reconnect.
+	// maxUnseenBytes limits the memory of operations that ended while no client was connected. Their clients may still poll or reconnect.
 	maxUnseenBytes = 128 << 20
-	// maxSeenBytes limits the memory of the other ended operations. A client asks for one only if the response was lost.
-	// If the operation has been dropped by then, WaitExecution finds the result in the cache or the build on the farm.
+	// maxSeenBytes limits the memory of operations that ended with a client connected. The client asks again only if the response was lost.
+	// If the operation has been dropped by then, WaitExecution finds its result in the cache, or its build on the farm.
 	maxSeenBytes = 8 << 20
 	// operationBytes estimates the memory that an ended operation uses in addition to its encoded response.
 	operationBytes = 3 << 10
@@ -79,7 +79,7 @@ func (t *operations) inSession(session build.ID) (out []*operation) {
 	return out
 }
 
-// end sets an operation's response, and keeps the operation for keptFor. A full list drops its oldest operations.
+// end sets an operation's response, and keeps the operation for the time keptFor. Past the memory limit, the oldest ended ones are dropped.
 func (t *operations) end(op *operation, response *repb.ExecuteResponse) {
 	l, limit := &t.unseen, maxUnseenBytes
 	op.change(func() {

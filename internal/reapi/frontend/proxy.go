@@ -58,7 +58,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 // GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, with remote execution enabled.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
 	out, err := p.offers.GetCapabilities(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
-	if status.Code(err) == codes.Unimplemented { // an older farm lacks this call, so report the capabilities of all versions
+	if status.Code(err) == codes.Unimplemented { // an older farm lacks this call, so report the capabilities that every release has
 		return server.Capabilities(true), nil
 	}
 	if err == nil && out.ExecutionCapabilities != nil {

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// UserHeader tells apart the users of one token, so that they do not share operations. It grants no rights.
+// UserHeader is the gRPC header that identifies a token's user, so that different users do not share operations. It grants no rights.
 const UserHeader = "gavel-user-bin"
 
 // RegisterRelay adds the REAPI services to a gRPC server, and forwards all their calls to the farm with an access token. The

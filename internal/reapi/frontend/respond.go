@@ -22,7 +22,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxRemarksBytes limits the remarks (gavel's own messages about a command) in a response. Its server log has them in full.
+// maxRemarksBytes limits the remarks (gavel's own messages about a command) in a response's message. Its ServerLogs link the full text.
 const maxRemarksBytes = 8 << 10
 
 // notReproducible is the remark for a result that does not reproduce, whether it is new or cached.
@@ -98,10 +98,10 @@ func remarksOn(a pipeline.Answer) string {
 	return text
 }
 
-// wantsRoom reports whether a command's output mentions a full disk. The result affects only a hint.
+// wantsRoom reports whether a command's output mentions a full disk. It is used only to choose a hint for the user.
 func wantsRoom(log []byte) bool { return bytes.Contains(log, []byte("No space left on device")) }
 
-// whereToLook tells the user where to find details of a build or row. Bazel prints the text if the action fails.
+// whereToLook returns a text that tells the user where to find details of a build or row. Bazel prints the text if the action fails.
 func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) string {
 	if id == (build.ID{}) {
 		return ""
@@ -154,7 +154,7 @@ func (s *Server) execute(ctx context.Context, session *Session, a pipeline.Actio
 	return answer, nil
 }
 
-// renameAnswer translates an answer's digests to BLAKE3. It hashes an encrypted stdout or stderr itself, as the farm cannot.
+// renameAnswer has the farm translate an answer's digests to BLAKE3. An encrypted stdout or stderr is hashed here: the farm cannot read it.
 func (s *Server) renameAnswer(ctx context.Context, session *Session, answer *pipeline.Answer) error {
 	own, sealed := proto.CloneOf(answer.Result), [2]*repb.Digest{}
 	for i, d := range []**repb.Digest{&own.StdoutDigest, &own.StderrDigest} {

@@ -38,7 +38,7 @@ func (s *sealedStreams) all() *lru.Cache[cas.Digest, pipeline.Opener] {
 	return s.openers
 }
 
-// read serves a ByteStream read if the requested blob is a known encrypted stream.
+// read serves a ByteStream read if the requested blob is a known encrypted stream. If taken is false, the caller must serve the read.
 func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
 	name, zstd := cas.PlainName(q.ResourceName)
 	resource, err := cas.ParseReadName(name)
@@ -47,7 +47,7 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 		return false, nil
 	}
 	plain, err := open(to.Context())
-	if errors.Is(err, annex.ErrGarbled) { // ask the farm instead: the worker may have claimed the digest of another blob
+	if errors.Is(err, annex.ErrGarbled) { // the worker may have falsely given this stream another blob's digest, so let the farm serve the read
 		s.all().Remove(resource.Digest)
 		return false, nil
 	}

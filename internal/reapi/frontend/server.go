@@ -84,7 +84,7 @@ func (s *Server) Close() {
 	s.onClose()
 }
 
-// Execute implements REAPI. If the action is already running, the client follows that operation; see mayShare.
+// Execute implements REAPI. If the action is already running, the client follows the existing operation where mayShare allows it.
 func (s *Server) Execute(q *repb.ExecuteRequest, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	session, err := s.admit(stream.Context())
 	if err != nil {
@@ -112,7 +112,7 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 	if err != nil {
 		return err
 	}
-	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // do not resume: the action's build on the farm may be another request's
+	if n.apart != "" && s.ops.find(key{session.ID, n}) == nil { // do not resume: this action ran twice, so the farm's build may be the other's
 		return status.Errorf(codes.NotFound, "there is no operation %q any more: execute the action again", q.Name)
 	}
 	return s.attend(session, n, pipeline.Action{Resumed: true}, stream)

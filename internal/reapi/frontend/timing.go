@@ -15,11 +15,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxProduced limits how many output paths and digests are remembered, which is about 15 MB. Old ones can be dropped,
-// because only a recent output can have delayed an action.
+// maxProduced limits how many output paths and digests are remembered, to about 15 MB. Old entries can be dropped,
+// because an action can only have been waiting for a recent output.
 const maxProduced = 1 << 17
 
-// producer is the action that made an output.
+// producer identifies the action that made an output, and says when that action ended.
 type producer struct {
 	step  uint64
 	ended time.Time
@@ -41,8 +41,8 @@ type invocationKey struct {
 	id      string
 }
 
-// record remembers the outputs of an action that was requested at `began`. The result `step` is a new id for the action. The
-// result `after` is the id of the action that made the last input to become ready, or 0. Inputs are matched to outputs by
+// record remembers the outputs of an action that was requested at `began`. It returns a new id for the action as `step`.
+// `after` is the id of the action that made this action's newest input, or 0. Inputs are matched to earlier outputs by
 // path. If no path matches, they are matched by digest, because a test sees its files under other paths.
 func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) (step, after uint64) {
 	base := maphash.Comparable(p.seed, of)

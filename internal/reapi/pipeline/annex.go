@@ -21,11 +21,11 @@ import (
 // digests. Clients written for earlier releases read the inline copies.
 const MaxInlineBytes = 1 << 20
 
-// Opener returns the plain bytes of a stream that the store has only in encrypted form.
+// Opener fetches and decrypts a stream, such as stdout, that the store has only in encrypted form.
 type Opener func(context.Context) ([]byte, error)
 
-// ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result
-// refers to, and all its files. `run` is nil on a farm whose rules have no side outputs.
+// ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result refers to, and
+// the digests of all output files. `run` holds the side outputs, and is nil if the farm's rules have none.
 func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
 	if run != nil && len(m.Outputs) == 0 { // use the side outputs: test reports, or the files written before a timeout
 		m = &build.Manifest{Status: m.Status, ExitCode: m.ExitCode, Signal: m.Signal, Outputs: run.Files}
@@ -62,8 +62,8 @@ func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build
 // addStreams adds the command's stdout and stderr and gavel's remarks to an answer. It returns the digests of the
 // streams that are stored unencrypted.
 //
-// A priced pool stores the streams encrypted. addStreams also stores a plain copy if the coordinators have the key, or
-// if the action cache needs the copy. The cache holds the output of a successful command, up to MaxInlineBytes.
+// A priced pool stores the streams encrypted. addStreams also stores a plain copy if the coordinators have the key, or if the
+// action cache needs the copy. The cache needs a successful command's stdout and stderr if together they fit in MaxInlineBytes.
 func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (stored []cas.Digest, err error) {
 	r, run, room := answer.Result, answer.run, uint64(MaxInlineBytes)
 	forCache := r.ExitCode == 0 && !a.cacheless && run.Stdout.Plain.Size+run.Stderr.Plain.Size <= room

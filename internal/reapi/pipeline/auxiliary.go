@@ -18,11 +18,11 @@ import (
 // unchecked, whatever the verdict.
 type Compared struct {
 	Stdout, Stderr bool // other machines printed the same bytes
-	Reports        bool // the outputs were not compared, because they are test reports or the command hit a limit
+	Reports        bool // the output files were NOT compared, because they are test reports or the command hit a limit
 }
 
-// ComparedOf returns which parts of one result were compared between machines. `all` is the build's streams_compared field,
-// and `row` is the action's number in a shift, or -1.
+// ComparedOf returns which parts of one result were compared between machines. `all` is the build's streams_compared field, which
+// has one byte of flags for each row. `row` is the action's number in a shift, or -1.
 func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compared {
 	var streams byte
 	if row = max(0, row); row < len(all) {
@@ -68,8 +68,7 @@ func described(m *repb.ExecutedActionMetadata) *repb.Platform {
 	return list
 }
 
-// MarkNotReproducible adds a property to the metadata from Describe, saying
-// that the result does not reproduce.
+// MarkNotReproducible sets gavel-reproducible to "false" in a result's auxiliary metadata. Call it after Describe.
 func MarkNotReproducible(m *repb.ExecutedActionMetadata) {
 	list := described(m)
 	list.Properties = append(list.Properties, &repb.Platform_Property{Name: reproducibleProperty, Value: "false"})

@@ -29,8 +29,8 @@ const (
 	directWithin = 500 * time.Millisecond
 )
 
-// batcher submits as many builds as the farm has room for. It combines short actions into one build, called a
-// shift. An action that is built alone is handled as a batch with one row.
+// batcher is the stage that queues actions, and submits as many builds as the farm has room for. It combines short actions into
+// one build, called a shift. An action that is built alone is handled as a batch with one row.
 type batcher struct {
 	next    Executor
 	order   *liveOrder
@@ -54,8 +54,8 @@ type row struct {
 	batch *flight      // nil while the row is queued
 }
 
-// outcome is the result of one build for a row. If the field `again` is not 0, the row must be built again, in a
-// batch of at most that many rows.
+// outcome is what one build gave for one row: an answer, an error, or a request to retry. If the field `again` is not 0, the row
+// must be built again, in a batch of at most that many rows.
 type outcome struct {
 	answer Answer
 	err    error

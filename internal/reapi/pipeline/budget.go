@@ -20,7 +20,7 @@ type budget struct {
 	changed chan struct{} // closed and replaced when credits are released
 }
 
-// hold reserves a build's maximum cost. Call spend once with the actual cost.
+// hold reserves a build's maximum cost. After it succeeds, call spend once with the actual cost.
 func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
 	for {
 		b.mu.Lock()
@@ -51,9 +51,9 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
-// unpaid handles the error err of budget.hold. `most` is the refused build's maximum cost. If too few credits are left even
-// for a typical action, unpaid calls Order.Spent. If the credits suffice for such an action but not for the refused shift,
-// the returned error lets the shift be retried as smaller shifts.
+// unpaid returns the error to report after budget.hold failed with err. `most` is the refused build's maximum cost. If too few credits
+// are left even for a typical action, unpaid calls Order.Spent. If enough are left for a typical action but not for the refused
+// shift, unpaid returns an error that lets the batcher retry with smaller shifts.
 func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
 	f.budget.mu.Lock()
 	left := f.budget.limit - f.budget.spent

@@ -18,13 +18,13 @@ type Cache interface {
 	Keep(ctx context.Context, a Action, r *repb.ActionResult) error
 }
 
-// Unkept is a special exit code that tells Keep not to cache a result, for example because the build failed. Keep then uses
-// the result only to find the build. It compares the build's real result with any results that clients have uploaded for the
+// Unkept is a special exit code that tells Cache.Keep not to cache a result, for example because the command failed. Keep still
+// looks up the build that the result names. It compares that build's result with any results that clients have uploaded for the
 // same action.
 const Unkept = -1
 
-// maxAhead is the most actions that may be running for an action to be uploaded during its cache lookup. When more are
-// running, they will probably share a shift, which is uploaded as a whole.
+// An action is uploaded during its cache lookup only while at most maxAhead actions are running. When more are running, they will
+// probably share a shift, which is uploaded as a whole.
 const maxAhead = 4
 
 // cache answers actions from the action cache, and offers each result to the cache once it has a verdict. If another
@@ -51,8 +51,8 @@ func (c *cache) Execute(ctx context.Context, a Action) (Answer, error) {
 func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 	few := c.running.Add(1) <= maxAhead
 	defer c.running.Add(-1)
-	// Repeat the client's lookup, because it may hit now: an account gets another account's verified result only
-	// after it has uploaded the inputs.
+	// The client has already missed the cache, but a second lookup may hit: an account gets another account's verified result
+	// only after it has uploaded the inputs.
 	if !a.Fresh {
 		if c.far && few {
 			a.ahead = c.next.begin(ctx, a)
@@ -134,7 +134,7 @@ func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
 	}
 	if err := c.results.Keep(ctx, a, answer.Result); err != nil {
 		c.log.Warn("a result could not be stored in the action cache", "action", a.Name, "why", err)
-	} else if answer.earlier { // the lookup records a cache hit, so that gavel confirm checks this build even if it is old
+	} else if answer.earlier { // this lookup records a cache hit, so that gavel confirm checks the resumed build even if it is old
 		_, _ = c.results.Lookup(ctx, a, c.order.requiredChecks())
 	}
 }

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	// claimsEvery is the interval at which changed claims and the claims of waiting requests are sent to the farm.
+	// claimsEvery is the interval between calls that send claims to the farm. A follower's claim is sent in every call, the others when due.
 	claimsEvery = 100 * time.Millisecond
 	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
-	// A follower is a request that waits for the build of an equal action. The follower builds the action itself once that
-	// build has had no worker for the time queuedAtMost. If none of the followed builds has a worker, the shorter limit
-	// stalledAfter applies. queuedAtMost is long, because a busy farm would not start a second build sooner.
+	// A follower is a request that waits for another request's build of an equal action. If that build has had no worker for
+	// queuedAtMost, the follower builds the action itself. The limit is only stalledAfter if no build that this pipeline follows has
+	// had a worker for that long. queuedAtMost is long, because a busy farm would not start a second build any sooner.
 	stalledAfter = 30 * time.Second
 	queuedAtMost = 5 * time.Minute
 )
@@ -50,7 +50,7 @@ type claimer struct {
 
 	mu      sync.Mutex // guards the fields below, and those of all claims
 	open    map[*claim]bool
-	awarded time.Time // the last time that a followed build had a worker
+	awarded time.Time // the last time that any build which this pipeline follows was seen to have a worker
 }
 
 // claim tells the farm that one request is building an action, or is waiting for it.
@@ -61,9 +61,9 @@ type claim struct {
 	stated  bool                // the claim may have reached the farm
 	due     time.Time           // when the claim must be sent again
 	heard   chan struct{}       // signalled after each attempt to send the claim
-	early   bool                // the build's validators may be delayed until workers are idle
+	early   bool                // the request accepts a provisional answer, so its validators may be waiting for idle workers
 	hurried build.ID
-	decided func(wanted bool) // called with each reply after the client has cancelled; see claim.leave
+	decided func(wanted bool) // set once the client has cancelled; each reply calls it with whether another request waits for the build
 }
 
 func newClaimer(to Claims, f *farm, t *tasks) *claimer {
@@ -72,8 +72,8 @@ func newClaimer(to Claims, f *farm, t *tasks) *claimer {
 	return c
 }
 
-// claim creates an action's claim, but does not send it. claim.ask sends it with the cache lookup. Otherwise it is first
-// sent when the action has been building for claims.RenewEvery.
+// claim creates an action's claim, but does not send it. Usually claim.ask sends it with the cache lookup. If ask is not called,
+// the claim is first sent when the action has been building for claims.RenewEvery.
 func (all *claimer) claim(a Action, o assurance.Order) *claim {
 	action := wire.NewHasher("claim").Text(a.Instance).Text(a.Name.String()).Sum()
 	says := &gavelv1.Claim{Ticket: rand.Uint64(), Action: action[:], Stage: gavelv1.Claim_STAGE_ASKS, Pool: o.Pool, Validators: uint32(o.Validators), TestsOnce: o.TestsOnce}
@@ -122,8 +122,8 @@ func (c *claim) advance(p Progress) {
 	}
 }
 
-// follow waits for the request that builds the action. It returns when that request has finished, when this request must
-// build the action, or when the build has been queued too long. A running build is bounded by its own time limits.
+// follow waits while another request builds the action. It returns when the other request has finished, when this request must
+// take over, or when the build has been queued too long. A running build needs no timeout here, because it has its own limits.
 func (c *claim) follow(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,7 +158,8 @@ func (c *claim) build() {
 	c.enter(gavelv1.Claim_STAGE_BUILDS, delay)
 }
 
-// end releases a claim. finished is true if the request has built its action, with or without a result.
+// end releases a claim. finished is true if the request's build has ended, even with an error, and false if the request was
+// cancelled or answered from the cache.
 func (c *claim) end(finished bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,7 +173,7 @@ func (c *claim) end(finished bool) {
 	}
 }
 
-// outlast calls execute, and returns at the latest when ctx ends. If the client has cancelled, the call continues in the
+// outlast runs execute, and returns when execute returns or ctx ends. If the client has cancelled, execute continues in the
 // background for as long as another request waits for the same build.
 func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answer, error)) (Answer, error) {
 	work, stop := context.WithCancelCause(context.WithoutCancel(ctx))

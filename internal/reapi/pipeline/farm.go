@@ -28,9 +28,8 @@ import (
 )
 
 const (
-	// earlyPatience is how long to wait for the early result once the builder has committed. After that the client
-	// must wait for the verdict, so the farm is told to start the rebuilds at once instead of waiting for idle
-	// workers.
+	// earlyPatience is how long to wait for the early result once the builder has committed. If none comes, the client must wait for
+	// the verdict. The farm is then told to start the validators at once, instead of waiting for idle workers.
 	earlyPatience = 2 * time.Second
 	// callsAtOnce limits concurrent submissions, and also concurrent log reads. A coordinator allows 64 concurrent
 	// calls per account. Earlier releases also allow only 64 streams.
@@ -58,7 +57,7 @@ type farm struct {
 	workers func(context.Context) ([]*gavelv1.Worker, error)
 
 	unsettled atomic.Int64                   // the number of submitted builds that still hold credits in escrow
-	own       *lru.Cache[build.ID, struct{}] // this process's newest builds; one is removed if watching or reading it fails
+	own       *lru.Cache[build.ID, struct{}] // this process's newest builds, which resume skips; a build is removed if watching or reading it fails
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
@@ -92,7 +91,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		again = 0
 	}
 	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
-		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // a stopped shift goes to split(), which finds the slow rows
+		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // a stopped shift is no error here: split finds its slow rows later
 			return Answer{}, stoppedError{time.Duration(b.LimitMillis) * time.Millisecond}
 		}
 		err := deliverable(b, order)
@@ -118,7 +117,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	var early Answer
 	b, err := f.await(ctx, a, id)
 	if err == nil && isEarly(b) {
-		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // this result must not be handed out early
+		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // such a result must wait for its verdict
 			a.provisional = false
 			f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
 			b, err = f.await(ctx, a, id)
@@ -154,7 +153,7 @@ func failed(m *build.Manifest) bool { return m.Status != build.StatusExited || m
 func settled(b *gavelv1.Build) bool { return b.State == build.Settled.String() }
 func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pricing.String() }
 
-// await follows a build until it ends, or until it has an early result if a.provisional is set.
+// await watches a build until it ends. If a.provisional is set, await returns as soon as the build has an early result.
 func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build, error) {
 	started, committed := false, false
 	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
@@ -172,7 +171,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	})
 }
 
-// watch returns the first view of a build for which the function `enough` returns true.
+// watch follows a build's state, and returns the first state for which `enough` returns true.
 func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		for b, err := range f.to.WatchBuild(ctx, id) {
@@ -285,7 +284,7 @@ func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (
 	return mayPass(err)
 }
 
-// insist is like sendOnce, but retries in the background. The command must be idempotent.
+// insist is like sendOnce, but retries in the background after a temporary failure. The command must be idempotent.
 func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
 	if !f.sendOnce(rule, kind, payload) {
 		return

@@ -88,7 +88,7 @@ func (p *printed) bytes() []byte {
 // errEnough is returned to stop reading a log when the size limit is reached.
 var errEnough = errors.New("enough")
 
-// read returns a command's output, up to `most` bytes. If `all` is true, it adds the end of the output too. `cut`
+// read returns the first `most` bytes of a command's output. If `all` is true, it appends the tail of a longer output. `cut`
 // is true if part of the log could not be read in time.
 func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text []byte, cut bool) {
 	if l.streams.Acquire(ctx, 1) != nil {
@@ -148,10 +148,9 @@ var (
 	untouched  = []byte("lay in DIR already")
 )
 
-// whyMissing parses a log to find out why declared outputs are missing. The result `refused` is true if the command made an
-// output that the farm does not accept, such as a link that points outside the build. The action must then fail. An output
-// that was not made may be optional, so the client decides whether that matters. The result `rest` is the log without the
-// lines about outputs that were not made.
+// whyMissing parses a log to find out why declared outputs are missing. `refused` is true if the command made an output that the
+// farm does not accept, such as a link that points outside the build. The action must then fail. An output that the command never
+// made is left for the client to judge, because it may be optional. `rest` is the log without the lines about such outputs.
 func whyMissing(log []byte) (refused bool, rest []byte) {
 	var notes [][]byte // the worker's notes to keep, in reverse order
 	for len(log) > 0 {

@@ -18,8 +18,8 @@ import (
 // Note, because the action cache records them itself.
 type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
 
-// begin records an answer in the background, so that the call overlaps with another round trip. The client may get the
-// answer only if wait returns nil. Nothing is recorded if n or a is nil, or if the request has no invocation id.
+// begin records an answer in the background, so that the caller can make another call to the farm meanwhile. The client may get
+// the answer only if wait returns nil. Nothing is recorded if n or a is nil, or if the request has no invocation id.
 func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) (wait func() error) {
 	if n == nil || a == nil || m.GetToolInvocationId() == "" {
 		return func() error { return nil }
@@ -29,14 +29,14 @@ func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.Inv
 	ended := make(chan error, 1)
 	go func() { ended <- n(ctx, m.ToolInvocationId, a) }()
 	return func() error {
-		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // Unimplemented means an earlier release, which keeps no record
+		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // Unimplemented: an older farm, which keeps no record
 			return status.Errorf(codes.Unavailable, "the result cannot be recorded for gavel confirm: %s", status.Convert(err).Message())
 		}
 		return nil
 	}
 }
 
-// NoteShared records that a request shares the answer of another request. Get the argument `a` from Answer.Noted.
+// NoteShared records answer a for m's invocation, when its request got the answer of another request. Get a from Answer.Noted.
 func (p *Pipeline) NoteShared(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) error {
 	return p.note.begin(ctx, m, a)()
 }

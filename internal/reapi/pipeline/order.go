@@ -77,8 +77,8 @@ func (s *liveOrder) requiredChecks() assurance.Order {
 	return o
 }
 
-// orderNow returns the checks that an earlier build of the action must pass. They are s.requiredChecks, plus the pool's
-// current tools, which may have changed since that build.
+// orderNow returns the checks that an earlier build of the action must pass. Beyond s.requiredChecks, the build must have used the
+// pool's current tools, which may have changed since it ran.
 func (s *liveOrder) orderNow(a Action) assurance.Order {
 	o := s.requiredChecks().For(a.isTest(), a.Place.Pool, a.Place.Kind)
 	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()
@@ -98,8 +98,8 @@ func (s *liveOrder) givesEarly() bool {
 	return s.lastInfo().Early && private(pool)
 }
 
-// capacity returns the pool's number of slots, and how many runs each build needs. Farms on earlier releases do
-// not report slots, so the number of workers is used instead.
+// capacity returns the pool's number of slots, and the runs that each build needs: the builder's and its validators'. Farms on
+// earlier releases do not report slots, so the number of workers is used instead.
 func (s *liveOrder) capacity() batch.Capacity {
 	t, pool := s.defaultTerms()
 	return batch.Capacity{Slots: int(max(pool.GetSlots(), pool.GetWorkers())), Runs: 1 + int(uint64(t.Validators)*uint64(t.SamplePPM)/draw.PPM)}

@@ -1,4 +1,4 @@
-// Package pipeline executes the actions of one order. Each stage is an [Executor] around the next:
+// Package pipeline executes the actions of one [Order]. Each stage is an [Executor] that wraps the next:
 //
 //	cache( translate( provisional( resume( batch( farm )))))
 //
@@ -51,7 +51,7 @@ type Action struct {
 
 	*Prepared
 	provisional bool                      // an answer before the verdict is acceptable
-	verified    bool                      // always rebuild the action, whatever the order's sampling rate
+	verified    bool                      // validators must check the action, whatever the order's sampling rate
 	tests       bool                      // the action is a shift of tests
 	given       *Given                    // a provisional answer that an earlier process gave to the client
 	builder     build.ID                  // the worker that gave a direct answer, or zero
@@ -81,7 +81,7 @@ func (a Action) report(p Progress) {
 // Answer is the result of an action.
 type Answer struct {
 	Result    *repb.ActionResult
-	Cached    bool // if true, only Result and Followed are set
+	Cached    bool // the result came from the action cache; then only Result and Followed are set
 	Followed  bool // this request waited while another request built the action
 	Of        *Prepared
 	Assurance assurance.Assurance
@@ -107,7 +107,7 @@ type Answer struct {
 	direct  *Given // set instead of Build for a direct answer
 	earlier bool   // another process submitted the build
 
-	early *gavelv1.InvocationAnswer // the value that Noted returns for a provisional answer, or nil
+	early *gavelv1.InvocationAnswer // a provisional answer's entry in the invocation's record, which Noted returns; otherwise nil
 }
 
 // Order holds the terms and limits for all actions of a pipeline.
@@ -121,7 +121,7 @@ type Order struct {
 	Alone       bool             // build each action alone, never in a shift
 	Provisional bool             // accept answers before the verdict, if the pool gives them
 	TestsOnce   bool             // do not have validators rerun tests
-	// Validators, unless nil, returns the number of validators for an action whose platform names a pool or a kind.
+	// Validators, unless nil, returns the number of validators for an action whose platform asks for a pool or a worker kind.
 	// `domains` counts the independent operators or machines that can build the action.
 	Validators func(domains uint32) uint32
 	// Spent, unless nil, is called when a build is refused because too little of Total is left for a typical build.
@@ -153,9 +153,9 @@ type Config struct {
 	OwnKey bool
 	// Far is true if calls to the farm go over the network. An action is then uploaded during its cache lookup.
 	Far bool
-	// Recent lists the order's newest builds, newest first. The list must include every recent build whose submission
-	// the farm has accepted. Each has its id, state, action, times of submission and settlement, and whether it was
-	// delivered. It also has its pool and terms, except on a farm of an earlier release.
+	// Recent lists the order's newest builds, newest first. The list must include every recent build whose submission the farm has
+	// accepted. Each entry has the build's id, state, action, submission and settlement times, and whether it was delivered. An entry
+	// also has the pool and terms, unless the farm runs an earlier release.
 	Recent func(context.Context) ([]*gavelv1.Build, error)
 	// RecentHere, unless nil, is like Recent, but reads only local state. It may miss the newest builds.
 	RecentHere func() []*gavelv1.Build

@@ -15,9 +15,9 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// outputWeight is how many inputs one output counts as when a shift's size is measured. A shift may have only a fifth as
-// many result entries as input entries. With this weight, an action with very many outputs gets its own shift, so it cannot
-// make other actions fail.
+// outputWeight is the number of inputs that one output counts as in a shift's size. It is 5 because a shift's limit on result
+// entries is a fifth of its limit on input entries. So an action with very many outputs gets its own shift, and cannot make
+// other actions fail.
 const outputWeight = 5
 
 // Prepared is a client's action after translation to the farm's form.
@@ -56,7 +56,7 @@ func Prepare(ctx context.Context, from cas.Fetcher, on platform.Farm, raw, comma
 	return p, err
 }
 
-// PrepareAsReleased is Prepare with the behaviour of releases up to c4bcb39.
+// PrepareAsReleased is like Prepare, but translates the action as releases up to commit c4bcb39 did.
 func PrepareAsReleased(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
 	a, err := action.Foreign(raw, command)
 	if err != nil {
@@ -65,7 +65,7 @@ func PrepareAsReleased(ctx context.Context, from cas.Fetcher, raw, command []byt
 	return withInputs(ctx, from, a, raw)
 }
 
-// withInputs reads the inputs of a translated action. raw is the client's encoded action.
+// withInputs loads a translated action's input tree, and adds the outputs' parent directories. raw is the client's encoded action.
 func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []byte) (*Prepared, error) {
 	inputs, err := tree.Load(ctx, from, a.InputRoot, tree.Limits{})
 	if err != nil {
@@ -74,7 +74,7 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 	if what := inputs.Unusual(); what != "" && !a.Annexed {
 		return nil, fmt.Errorf("%w: the inputs have %s; %s", action.ErrMalformed, what, action.NeedsRules9)
 	}
-	// A missing working directory is added if the command has outputs.
+	// The working directory may be missing only if the command has outputs. It is then added below.
 	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
 		return nil, fmt.Errorf("%w: the working directory %q is not a directory in the input root", action.ErrMalformed, a.WorkDir)
 	}

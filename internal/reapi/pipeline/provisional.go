@@ -40,8 +40,8 @@ const (
 	opinionPause = time.Second
 )
 
-// Given is an answer that a client received before its verdict. An early answer is the result that a build's builder
-// has committed to. A direct answer is a result that a worker signed before the action was submitted to the farm.
+// Given is a provisional answer: one that a client received before its verdict. It is either early or direct. An early answer is the
+// result that a builder has committed to. A direct answer is a result that a worker signed before the action was submitted to the farm.
 type Given struct {
 	Record   uint64     // the answer's number in the Record
 	Client   cas.Digest // the digest of the client's action
@@ -57,13 +57,12 @@ type Given struct {
 	Run        *annex.Run    // the side outputs, or nil; not saved in the Record, but their blobs are in the store
 }
 
-// Outcome is the farm's finding about a provisional answer.
+// Outcome says whether a provisional answer turned out to be right.
 type Outcome struct {
 	// Held is true if the answer stands: either the farm got the same result, or the action gives a different result each
 	// time. It is false if the answer was refuted or could not be confirmed.
 	Held bool
-	// Build is the build that ran the action, or nil if the farm could not build
-	// it. Row is the action's number in that build, or -1.
+	// Build is the build that checked the answer, or nil if none could. Row is the action's number in that build, or -1.
 	Build *gavelv1.Build
 	Row   int
 }
@@ -102,7 +101,7 @@ type provisional struct {
 	log    *slog.Logger
 
 	open    atomic.Int64
-	refuted *lru.Cache[cas.Digest, build.ID] // maps each wrong output file that a client received to its build
+	refuted *lru.Cache[cas.Digest, build.ID] // digest of a wrong output file that a client received → the build to name in the error
 }
 
 // Execute implements Executor.
@@ -177,7 +176,7 @@ func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *A
 	noted := p.note.begin(ctx, a.Metadata, early)
 	err := p.record.Open(ctx, g)
 	if unnoted := noted(); err == nil && unnoted != nil {
-		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // close the record, because the client never gets this answer
+		err = errors.Join(unnoted, p.record.Close(g, Outcome{Held: true})) // close the entry again, because the client never gets this answer
 	}
 	if err == nil {
 		answer.early = early
@@ -187,7 +186,7 @@ func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *A
 	return err == nil
 }
 
-// give returns a recorded answer, and starts to confirm it in the background.
+// give returns a provisional answer with its Final function set, and starts to confirm it in the background. It must already be recorded.
 func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 	a.provisional, a.Progress = false, nil
 	first := answer.Final
@@ -205,8 +204,8 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 	return answer
 }
 
-// confirm returns the final answer and closes the record. If the pipeline stops first, the record stays open for
-// the next process.
+// confirm checks the provisional answer g, closes its entry in the Record, and returns the final answer. If the pipeline stops
+// first, the entry stays open for the next process.
 func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswer, first func() (Answer, error)) (Answer, error) {
 	final, against, err := p.judge(a, g, first)
 	switch {
@@ -226,7 +225,7 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 	}
 	p.tasks.run(func() {
 		p.noteJudged(a, early, against, !final.Refuted)
-		<-a.kept // wait until the result is offered to the cache: gavel confirm returns when the record closes, and a build after that expects a cache hit
+		<-a.kept // offer the result to the cache first: gavel confirm returns once the entry closes, and the user's next build expects a cache hit
 		if lost := p.record.Close(g, Outcome{Held: err == nil && !final.Refuted, Build: against.Build, Row: against.Row}); lost != nil {
 			p.log.Warn("the verdict of an answer could not be recorded, so the answer will be checked again after the next start", "action", a.Name, "why", lost)
 		}
@@ -234,9 +233,9 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 	return final, err
 }
 
-// judge rebuilds an action until it is known whether the provisional answer was right. An early answer is
-// refuted if the verdict of its own build contradicts it. Otherwise an answer is refuted only if two verified
-// builds contradict it and agree with each other. `against` is the first of those builds.
+// judge rebuilds an action until it is known whether the provisional answer g was right. An early answer is refuted if the
+// verdict of its own build contradicts it. Otherwise an answer is refuted only if two verified builds contradict it and agree with
+// each other. If g is refuted, `against` is the first verified build that contradicted it.
 func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (final, against Answer, err error) {
 	a.Fresh, a.Resumed, a.verified = true, false, true
 	final, err = first()
@@ -252,7 +251,7 @@ func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (f
 		case err != nil:
 			wait = time.Duration(failures) * confirmPause
 			failures++
-		case build.ID(final.Build.Id) == g.Build: // the build's own verdict has outvoted the builder
+		case build.ID(final.Build.Id) == g.Build: // this is the early answer's own build, and its verdict went against the builder
 			final.Refuted = true
 			return final, final, nil
 		case against.Build == nil:

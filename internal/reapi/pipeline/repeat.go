@@ -8,8 +8,8 @@ import (
 	"gavel/cas/tree"
 )
 
-// Repeat builds one of the farm's actions again and waits for its verdict. It ignores the cache and all earlier
-// builds. The action's inputs must be in the store. An empty pool means the order's pool. The answer has no Result.
+// Repeat builds an action again and waits for its verdict. raw and command are already in the farm's form, and the inputs must be in
+// the store. Repeat ignores the cache and all earlier builds. An empty pool means the order's pool. The answer has no Result.
 func (p *Pipeline) Repeat(ctx context.Context, raw, command []byte, pool string) (Answer, error) {
 	p.tasks.active.Add(1)
 	defer p.tasks.active.Add(-1)

@@ -23,20 +23,20 @@ import (
 const (
 	// MaxRecent is how many of an order's newest builds are searched for a build to resume.
 	MaxRecent = 500
-	// tailMillis is how long before the order's last submission a build may have settled and still be resumed. Settled
-	// builds are resumed because a process can die before it caches its last results.
+	// A settled build can be resumed if it settled at most tailMillis before the order's last submission, or later. Settled builds
+	// are resumed because a process can die before it caches its last results.
 	tailMillis = 2 * 60_000
-	// runningFor is how long a build counts as running after a list of builds showed it as running. During that time, a
-	// request for the same action is treated as resuming the build.
+	// runningFor is how long a build that the farm listed as running is assumed to be still running. During that time, a request for
+	// the same action is treated as resuming the build.
 	runningFor = 5 * time.Minute
 	// readsAtOnce is the maximum number of builds whose actions are read concurrently.
 	readsAtOnce = 16
 )
 
-// resume is the stage that reuses a build which another process has submitted under the same order. So the account does
-// not pay for an action twice. The stage fetches the list of those builds in three cases: for the first action, when a
-// client resumes an execution that this process does not know, and after the farm was unreachable. In a coordinator it
-// also reads the list every InfoFor, because a load balancer may move clients between coordinators at any time.
+// resume is the stage that reuses a build which another process has submitted under the same order, so that the account does not
+// pay for an action twice. The stage fetches the list of such builds in three cases: for the first action, when a client resumes an
+// execution that this process does not know, and after the farm was unreachable. In a coordinator the stage also rereads the list
+// from local state every InfoFor, because a load balancer may move clients between coordinators at any time.
 type resume struct {
 	next       Executor
 	farm       *farm
@@ -50,14 +50,14 @@ type resume struct {
 	fetched time.Time           // when the last call of r.recent began
 	listed  time.Time           // when the list was last read, from r.recent or r.recentHere
 	builds  map[build.ID]*earlierBuild
-	rows    map[build.ID]*earlierAction // by action digest; each entry belongs to the action's newest build
+	rows    map[build.ID]*earlierAction // by action digest; if several builds have the action, the newest is kept
 }
 
 // earlierBuild is a build that another process has submitted.
 type earlierBuild struct {
 	id      build.ID
 	terms   *build.Terms // if the farm runs an earlier release, only the pool is set
-	whole   bool         // all terms are known
+	whole   bool         // the field `terms` is complete
 	running bool         // the last list showed the build as running; resume.turn guards this field
 	actions []*earlierAction
 	all     func() ([]outcome, error) // waits for the answers of all actions in the build
@@ -68,7 +68,7 @@ type earlierAction struct {
 	*earlierBuild
 	sum  build.ID
 	row  int         // -1 if the action was built alone
-	used atomic.Bool // the answer must not be given to another client
+	used atomic.Bool // a client has taken this answer, so no other client may get it
 }
 
 // Execute implements Executor.
@@ -121,13 +121,13 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 	}
 	running := e.running && time.Since(r.listed) < runningFor
 	switch {
-	case a.cacheless: // a do_not_cache build is never shared; if it has ended, it may belong to an earlier request
+	case a.cacheless: // a do_not_cache build is never shared: resume it only while it runs, because an ended one may be an earlier request's
 		if own = a.Resumed && running && !e.used.Swap(true); !own {
 			return nil, false, nil
 		}
 	case a.Resumed:
 		own = true
-	default: // a client that repeats a test wants a new run, not the old result
+	default: // a running build counts as the client's own, but not for a test, a forced check or a direct answer: those need a new run
 		own = running && !a.Action.Test && !a.verified && a.builder == build.ID{}
 	}
 	if a.Fresh && !own {
@@ -162,7 +162,7 @@ func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
 	return err
 }
 
-// take records the actions of the listed builds that are running or have just settled.
+// take replaces r.builds and r.rows from the list. It keeps other processes' builds that are running or were recently delivered.
 func (r *resume) take(ctx context.Context, list []*gavelv1.Build) error {
 	var last int64
 	for _, b := range list {

@@ -19,7 +19,7 @@ func poolNamed(info *gavelv1.InfoResponse, name string) *gavelv1.Pool {
 
 func private(p *gavelv1.Pool) bool { return p.GetLane() == build.LaneHouse.String() }
 
-// route changes t to use the pool and kind that an action's platform asks for. The price and the budget never rise.
+// route changes the terms t to use the pool and worker kind that an action's platform asks for. The price and the budget never rise.
 // An order for a private pool is never routed to a pool with prices, because strangers could read the inputs.
 func (o *Order) route(info *gavelv1.InfoResponse, t *build.Terms, at action.Place) error {
 	from := poolNamed(info, t.Pool)

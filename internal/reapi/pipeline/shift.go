@@ -18,7 +18,7 @@ func groupOf(a Action, limits build.Size) string {
 
 func (a Action) isTest() bool { return a.tests || a.Action.Test }
 
-// inShift returns the number of rows in the shift to submit. It returns 0 for a single action that needs no shift. An action
+// inShift returns len(rows) if the rows are submitted as a shift, and 0 if the only row is submitted as a plain action. An action
 // that got a direct answer always needs a shift, even if it is the only row.
 func inShift(rows []*row) int {
 	if len(rows) == 1 && rows[0].builder == (build.ID{}) {

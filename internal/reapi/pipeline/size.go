@@ -11,9 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// unknownTakes is the run time that is assumed for a kind of action that has never run. The value is low because most
-// actions are short. A low guess does not underpay the builder in a rate pool: validators rebuild a build with a guessed
-// time, unless its sampling rate is 0, and the builder is then paid for the actual time.
+// unknownTakes is the run time that is assumed for a kind of action that has never run. The value is low because most actions are
+// short. A low guess does not underpay the builder in a rate pool. A build whose time was guessed gets validators, unless its
+// sampling rate is 0, and its builder is then paid for the actual time.
 const unknownTakes = time.Second
 
 // stoppedError says that a rate pool stopped a build after the given time.
@@ -42,9 +42,9 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 	return sizing.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
 }
 
-// learnTimes records how long the rows of a build ran. The side outputs have each row's time, including the sandbox
-// overhead. The builder's result has the total time without that overhead, and a pool pays for this total. The builder
-// reports both numbers and could lie, so learnTimes corrects them with the validators' times. The caller holds b.mu.
+// learnTimes adds the run times of a build's rows to b.means. The side outputs have each row's time, including the sandbox overhead.
+// The builder's result has the total time without that overhead, and a pool pays for this total. So each row's time is scaled to the
+// total. The builder reports both numbers and could lie, so the validators' times correct them. The caller holds b.mu.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
 	var all, ran float64
@@ -53,7 +53,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 			all, ran = all+t, ran+1
 		}
 	}
-	if ran == 0 { // no times are known; if the farm's rules have no side outputs, they need no time estimates either
+	if ran == 0 { // no times are known; rules that lack side outputs do not use time estimates anyway
 		return
 	}
 	own := all
@@ -70,7 +70,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	weight := own / commands * b.means.Weigh(whole.Build.Winner, time.Duration(own)*time.Millisecond, time.Duration(othersRan(whole.Build))*time.Millisecond)
 	for i, r := range rows {
 		run := out[i].answer.run
-		if whole.Build.Status == sizing.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // the row has no answer, but ran to its end
+		if whole.Build.Status == sizing.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // the row finished before the shift was stopped
 			run = &whole.runs[i]
 		}
 		if run != nil && run.TookMillis > 0 {
@@ -133,9 +133,8 @@ func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing
 	}
 }
 
-// limitsOf returns an action's size if the action runs in a rate pool, and the zero size otherwise. Only actions
-// of equal size may share a shift, because a rate pool charges each row for the cores and memory of the largest
-// row.
+// limitsOf returns an action's declared size if the action runs in a rate pool, and the zero size otherwise. Only actions of equal
+// size may share a shift, because a rate pool charges each row for the cores and memory of the largest row.
 func (s *liveOrder) limitsOf(a Action) (size build.Size) {
 	_, pool := s.defaultTerms()
 	if a.Place.Pool != "" {

@@ -57,7 +57,7 @@ func (a Answer) source() string {
 	return WorkerOf([32]byte(a.Build.Id))
 }
 
-// Took returns how long the builder ran the answer's build, at least a millisecond.
+// Took returns how long the builder ran, and at least a millisecond. For a row, that is the time of the whole shift.
 func (a Answer) Took() time.Duration {
 	millis := a.Build.RunMillis
 	if isEarly(a.Build) {

@@ -11,9 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// split divides the answer of a shift among its rows. The argument `rows` is 0 for a single action. A row is retried alone
-// if it hit a limit or its result is not checked well enough. If a limit ended the whole shift, the side outputs say which
-// row hit the limit. Without side outputs, the last row in the log is blamed. If no row can be blamed, all rows are retried
+// split divides the answer of a shift among its rows. `rows` is the number of rows, or 0 for an action that was built alone. A row
+// is retried alone if it hit a limit or its result is not checked well enough. If a limit ended the whole shift, the side outputs say
+// which row hit the limit. Without side outputs, the last row in the log is blamed. If no row can be blamed, all rows are retried
 // in smaller shifts.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
@@ -63,7 +63,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 	return out
 }
 
-// rowLogs returns the rows of a shift that have run, by number. `last` is the row that may have ended the shift, or -1.
+// rowLogs maps the number of each row that ran to its log and run time. `last` is the row that may have ended the shift, or -1.
 func (a Answer) rowLogs() (ran map[int]action.RowLog, last int) {
 	if a.runs == nil {
 		return action.ReadRowLogs(a.log)

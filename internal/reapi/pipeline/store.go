@@ -53,8 +53,8 @@ type UserBlobs interface {
 	Share(ctx context.Context, ds []cas.Digest) error
 }
 
-// blobs is a Store that remembers the directories that it has fetched, because the input trees of one invocation
-// share most of them.
+// blobs is a Store that caches the directory listings that it fetches, because the input trees of one invocation share most of
+// their directories.
 type blobs struct {
 	Store
 	known *held.Blobs
@@ -65,7 +65,7 @@ func (b *blobs) Tree(root cas.Digest) cas.Fetcher {
 	return b.known.Before(remembering{held.ForTree(b.Store, root), b.known})
 }
 
-// remembering is a fetcher that keeps each blob that it fetches.
+// remembering is a fetcher that adds each fetched blob to the cache `in`.
 type remembering struct {
 	from cas.Fetcher
 	in   *held.Blobs

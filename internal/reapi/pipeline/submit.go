@@ -22,10 +22,10 @@ const (
 	// workersPatience is how long an action waits if too few workers are available. Workers may be only briefly
 	// disconnected from their coordinators. If they are still absent then, the client gets UNAVAILABLE.
 	workersPatience = 5 * time.Second
-	// submitTimeout is the timeout for a submission. A submission continues when its client
-	// disconnects, because otherwise nobody would know which build to cancel.
+	// submitTimeout is the timeout for a submission. A client's disconnect does not interrupt a submission, because the build's id
+	// would be lost, and nobody could cancel the build.
 	submitTimeout = 2 * time.Minute
-	// storedFor is how long blobs uploaded before the submission are assumed to be present. The store may evict them later.
+	// storedFor is how long blobs that were uploaded ahead of a submission are assumed to stay in the store. Later they are uploaded again.
 	storedFor = time.Second
 )
 
@@ -79,7 +79,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			return terms, id, err
 		case refused.Code == build.CodeBusy, refused.Code == build.CodeNotReady:
 		case refused.Code == build.CodeFunds && (hope || f.unsettled.Load() > 0): // other builds will return the unspent part of their escrow
-			hope = f.unsettled.Load() > 0 // when all builds have settled, retry only once more, because a receipt or a settlement may still be in transit
+			hope = f.unsettled.Load() > 0 // once no build is unsettled, retry one last time: a receipt or a settlement may still be in transit
 		case refused.Code == build.CodeFunds:
 			return nil, id, orderError{refusedError{refused.Detail}}
 		case refused.Code == build.CodeRefused && f.repriced(ctx, known, terms.Pool):
@@ -98,7 +98,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 	}
 }
 
-// repriced reports whether the pool's rules now differ from those in `known`, because the admin has changed them.
+// repriced reports whether the admin has changed the pool's rules since the Info `known` was fetched.
 func (f *farm) repriced(ctx context.Context, known *gavelv1.InfoResponse, pool string) bool {
 	info, err := f.to.Info(ctx)
 	return err == nil && !slices.Equal(poolNamed(info, pool).GetRules(), poolNamed(known, pool).GetRules())
