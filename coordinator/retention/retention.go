@@ -29,7 +29,7 @@ type Config struct {
 	// Dir holds a lock file. All sweepers of one store share the directory.
 	Dir   string
 	Store Store
-	// Also, unless nil, removes other data that has been unused since the given time.
+	// Also is an optional callback that each sweep calls. It removes data other than blobs that was last used before the given time.
 	Also func(ctx context.Context, before time.Time) error
 	// Needed lists the hashes of the blobs that must stay. The list must reflect every farm command that was acknowledged
 	// before the call.
@@ -53,11 +53,11 @@ func New(c Config) (*Sweeper, error) {
 	return &Sweeper{c}, nil
 }
 
-// UseEvery returns how often the store must record that a blob is used.
+// UseEvery returns the interval at which the store must renew the last-use time of a blob that is in use.
 func UseEvery(retain time.Duration) time.Duration { return min(seldom, retain/usesPerRetain) }
 
-// Repeat calls sweep periodically until ctx ends. retain returns the current retention period; 0 means forever. The
-// first sweep comes after a pause, because a node that starts has more urgent work.
+// Repeat calls sweep periodically until ctx ends. The callback retain returns the current retention period, or 0 for forever.
+// Repeat pauses before the first sweep too, because a node that has just started has more urgent work.
 func Repeat(ctx context.Context, log *slog.Logger, retain func() time.Duration, sweep func(context.Context) (blobs int, bytes int64, err error)) {
 	for retry.Pause(ctx, min(seldom, cmp.Or(retain(), Default)/sweepsPerRetain)) {
 		if blobs, bytes, err := sweep(ctx); err != nil && ctx.Err() == nil {

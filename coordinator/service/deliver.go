@@ -22,7 +22,7 @@ import (
 
 var errOtherWorker = status.Error(codes.PermissionDenied, "the assignment belongs to another worker")
 
-// Manifest reads and decodes a manifest with the rights of an account.
+// Manifest reads and decodes the manifest with digest d. It fails if the account may not read that blob.
 func (b *Blobs) Manifest(ctx context.Context, account build.ID, d cas.Digest) (*build.Manifest, error) {
 	return readManifest(ctx, b.View(account), d)
 }
@@ -39,10 +39,10 @@ func readManifest(ctx context.Context, from cas.Store, d cas.Digest) (*build.Man
 	return &m, nil
 }
 
-// Stored checks that the outputs of a revealed attempt are in the store, and that the attempt's worker uploaded all of them.
-// Otherwise a worker could expose another account's blob by listing that blob's digest as an output. Stored then copies the
-// blobs of the attempt's statement to the kept store, and lets the requester read the outputs. A crash during the call may
-// leave some outputs readable. That is harmless, because the requester may read them after the verdict anyway.
+// Stored checks that the worker of a revealed attempt has itself uploaded all of the attempt's outputs. Without this check, a worker
+// could expose another account's blob by listing its digest as an output. Stored then lets the requester read the outputs, and copies
+// the blobs that the build's attestation needs to the long-term store (Kept). A crash during the call may leave only some outputs
+// readable. That is harmless, because the requester may read them after the verdict anyway.
 func (b *Blobs) Stored(ctx context.Context, of *build.Build, attempt int) error {
 	return b.stored(ctx, of, attempt, func(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 		closed, err := b.accounts.Unreadable(ctx, account, ds) // usually none, because Deliver has already granted all outputs
@@ -79,8 +79,8 @@ func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant 
 	return cmp.Or(<-kept, err)
 }
 
-// checkedRows returns the rows of a shift and their results, or an error if the opening's row digests do not match
-// them. If the whole shift failed, each row gets a result which says that the row was stopped at a resource limit.
+// checkedRows returns the rows of a shift and their results. It fails if they do not match the row digests that the worker revealed in o.
+// If the whole shift failed, each row gets a result which says that the row was stopped at a resource limit.
 func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker build.ID, o *build.Opening, m *build.Manifest) ([]*action.Action, []*build.Manifest, error) {
 	rows, err := shift.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) })
 	if err != nil {
@@ -110,11 +110,11 @@ func (e *missingError) Error() string {
 
 type uploadedResult struct {
 	manifest *build.Manifest
-	annex    *annex.Annex // nil if there is none
-	blobs    []cas.Digest // the manifest, the side outputs, and all blobs that they list
+	annex    *annex.Annex // the list of side outputs; nil if there are none
+	blobs    []cas.Digest // the digests of the manifest, of the annex, and of all blobs that these two list
 }
 
-// uploaded returns a worker's revealed result, if the worker has uploaded all of its blobs.
+// uploaded reads the result that a worker revealed in o. It fails unless that worker has uploaded all of the result's blobs.
 func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening) (u *uploadedResult, err error) {
 	digest := manifestDigest(&o.Summary)
 	u = new(uploadedResult)
@@ -143,9 +143,9 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 	return u, nil
 }
 
-// Deliver stores the outputs of an assignment, or checks that they are uploaded. It returns when enough coordinators
-// have signed that the outputs are stored. If the request has a manifest and some outputs are missing, the answer is
-// "not stored". The worker then uploads them and calls again. The call is safe to repeat.
+// Deliver accepts the outputs of an assignment, which are in the request or were uploaded before. It returns when enough coordinators
+// have signed that the outputs are stored. If the request carries the manifest and some outputs are missing, the answer has Stored
+// false. The worker then uploads those outputs and calls again. The call is safe to repeat.
 func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gavelv1.DeliverResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
@@ -175,7 +175,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 	}
 	inline := len(in.Manifest) > 0
 	if o := &b.Attempts[attempt].Opening; inline {
-		// A revealed result is not enough, because every validator has one. The farm must have asked this worker for the outputs.
+		// Every validator has revealed a result, so that alone gives no right to upload. The farm must have asked this worker for the outputs.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
 			return !slices.ContainsFunc(asked, func(u awaited) bool { return u.listing == l })
@@ -186,8 +186,8 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 			return nil, err
 		}
 	}
-	// Check here first, so that the worker gets a clear error if it has not uploaded everything. Grant all outputs, even
-	// those that the requester can already read, because that renews the old grants.
+	// Check the outputs before collecting signatures, so that the worker gets a clear error if its upload is incomplete. Grant the
+	// requester access to all outputs, even those that it can already read, because granting again renews an old grant.
 	if err = s.Blobs.stored(ctx, b, attempt, s.Blobs.accounts.Grant); err == nil {
 		_, err = s.Blobs.Check(ctx, b, attempt)
 	}

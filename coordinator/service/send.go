@@ -63,9 +63,9 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 	return receipt, nil
 }
 
-// enterFor counts a command against its sender's limit of concurrent calls. A coordinator also sends submissions and
-// cancellations for clients that use a token. Each token's standing order has its own limit for those, so that one client
-// cannot use up the coordinator's limit and block the others.
+// enterFor counts a command against its sender's limit of concurrent calls. There is one exception: a submission or cancellation that
+// a coordinator sends for a client with a token counts against the token's standing order. Otherwise one such client could use up the
+// coordinator's limit and block the others.
 func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	var by build.ID
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -83,10 +83,10 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	return s.enter(s.pending, by)
 }
 
-// maxLag is how far this node's farm time may lag behind the farm time that a command's sender got from another node.
+// maxLag is the tolerance for a command's expiry. The sender may have got the farm time from a node that is this far ahead of this node.
 const maxLag = time.Hour
 
-// precheck refuses malformed commands that Apply would refuse, so that they never reach the Raft log.
+// precheck refuses a malformed, expired or wrongly signed command, so that it never reaches the Raft log. Apply would refuse it too.
 func (s *Server) precheck(m *build.Command) build.Outcome {
 	if m.Version != build.Version || !m.Type.Signed() || m.Type == build.TypeRecover { // a recovery command is never sent: it is written to disk while the node is stopped
 		return build.Refuse(build.CodeMalformed, "participants may not send a command of type %s with version %d", m.Type, m.Version)
@@ -121,7 +121,7 @@ func (s *Server) propose(ctx context.Context, m *build.Command) (build.Outcome, 
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	for {
-		var commands []build.Command // empty for a barrier
+		var commands []build.Command // stays empty if m is nil: an empty proposal only waits for earlier entries
 		if m != nil {
 			commands = []build.Command{*m}
 		}

@@ -15,8 +15,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Work sends a worker the full list of its duties, at once and after every change. A change during a send goes into the
-// next message. The first message that lists an assignment also carries the assignment's inputs.
+// Work streams the full list of a worker's duties to that worker: first at once, and then after every change. A change during a send
+// goes into the next message. With in.TakesInputs, the first message that starts an assignment also carries inputs that the worker may lack.
 func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer[gavelv1.Assignments]) error {
 	ctx := stream.Context()
 	worker, leave, err := s.admit(ctx, s.streams)
@@ -39,7 +39,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
 			now.Standing = s.Standings.Of(st, worker, last.GetStanding().GetIndex())
 			unwritten := s.Clock.UnwrittenMillis(st)
-			for _, l := range now.Leases { // FarmMillis must never go back, so shorten the deadline by the time that Raft has not recorded yet
+			for _, l := range now.Leases { // FarmMillis omits time that Raft has not recorded. It must never go back, so shorten the deadline instead
 				l.LeaseUntilMillis -= unwritten
 			}
 			if in.TakesInputs {
@@ -76,7 +76,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 	}
 }
 
-// newActions returns the actions of the assignments that the worker must begin and that are new since the list `last`.
+// newActions returns the actions that the list `now` tells the worker to begin, except those that the previous list `last` already did.
 func newActions(st *raftfsm.State, last, now *gavelv1.Assignments) (out []assignedAction) {
 	told := map[string]bool{}
 	for _, l := range last.GetLeases() {
@@ -110,8 +110,8 @@ func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
 	return c
 }
 
-// assignments converts State.Assignments to its gRPC message. All validations except rechecks look the same in the
-// message, because a worker must not know whether it is a first-round validator or a panel member.
+// assignments converts State.Assignments to its gRPC message. The message hides whether the worker is a first-round validator or a
+// panel member, because the worker must not know that. Only a recheck can be told from other validations.
 func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
@@ -169,7 +169,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	return out
 }
 
-// addSize derives limits and times from a build's declared size, and adds them to an assignment.
+// addSize adds the build's declared size and time limit to an assignment in a rate pool. An auction's winner gets only the declared duration.
 func addSize(st *raftfsm.State, l *raftfsm.Lease, out *gavelv1.Lease) {
 	b, ok := st.Build(l.Build)
 	if !ok {

@@ -9,7 +9,7 @@ var tabs = []struct {
 	{"Market", "/market", true}, {"Check", "/check", false},
 }
 
-// routes registers all paths. A path that is registered directly at w.mux needs no login.
+// routes registers all paths. A path needs no login if it is registered with handleAnybody, or directly on w.mux.
 func (w *Window) routes() {
 	w.handleAnybody("GET /login", w.askLogin)
 	w.handleAnybody("POST /login", w.logIn)
