@@ -1,6 +1,6 @@
-// Package assurance says how well a result was checked, and whether that meets a reader's requirement. The front end,
-// both caches, gavel confirm and gavel verify all decide by [Assurance.Meets]. No other code compares verdicts or
-// counts validators. The package is pure, because the state machine imports it.
+// Package assurance says how well a result was checked, and whether that meets a reader's requirement. The front end, both caches, gavel
+// confirm and gavel verify all decide by [Assurance.Meets]. No other code compares verdicts or counts validators. The package must stay
+// deterministic and free of I/O, because the Raft state machine imports it.
 package assurance
 
 import (
@@ -13,7 +13,7 @@ import (
 type Verdict uint8
 
 const (
-	// Pending means that there is no verdict yet, as for an early or a direct answer.
+	// Pending means that there is no verdict yet, as for a provisional answer to Bazel.
 	Pending Verdict = 0
 	// Undecided means that the build ended without an accepted result.
 	Undecided Verdict = 1
@@ -37,7 +37,7 @@ type Assurance struct {
 	Pool           string
 	// Image is the config digest of the image that the build ran in, or "" if the build used the workers' own tools.
 	Image string
-	// Tools identify the installed tools of each machine that got this result. They are sorted.
+	// Tools is a sorted list that identifies the installed tools of each machine that got this result.
 	Tools []string
 	// Failed says that the command did not succeed, so its output files may be incomplete.
 	Failed bool
@@ -52,7 +52,7 @@ type Assurance struct {
 type Order struct {
 	// Provisional also accepts a result that has no verdict yet.
 	Provisional bool
-	// Validators is how many machines must have been drawn to build again. It is 0 if sampling is allowed.
+	// Validators is how many machines must have been drawn to rebuild the action. If it is 0, a build that sampling skipped is accepted.
 	Validators int
 	// Confirmations is how many machines besides the first must have reproduced the result.
 	Confirmations int
@@ -65,10 +65,10 @@ type Order struct {
 	// Tools, unless nil, identify the tools that are installed on the workers now. A result that was built without an
 	// image counts only if one of its machines had such tools.
 	Tools []string
-	// TestsOnce says that tests need no rebuild. See [Order.For].
+	// TestsOnce says that a test needs no validators. [Order.For] applies it.
 	TestsOnce bool
-	// Fitted says that Validators was chosen to suit the number of workers in Pool. If it is set, [Order.For] requires at most
-	// one validator for an action that names another pool or a kind of worker.
+	// Fitted says that Validators was chosen to suit the number of workers in Pool. An action that names another pool or a kind of worker
+	// may have fewer workers to draw from, so [Order.For] then requires at most one validator.
 	Fitted bool
 }
 
@@ -86,11 +86,11 @@ func (o Order) For(test bool, pool, kind string) Order {
 	return o
 }
 
-// Strict is the requirement of --strict, and for sharing a result with another account. The command must have
+// Strict returns the requirement of --strict, which also applies before a result is shared with another account. The command must have
 // succeeded, a second machine must have got the same files, and one of the machines must have built cold.
 func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true} }
 
-// Confirmed is like Strict, but the command may have failed. No other run can refute a result that meets it.
+// Confirmed is like Strict, but the command may have failed. A result that meets this requirement cannot be refuted by another run.
 func Confirmed() Order { return Order{Confirmations: 1, Cold: true} }
 
 // Meets wraps these errors. Each text completes a sentence that begins with "the result".
@@ -147,7 +147,7 @@ func lacks(what error, format string, args ...any) error {
 	return fmt.Errorf("the result %w%s", what, fmt.Sprintf(format, args...))
 }
 
-// ReproducedBy says how many machines besides the first got the same bytes. All reports share this wording.
+// ReproducedBy returns the phrase "reproduced by N other machines", so that all reports use the same words.
 func ReproducedBy(others int) string {
 	if others == 1 {
 		return "reproduced by 1 other machine"

@@ -4,21 +4,21 @@ import "slices"
 
 // Run is the result that one machine revealed in a build.
 type Run struct {
-	// Party names the machine. A party counts once for each result.
+	// Party names the machine. Several runs of one party with the same result count as one.
 	Party  string
 	Result [32]byte
 	// Recheck says that this run is the party's second build of the action.
 	Recheck bool
 	// Limited says that the run hit a time or memory limit. Such a run contradicts no other result.
 	Limited bool
-	// Copied says that the party had only the result's digest, and not its bytes.
+	// Copied says that the party revealed the result's digest without having the result's bytes, so it must have copied the digest.
 	Copied bool
 	// Warm says that the run used a cache from earlier builds.
 	Warm bool
 }
 
-// OnlyWarm reports whether a result has warm runs and no cold run. It ignores copied runs, and also rechecks, because no
-// provenance statement says whether a recheck was warm.
+// OnlyWarm reports whether at least one run got the result, and all such runs were warm. It ignores copied runs. It also ignores
+// rechecks, because no provenance statement says whether a recheck was warm.
 func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
 	for _, r := range runs {
 		if r.Result != result || r.Recheck || r.Copied {
@@ -32,13 +32,13 @@ func OnlyWarm(result [32]byte, runs []Run) (warm bool) {
 	return warm
 }
 
-// Backed returns the runs whose parties had the result's bytes, that is, those that are not Copied.
+// Backed returns the runs that are not Copied.
 func Backed(runs []Run) []Run {
 	return slices.DeleteFunc(slices.Clone(runs), func(r Run) bool { return r.Copied })
 }
 
-// WithoutCopies lowers an assurance so that copied runs do not count. A validator that copied has checked nothing. If
-// all confirmations are copies, the result counts as not built again.
+// WithoutCopies caps a.Validators at a.Confirmations if any run is Copied, because a validator that copied has checked nothing.
+// If no confirmation is left, the verdict Reproduced becomes Unsampled.
 func (a Assurance) WithoutCopies(runs []Run) Assurance {
 	if !slices.ContainsFunc(runs, func(r Run) bool { return r.Copied }) {
 		return a
@@ -65,8 +65,8 @@ func Wavering(runs []Run) map[string]bool {
 	return wavers
 }
 
-// Tally counts the machines that confirm a result, and the largest group that agrees on another result. A machine whose
-// recheck differs from its own first result contradicts nothing.
+// Tally returns how many machines besides the first got the result, and the size of the largest group that agrees on another result.
+// Rechecks are not counted. A run with another result is ignored if it hit a limit, or if its machine's recheck differed from it.
 func Tally(result [32]byte, runs []Run) (confirmations, contradictions int) {
 	wavers := Wavering(runs)
 	groups := map[[32]byte][]string{}
