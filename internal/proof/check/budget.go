@@ -5,12 +5,12 @@ import (
 	"fmt"
 )
 
-// budget limits the work of checking a proof, counted in directory entries. A limit on the proof's size is not enough,
-// because blobs can refer to each other many times. Signed steps count too, as anybody can start a farm and sign them.
+// budget limits the work of checking a proof, counted in directory entries. A limit on the proof's size is not enough, because blobs
+// can refer to each other many times. Even steps that a farm has signed are charged, because anybody can start a farm and sign them.
 type budget struct {
 	blobs   [][]byte
 	spent   int
-	allowed int   // the limit; 0 until b.spent exceeds freeEntries
+	allowed int   // the limit on spent; computed only once spent exceeds freeEntries
 	err     error // set once the budget is exceeded
 }
 

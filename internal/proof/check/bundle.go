@@ -13,16 +13,16 @@ import (
 
 const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. gavel download saves it if other builds made some of the inputs"
 
-// Bundle is the result of checking a file against one build's attestations, and the steps that made that build's inputs.
+// Bundle is the result of two checks: of a file against one build's attestations, and of the steps that made that build's inputs.
 type Bundle struct {
-	// Report includes the failures of Below.
+	// Report is the result of the first check. Its failures include those of Below.
 	*dossier.Report
-	// Below and Graph are the results of Trace for the steps that made the inputs. They are nil without such steps.
+	// Below and Graph are the results of the second check, as Trace returns them. They are nil if no steps were checked.
 	Below *Report
 	Graph *Graph
 }
 
-// Given checks a bundle whose files are passed in g, not read from a directory. An error means that nothing was checked.
+// Given checks a bundle whose files the caller supplies in g, so it reads no directory. An error means that nothing was checked.
 func Given(g *dossier.Given) (*Bundle, error) {
 	report, err := g.Check()
 	if err != nil {
@@ -52,7 +52,7 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	return b, nil
 }
 
-// open reports whether the steps that made the inputs should be checked: the bundle has passed, and its command succeeded.
+// open reports whether to go on to the steps that made the inputs. That is so if the bundle has passed and its command succeeded.
 func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.Assurance.Failed }
 
 func (b *Bundle) file() (sum lineage.Sum) {
@@ -74,8 +74,8 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// follow checks the steps that led to the file. It applies only a policy's pinned inputs to them, and not its other rules.
-// An input that no step made is a failure only with --strict.
+// follow checks the steps that led to the file. The text `from` tells the reader where the graph came from. Of a policy, only the pinned
+// inputs apply to these steps. An input of unknown origin is a failure only with --strict.
 func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {

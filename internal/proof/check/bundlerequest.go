@@ -19,8 +19,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// Today is a callback that asks a running farm for the steps that led to a file. If the farm has none for this reader, it
-// returns a nil proof and the reason.
+// Today is a callback that asks a running farm for the steps that led to a file. If the farm has no steps that this user may read, the
+// callback returns a nil proof, and gives the reason in `lacking`.
 type Today func(ctx context.Context, file lineage.Sum) (_ *lineage.Proof, lacking string, _ error)
 
 // CheckBundle checks the request's file against its bundle. Then it checks the steps that made the build's inputs. It gets
@@ -55,8 +55,8 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 	return report, nil
 }
 
-// listsWithdrawal reports whether the request's status list has the withdrawal of a build. If so, the bundle's check
-// has already compared the withdrawal's date with AsOf.
+// listsWithdrawal reports whether the request's status list says that the build's result was withdrawn. If so, the check of the bundle
+// has already compared the date of the withdrawal with r.AsOf.
 func (r *Request) listsWithdrawal(id string) bool {
 	o, err := r.optionsBelow(cmp.Or(r.With, filepath.Dir(r.Bundle)))
 	if err != nil {
@@ -73,7 +73,7 @@ func (r *Request) listsWithdrawal(id string) bool {
 
 func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error {
 	dir := cmp.Or(r.With, filepath.Dir(r.Bundle))
-	if today != nil && b.file() != lineage.EmptySum { // an empty file needs no step that made it
+	if today != nil && b.file() != lineage.EmptySum { // an empty file needs no explanation
 		switch p, lacking, err := today(ctx, b.file()); {
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
@@ -83,7 +83,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 			b.unseen(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
-			if o.lenient = true; err == nil { // tolerate failed steps in the farm's graph, because a saved graph would omit them
+			if o.lenient = true; err == nil { // a failed step's output counts as unexplained, as it does in a saved graph, which omits such steps
 				b.follow(p, "the farm", o)
 			}
 			return err
@@ -107,7 +107,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 	return nil
 }
 
-// optionsBelow returns the options for earlier steps: the reader's trust settings, and the bundle check's status list.
+// optionsBelow returns the options for checking the steps that made the inputs. Trust settings and status list are the same as for the bundle.
 func (r *Request) optionsBelow(dir string) (Options, error) {
 	asked := r.Request
 	asked.File, asked.Key = os.DevNull, "" // File may be a pipe that was already read, and Key applies only to the bundle
@@ -123,7 +123,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, pins: d.Policy}, nil
 }
 
-// readBeside reads at most limit+1 bytes of a file. It refuses a pipe, because the directory may come from anybody.
+// readBeside reads at most limit+1 bytes of a file beside the bundle. The directory is untrusted, so special files such as pipes are refused.
 func readBeside(path string, limit int64) ([]byte, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err

@@ -25,21 +25,21 @@ type Options struct {
 	// StatusLists are status lists from outside the proof. The check uses the newest of these and the proof's own list.
 	StatusLists [][]byte
 	Policy      *policy.Policy
-	Now         time.Time // for a policy's max_age
+	Now         time.Time // the time against which a policy's max_age is measured
 	Checkout    *Checkout
-	// Known lists the farms that the reader uses. Unlike Cluster, it does not make the check fail for another farm.
+	// Known lists the farms that the reader uses. Each counts as named by the reader. Unlike Cluster, Known rejects no proof from another farm.
 	Known []build.ID
-	// Strict fails the check if the report names a shortfall in Report.Lacks, or if the reader has not said which farm to trust.
+	// Strict fails the check if Report.Lacks is not empty, or if the reader has not said which farm to trust.
 	Strict bool
-	// AllowUnexplained lists inputs of unknown origin without failing the check. An input that a faulty step made still fails it.
+	// AllowUnexplained makes the check report inputs of unknown origin without failing. An input from a faulty step is still a failure.
 	AllowUnexplained bool
-	// Tag is an optional Git tag. If it is set, a CI job must have built or fetched the file while it ran the policy's workflow
-	// for this tag. Checkout must then hold the tag's commit.
+	// Tag is an optional Git tag. If it is set, the file must have been built or fetched by a CI job that ran the policy's workflow for
+	// this tag. Checkout must then hold the tag's commit.
 	Tag string
 
 	shared  bool           // allow the proof to contain steps of other files too
-	lenient bool           // treat an input as unexplained, not as faulty, if the command that made it failed or is not reproducible
-	pins    *policy.Policy // used if Policy is nil; only its pinned inputs apply
+	lenient bool           // an input from a faulty step counts as unexplained, unless the step was refuted or withdrawn
+	pins    *policy.Policy // a policy of which only the pinned inputs apply; used if Policy is nil
 }
 
 type inquiry struct {
@@ -50,7 +50,7 @@ type inquiry struct {
 	graph  *graph
 	builds map[build.ID]*dossier.Build
 
-	answered    bool // a release's CI job was verified, and vouches for the inputs that the build tool wrote or fetched
+	answered    bool // the release's CI job is verified, so it vouches for the inputs that the build tool wrote or fetched
 	untraceable bool // the check failed so early that Trace returns no graph
 	unmade      bool // the only failure is that no step made the file
 }
@@ -64,7 +64,7 @@ func File(raw []byte, file lineage.Sum, o Options) *Report {
 	return Proof(p, file, o)
 }
 
-// Failed returns the report on a file that has no usable proof.
+// Failed returns a failed report, with err as the reason, for a file that has no usable proof.
 func Failed(file lineage.Sum, err error) *Report {
 	r := newReport(file)
 	r.fail("%v", err)
@@ -74,8 +74,8 @@ func Failed(file lineage.Sum, err error) *Report {
 // Proof checks that p shows where the file with this SHA-256 came from.
 func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin(p, file, o).finish() }
 
-// Steps checks the evidence of steps, and returns how well each step was checked. The steps may belong to several
-// files. A faulty step has no confirmations. Steps reads no inputs, and uses only o.Cluster and o.Trust.
+// Steps checks the evidence of all steps in p, and returns each step's assurance. The steps may belong to several files. A step with a
+// fault other than a failed command gets 0 confirmations. Steps reads no inputs, and uses only o.Cluster, o.Trust and o.StatusLists.
 func Steps(p *lineage.Proof, o Options) (map[lineage.Step]assurance.Assurance, error) {
 	q := newInquiry(p, p.File, o)
 	if q.inTurn(q.openFarm, q.openBuilds, q.bindSteps); !q.report.Verified() {
@@ -91,7 +91,7 @@ func Steps(p *lineage.Proof, o Options) (map[lineage.Step]assurance.Assurance, e
 	return checked, nil
 }
 
-// begin checks the evidence. It does not need the checkout.
+// begin does the first half of a check: it verifies the proof's evidence. Only the second half, finish, needs the checkout.
 func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	q := newInquiry(p, file, o)
 	if q.proof.File != file {
@@ -189,8 +189,8 @@ func (q *inquiry) openFarm() {
 	}
 }
 
-// checkEvidence checks the builds, binds the steps to them, reads their inputs, and refuses records that the file does
-// not need. It stops at the first stage that fails, so it expands only inputs that the farm has signed.
+// checkEvidence verifies the builds, checks each step against its build, reads the steps' inputs, and refuses records that the file does
+// not need. It stops at the first stage that fails, so it never expands input directories that the farm has not signed.
 func (q *inquiry) checkEvidence() {
 	q.inTurn(q.openBuilds, q.bindSteps, q.weighRevoked, q.needMaker, q.readInputs, q.refuseUnneeded)
 }
@@ -207,7 +207,7 @@ func (q *inquiry) openBuilds() {
 	q.builds = map[build.ID]*dossier.Build{}
 	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
 		id := q.proof.Builds[i].ID
-		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // beyond this limit, checkBuilds skips builds unpredictably
+		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // past the limit, checkBuilds skips builds unpredictably
 			for _, failure := range b.Report.Failures {
 				q.report.fail("build %x: %s", id[:6], failure)
 			}
@@ -290,7 +290,7 @@ func (q *inquiry) refuseUnneeded() {
 	}
 }
 
-// refuseClaims fails if a release's proof has an image that no step used, or an unreadable record of a CI job.
+// refuseClaims adds a failure if a release's proof has an image that no step used, or an unreadable record of a CI job.
 func (q *inquiry) refuseClaims(r *lineage.Release) {
 	ran := map[string]bool{}
 	for _, s := range q.graph.steps {
@@ -308,7 +308,7 @@ func (q *inquiry) refuseClaims(r *lineage.Release) {
 	}
 }
 
-// endsOf reports whether the SHA-256 of a build's list of exit statuses equals the digest of the build's first output.
+// endsOf reports whether b.Ends, a shift's list of exit statuses, is genuine: its SHA-256 must be the digest of the build's first output.
 func endsOf(b *lineage.Build) bool {
 	var m build.Manifest
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)

@@ -22,12 +22,12 @@ type Checkout struct {
 	files map[string]committed
 	paths map[identity][]string
 
-	// The function read returns a file of the commit, or nil. deriveGit recomputes the minimal .git that gavel adds to an
-	// uploaded directory. Both functions are nil without a clone.
+	// read returns the content of a file of the commit, or nil. deriveGit recomputes the minimal .git that gavel adds to an uploaded
+	// directory. Both functions are nil without a clone.
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
 	ignores   map[string]ignore.Patterns // caches the ignore patterns of each directory
-	jobs      []string                   // a cache of the commit's gavel.toml files, in lower case
+	jobs      []string                   // caches the text of the commit's gavel.toml files, in lower case
 }
 
 // committed is a file of a commit. If Git converts the file on checkout, `written` is the converted file's digest.
@@ -65,8 +65,8 @@ func (c *Checkout) fetches(sum lineage.Sum) bool {
 	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
-// Has reports whether the input f needs no step to explain it. That is so if f is a file in any directory of the commit, or
-// a file in .git. A .git/HEAD must name this commit.
+// Has reports whether the commit explains the input f, so that no step needs to. That is so if f matches a file of the commit, whichever
+// subdirectory was uploaded. It is also so for any file in .git, except for a .git/HEAD that does not name this commit.
 func (c *Checkout) Has(f lineage.File) bool {
 	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
 	if rest, ok := strings.CutPrefix(name, ".git/"); ok {
@@ -81,15 +81,15 @@ func (c *Checkout) Has(f lineage.File) bool {
 // head returns the digest of the file HEAD in the .git that gavel adds to an upload.
 func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
-// above reports whether the path `own` has the form DIR/name or equals name. It returns the part before name.
+// above reports whether the path `own` ends in the path `name`, and returns the part before it: above("a/b/c", "b/c") gives "a/".
 func above(own, name string) (dir string, ok bool) {
 	dir, ok = strings.CutSuffix(own, name)
 	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')
 }
 
-// locate finds the commit's directory that t's inputs came from, and returns it as prefix. No record names that directory,
-// so locate picks the one with the most matching inputs, and c.dir in a tie. The result top is the same directory's path in
-// the input root. It is needed because a client may put the repository at or above a step's working directory.
+// locate aligns t's inputs with the commit: the directory `top` of the input root is the directory `prefix` of the commit. The proof does
+// not record this, so locate picks the pair under which the most inputs match. In a tie it prefers c.dir. top is usually empty, but a
+// client may put the repository deeper in the input root, at or above a step's working directory.
 func (c *Checkout) locate(t *tree) (top, prefix string) {
 	type choice struct{ top, prefix string }
 	votes := map[choice]int{}
@@ -117,8 +117,8 @@ func (c *Checkout) locate(t *tree) (top, prefix string) {
 	return best.top, best.prefix
 }
 
-// compare classifies an input against the commit's file at the same path, and reports whether that file is executable.
-// It follows symbolic links, because Bazel sends the target's content in place of a link.
+// compare classifies an input by comparing it with the commit's file at the path `name`. It also reports whether the commit's file is
+// executable. compare follows the commit's symbolic links, because Bazel sends the target's content in place of a link.
 func (c *Checkout) compare(name string, id identity) (_ class, executable bool) {
 	f, ok := c.files[name]
 	switch {
@@ -140,7 +140,7 @@ func (c *Checkout) compare(name string, id identity) (_ class, executable bool) 
 	return classDiffers, false
 }
 
-// follow returns the file to which a path leads through the commit's symbolic links.
+// follow returns the commit's file at a path, after resolving symbolic links.
 func (c *Checkout) follow(rest string) (committed, bool) {
 	at := ""
 	for links := 0; links <= maxLinks; {

@@ -22,7 +22,7 @@ var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", jobsName}
 // upload is the input directory of a submitted build.
 type upload struct {
 	sizes map[string]int64       // the size of each file, link and directory, by path
-	git   map[string]lineage.Sum // the files in a .git
+	git   map[string]lineage.Sum // the digest of each file in a .git, by path
 }
 
 // smallGit is the minimal .git that gavel writes into an upload, recomputed from the user's clone.
@@ -34,14 +34,14 @@ type smallGit struct {
 
 func inGit(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
 
-// derived reports whether an input is a file of gavel's minimal .git, and equals the file recomputed from the clone.
+// derived reports whether an input is a file of gavel's minimal .git, with the same content as the file recomputed from the clone.
 func (in *input) derived() bool {
 	name, ok := in.sourcePath()
 	sum, known := in.tree.git.files[name]
 	return ok && known && in.identity == identity{sum: sum} && !in.executable
 }
 
-// upload returns the inputs of a tree, or nil if the tree is not a project's whole directory.
+// upload returns the listing of the tree's sources if a project's whole directory was uploaded. Otherwise it returns nil.
 func (t *tree) upload() *upload {
 	marked := func(in *input) bool {
 		name, ok := in.sourcePath()
@@ -66,7 +66,7 @@ func (t *tree) upload() *upload {
 	return u
 }
 
-// place finds each tree's directory in the commit. It also recomputes a tree's .git from the clone, for comparison.
+// place finds the directory of the commit that each tree's inputs came from. If the inputs have a .git, place recomputes it from the clone.
 func (g *graph) place(c *Checkout) (err error) {
 	if c == nil {
 		return nil
@@ -126,7 +126,7 @@ func (s *step) commit() string {
 	return commit
 }
 
-// checkLeftOut lists the commit's files that no step had as input. It is a failure if a whole-directory upload lacks one.
+// checkLeftOut lists the commit's files that no step had as input. It adds a failure if an upload of a whole directory lacks a committed file.
 func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r, c := q.report, q.Checkout
 	if c == nil {
@@ -134,7 +134,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	}
 	had := map[string]bool{}
 	for _, in := range inputs {
-		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // a file that differs has its own failure
+		if in.class == classSource || in.class == classRewritten || in.class == classDiffers { // a file that differs is reported elsewhere
 			had[in.pathIn(c)] = true
 		}
 	}

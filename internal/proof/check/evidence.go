@@ -16,8 +16,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// checkBuilds checks each build's evidence once, in parallel. A build's entry is nil if the build has no summary and only
-// refuted steps, because such steps explain no input. After maxBriefFailures failed builds, the rest may be skipped.
+// checkBuilds checks the evidence of all builds in parallel. A build without a summary is skipped if all its steps are refuted, because
+// such steps explain no input. After maxBriefFailures failed builds, the rest may be skipped too. A skipped build's entry is nil.
 func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 	out := make([]*dossier.Build, len(builds))
 	var next, failed atomic.Int64
@@ -45,12 +45,12 @@ func checkBuilds(farm *dossier.Farm, builds []lineage.Build) []*dossier.Build {
 type binder struct {
 	graph  *graph
 	build  *dossier.Build
-	whole  *lineage.WholeShift // caches the actions of a shift that has no row digests
-	unread error               // why the shift's actions cannot be read
+	whole  *lineage.WholeShift // caches the shift's list of actions, which is needed if the transcript has no row digests
+	unread error               // why that list cannot be read
 }
 
-// bind returns an error unless the build's transcript shows that the action of s produced the result of s. It also stores in
-// s how well the result was checked, and the step's fault if there is one.
+// bind checks against the build's transcript that the step's action produced the step's result. It also records in s how well the result
+// was checked, and the step's fault if there is one.
 func (b *binder) bind(s *step) error {
 	if len(s.action.Refuted) > 0 {
 		return b.blame(s)
@@ -60,7 +60,7 @@ func (b *binder) bind(s *step) error {
 		return err
 	}
 	for i := range t.Build.Attempts {
-		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first worker with the delivered result: the builder, unless it was outvoted
+		if a := &t.Build.Attempts[i]; t.Build.Has(a) { // the first match is the builder, unless the builder was outvoted
 			s.worker = nameOf(t, a.Worker)
 			break
 		}
@@ -92,7 +92,7 @@ func dissenters(t *build.Transcript, row int) (names []string) {
 	return names
 }
 
-// gave reports whether an attempt has the delivered result of a row, or of the whole build.
+// gave reports whether attempt a got the result that was delivered. In a shift, only the given row must match.
 func gave(b *build.Build, a *build.Attempt, row int) bool {
 	rows := b.DeliveredRows()
 	return b.Has(a) || row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
@@ -131,7 +131,7 @@ func (b *binder) readWhole(record *build.Build) (err error) {
 	return b.unread
 }
 
-// blame records which worker produced a refuted result, if the worker's commitment or signature proves it.
+// blame marks a refuted step as faulty. It names the worker that produced the result, if a commitment or a signature proves who it was.
 func (b *binder) blame(s *step) error {
 	s.fault = "the farm refuted this result, and the proof does not show which worker produced it"
 	if b.build == nil {

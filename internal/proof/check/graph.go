@@ -14,17 +14,17 @@ import (
 	"gavel/verify/policy"
 )
 
-// The graph has four kinds of nodes: steps, directories, inputs (a file at a path) and contents (a file's bytes). A step
-// depends on its input root, and a directory on its entries. An input depends on its content, unless no step made the input;
-// such an input is a leaf. A content depends on any one of the steps that made it. Steps share the nodes of equal
-// directories at equal paths, so a common tree of headers is checked only once.
+// The graph has four kinds of nodes: steps, directories, inputs (a file at a path) and contents (a file's bytes). A step depends on its
+// input root, and a directory on its entries. An input that a step made depends on its content. Any other input is a leaf. A content
+// needs only one of the steps that made it. Equal directories at equal paths share one node, so a directory of headers that many steps
+// use is checked only once.
 
 type graph struct {
 	proof    *lineage.Proof
 	blobs    lineage.Blobs
 	steps    []*step
 	contents map[identity]*content
-	places   map[place]*node // the directories and inputs
+	places   map[place]*node // the nodes of directories and inputs
 	listings map[lineage.Sum]*lineage.Directory
 	work     budget
 	usedBlob map[lineage.Sum]bool
@@ -44,7 +44,7 @@ type step struct {
 	// broken says why the step's result or blobs cannot be read.
 	broken error
 
-	// These fields are set once the step's build is checked. A step with a fault is not accepted as the origin of a file.
+	// These fields are set once the step's build is checked. fault, unless empty, says why the step is not accepted as the origin of a file.
 	fault      string
 	worker     string
 	dissenters []string    // workers that got another result
@@ -82,22 +82,22 @@ type place struct {
 	path string // a directory's path ends in a slash
 	identity
 	executable bool
-	// workspace is the workspace's directory if this is an input root with Bazel's sibling repository layout. The paths of its
-	// entries are then converted to Bazel's default layout.
+	// workspace is set only for an input root with Bazel's sibling repository layout, and is the workspace's directory in that root.
+	// The paths of the root's entries are then converted to Bazel's default layout.
 	workspace string
 }
 
-// tree is a group of steps whose inputs come from the same directory of a commit. It is either one submitted build, or
-// all actions of one Remote Execution client.
+// tree is a group of steps whose inputs come from the same directory of a commit. A submitted build has a tree of its own. Bazel's
+// actions share one tree, and those of other Remote Execution clients share another.
 type tree struct {
 	bazel    bool
 	whole    bool // the requester says that the inputs are a commit's tree
-	beside   bool // the input root has a directory of sources and a directory of packages
+	beside   bool // the input root has two directories side by side: sources and packages
 	packages map[lineage.Sum]bool
 	inputs   []*input
-	dirs     []string        // each ends in a slash
+	dirs     []string        // the paths of all input directories; each ends in a slash
 	workDirs map[string]bool // the steps' working directories, and the directories above them
-	top      string          // top in the input root and prefix in the commit are the same directory
+	top      string          // the directory `top` of the input root is the directory `prefix` of the commit
 	prefix   string
 	shared   bool
 	git      smallGit // the inputs' .git, as recomputed from the clone
@@ -135,7 +135,7 @@ func (g *graph) addBuild(b *lineage.Build) {
 	var rows []*build.Manifest
 	var errWhole error
 	whole := new(build.Manifest)
-	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // skip the manifest if all steps are refuted, because it may be unsigned
+	if slices.ContainsFunc(b.Actions, func(a lineage.Action) bool { return len(a.Refuted) == 0 }) { // with only refuted steps, skip the manifest: it may be unsigned
 		errWhole = wire.Decode(b.Manifest, whole)
 	}
 	errRows := errWhole
@@ -194,7 +194,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}
-	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // 16 arguments, variables, outputs or packages count as one directory entry
+	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // 16 of these cost one directory entry
 		return err
 	}
 	s.tree = g.treeOf(s)
@@ -210,7 +210,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	return err
 }
 
-// use marks blobs as used. A blob that was already used is parsed again, so its size counts against g.work.
+// use marks blobs as used. Using a blob a second time means parsing it again, so its size is then charged to the budget g.work.
 func (g *graph) use(sums ...lineage.Sum) error {
 	again := 0
 	for _, sum := range sums {

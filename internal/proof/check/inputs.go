@@ -19,7 +19,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		class class
 	}
 	listed := map[named]bool{}
-	var history []*input // inputs in .git share one failure, so that they do not hide other failures
+	var history []*input // unexplained inputs in .git; they share one failure, so that they do not crowd out other failures
 	for _, in := range inputs {
 		sum := in.digest()
 		leaf := Leaf{Path: in.path, SHA256: hex.EncodeToString(sum[:])}
@@ -65,8 +65,8 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 	}
 }
 
-// pinned reports whether the policy allows an otherwise unexplained input by its digest. If the commit has a different
-// file at the input's path, the policy must name that path too.
+// pinned reports whether the policy accepts an otherwise unexplained input by listing its digest. If the commit has a different file at
+// the input's path, the policy must list that path too.
 func (q *inquiry) pinned(in *input) bool {
 	p := cmp.Or(q.Policy, q.pins)
 	if p == nil || in.class < classTool || in.class == classFaulty {
@@ -128,7 +128,7 @@ func cameFrom(c *content) string {
 	return c.faults
 }
 
-// countFailed increments r.failedCommands if only failed commands made the content.
+// countFailed increments r.failedCommands if every step that made c has a failed command, and was neither refuted nor withdrawn.
 func (r *Report) countFailed(c *content) {
 	worse := func(s *step) bool { return len(s.action.Refuted) > 0 || FaultOf(s.assurance) != FaultFailed }
 	if !slices.ContainsFunc(c.producers, worse) {

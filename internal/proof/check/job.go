@@ -8,8 +8,8 @@ import (
 	"gavel/internal/proof/provenance"
 )
 
-// Job is the CI job that built the file or got it from a cache. That the job ran for a commit does not prove that the file
-// was built from that commit.
+// Job is the CI job that built the file or got it from a cache. A job that ran for a commit may have built other sources, so Job does
+// not prove that the file was built from that commit.
 type Job struct {
 	*cirun.Run
 	Cached bool `json:"cached"` // the job got the file from a cache
@@ -17,7 +17,7 @@ type Job struct {
 	Logged bool `json:"logged"`
 }
 
-// checkProvenance verifies the provenance that the cluster signed for the file. It must name a step that made the file.
+// checkProvenance verifies the provenance that the cluster signed for the file, if any. The provenance must name a step that made the file.
 func (q *inquiry) checkProvenance(file *content) {
 	if len(q.proof.Provenance) == 0 {
 		return
@@ -40,8 +40,8 @@ func (q *inquiry) checkProvenance(file *content) {
 	}
 }
 
-// jobSource returns git+URL@COMMIT for steps that name no commit themselves, such as Bazel's. It uses the CI job's
-// repository only if the job ran for the commit that the inputs were compared with.
+// jobSource returns the source, as git+URL@COMMIT, to assume for steps that name no commit, such as Bazel's. A release with a recipe
+// has its own source. Otherwise the CI job's repository is used, but only if the job is not Isolated and ran for the checkout's commit.
 func (q *inquiry) jobSource() string {
 	if q.report.byRecipe() {
 		return q.report.Release.Source

@@ -16,7 +16,7 @@ const (
 	classMade       class = iota // the output of a step
 	classSource                  // a file of the commit
 	classRewritten               // a file of the commit after Git's conversion (CRLF or LFS)
-	classPackage                 // a package from a lock file, or a file that a job of the commit fetches
+	classPackage                 // a package from a lock file, or a download that the commit's gavel.toml lists
 	classGit                     // a file of gavel's minimal .git that matches the clone
 	classEmpty                   // an empty file, which needs no explanation
 	classUncompared              // possibly a source, but there is no checkout to compare with
@@ -56,8 +56,8 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 	return steps, inputs
 }
 
-// adoptLinks gives an unexplained input below bazel-out/ the class of an equal input outside bazel-out/. Such an input is a
-// link to the other, as Bazel makes to run a script. This hides nothing, because the report lists the original.
+// adoptLinks explains the links that Bazel puts below bazel-out/, for example to run a script. An unexplained input there gets the class
+// of an input with the same content outside bazel-out/. This hides nothing, because the report lists that original.
 func adoptLinks(inputs []*input) {
 	originals := map[identity]class{}
 	for _, in := range inputs {
@@ -106,9 +106,9 @@ func (in *input) unmade(checkout *Checkout) class {
 	return classUncompared
 }
 
-// breakCycle chooses which inputs of a cycle count as leaves. For example, a step that copies a source forms a cycle,
-// because its input equals its output. Outputs of faulty steps are chosen first, so that a copy cannot hide a fault.
-// Otherwise breakCycle prefers inputs that need no step, such as sources.
+// breakCycle chooses which inputs of a dependency cycle count as leaves. A step that copies a source forms such a cycle, because its input
+// equals its output. The first choice is inputs that a faulty step also made, so that a copy cannot hide a fault. The second choice is
+// inputs that are acceptable without a step, such as sources. If there are neither, all waiting inputs become failures.
 func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 	var faulty, harmless []*input
 	for _, in := range waiting {
@@ -148,8 +148,8 @@ func (t *tree) sourcePath(path string) (string, bool) {
 	return strings.CutPrefix(path, t.top)
 }
 
-// pathIn returns a source's path in the commit. An input below bazel-out/ is looked up by its content, and keeps its own
-// path unless exactly one file of the commit matches.
+// pathIn returns the path that a source has in the commit. An input below bazel-out/ is looked up by its content. If no file or several
+// files of the commit have that content, pathIn returns the input's own path.
 func (in *input) pathIn(checkout *Checkout) string {
 	name, _ := in.sourcePath()
 	if !generated(name) {
@@ -161,8 +161,8 @@ func (in *input) pathIn(checkout *Checkout) string {
 	return name
 }
 
-// compare compares an input with the commit. It returns classSource, classRewritten or classDiffers, or
-// classUnexplained if the commit has no such file. It also sets in.otherMode.
+// compare compares an input with the commit's file, and returns classSource, classRewritten or classDiffers. It returns classUnexplained
+// if there is no checkout, or if the commit has no such file. It also sets in.otherMode.
 func (in *input) compare(checkout *Checkout) class {
 	name, ok := in.sourcePath()
 	switch {
@@ -215,14 +215,14 @@ func repositoryOf(path string) (name string, ok bool) {
 	return name, ok
 }
 
-// fromTool reports whether an input is at a path where a build tool writes its own files.
+// fromTool reports whether an input is at a path where a build tool puts files that it writes or fetches. compared is true with a checkout.
 func (in *input) fromTool(compared bool) bool {
 	switch {
 	case in.tree.beside:
 		return strings.HasPrefix(in.path, attest.DependenciesDir+"/") // the indexes that package managers read
 	case !generated(in.path):
 		return in.tree.bazel && strings.HasPrefix(in.path, lineage.External)
-	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; the workspace's own headers must match the checkout, if there is one
+	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; with a checkout, only external ones count
 		_, external := repositoryOf(in.path)
 		return !compared || external
 	}

@@ -4,17 +4,17 @@ const (
 	// maxEntries limits the total number of entries in all steps' directories. A directory counts once for each path at
 	// which it appears, so a small proof cannot expand to a huge graph.
 	maxEntries = 8_000_000
-	// freeEntries is the number of directory entries that every proof may have. A proof may have one more entry for each byte
-	// of its compressed blobs. The limit bounds memory, since an entry takes about 700 bytes. Honest proofs stay below it,
-	// because each real file adds a 32-byte digest that cannot be compressed.
+	// freeEntries is the number of directory entries that every proof may have. A proof may have one more entry for each byte of its
+	// compressed blobs. This limit bounds memory, since an entry takes about 700 bytes. Honest proofs stay below the limit, because each
+	// real file adds a 32-byte digest that cannot be compressed.
 	freeEntries = 250_000
-	// entryBytes is how many bytes of paths, or of messages that are parsed again, count as one directory entry.
+	// entryBytes converts bytes to the budget's unit: this many bytes of paths, or of blobs that are parsed again, cost one directory entry.
 	entryBytes = 256
-	// maxUploads limits the steps whose inputs are compared with the whole commit, because each comparison runs git.
+	// maxUploads limits the steps whose input is a whole project directory, because comparing each with the commit runs git.
 	maxUploads = 1000
 	// maxBriefCommandBytes limits the command that the short form of a report prints.
 	maxBriefCommandBytes = 240
-	// maxLinks limits the symbolic links in one path of a commit, as Linux does.
+	// maxLinks limits the symbolic links that are followed to resolve one path of a commit. Linux has the same limit.
 	maxLinks = 40
 	// maxBriefFailures is how many failures the short form of a report prints.
 	maxBriefFailures = 10

@@ -41,7 +41,7 @@ type Release struct {
 	LeftOut []string `json:"left_out"`
 	// LFS are the files that are stored in Git LFS.
 	LFS []string `json:"lfs,omitempty"`
-	// Addresses are the registry addresses in the commit, each with the pinned image that the proof shows it to resolve to.
+	// Addresses lists the registry addresses that the commit names. The proof shows that each resolves to the image that the commit pins.
 	Addresses []ImageAddress `json:"addresses,omitempty"`
 	// Farms lists the clusters whose proofs passed the check. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`
@@ -59,7 +59,7 @@ func (x *Release) Project() string {
 	return path.Dir(path.Dir(x.File))
 }
 
-// ImageAddress is a registry address with a digest, and the digest of the image at that address.
+// ImageAddress pairs a registry address, which includes a digest, with the digest of the image at that address.
 type ImageAddress struct {
 	Address string `json:"address"`
 	Image   string `json:"image"`
@@ -103,7 +103,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	return r
 }
 
-// newInquiry starts a check. A release's proof covers all its outputs, so it is treated as a proof of the given file.
+// newInquiry starts a check. One proof covers all files of a release, so for a release it uses a copy of p whose File is the given file.
 func newInquiry(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	if p.Release != nil {
 		p, o.shared = new(*p), true
@@ -124,14 +124,14 @@ func (q *inquiry) readRecipes() {
 	}
 }
 
-// MadeBy makes the report show the command of build id. The caller must choose, because several jobs may output the file.
+// MadeBy tells the report that build id made the file, so that it shows that build's command. Several jobs may output the same file.
 func (r *Report) MadeBy(id build.ID) {
 	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Build == id }); at >= 0 {
 		r.last = &r.Steps[at]
 	}
 }
 
-// noteDissent records the workers that got a different result. The function place names a step in the message.
+// noteDissent adds a sentence to Release.Dissent for each step in which a worker got another result. The callback `place` names the step.
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
@@ -140,5 +140,5 @@ func (r *Report) noteDissent(place func(*Step) string) {
 	}
 }
 
-// byRecipe reports whether the steps were compared with a commit's recipe.
+// byRecipe reports whether the file is checked as a release against a commit's recipe, and not against a CI workflow.
 func (r *Report) byRecipe() bool { return r.Release != nil && r.Release.Workflow == "" }

@@ -18,7 +18,7 @@ import (
 // Report is the result of checking a proof. If the evidence itself is bad, most fields except Failures are empty.
 type Report struct {
 	SHA256 string `json:"sha256"` // the file's digest; empty for a release's folder
-	// Commit is the commit that the proof names. Compared says that the inputs were compared with a checkout.
+	// Commit is the commit that the proof names. Compared is true if the inputs were compared with a checkout.
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`
 	Job      *Job   `json:"job,omitempty"`
@@ -26,7 +26,7 @@ type Report struct {
 	Release *Release `json:"release,omitempty"`
 	// LeftOut lists the commit's files that were not an input of any step. It is empty unless Compared is true.
 	LeftOut []string `json:"left_out,omitempty"`
-	// Git lists the inputs in gavel's minimal .git, which match the clone. GitLacks lists the clone's tags missing there.
+	// Git lists the inputs that belong to gavel's minimal .git and match the clone. GitLacks lists the clone's tags that this .git lacks.
 	Git      []Leaf   `json:"git,omitempty"`
 	GitLacks []string `json:"git_lacks,omitempty"`
 	// Pinned lists the inputs that are accepted only because the policy pins them.
@@ -39,10 +39,10 @@ type Report struct {
 	Packages  []dossier.Dependency `json:"packages"`
 	Images    []string             `json:"images"`    // config digests
 	OwnTools  bool                 `json:"own_tools"` // a step had no image, and used the workers' own tools
-	// ToolInputs were written by the build tool or fetched from its repositories. No step or commit explains them.
+	// ToolInputs lists the inputs that the build tool wrote itself or fetched from its repositories. No step or commit explains them.
 	ToolInputs  []Leaf `json:"tool_inputs"`
 	Empty       []Leaf `json:"empty"`
-	Unexplained []Leaf `json:"unexplained"` // each is also a failure; inputs in .git share one failure
+	Unexplained []Leaf `json:"unexplained"` // inputs with no accepted origin; failures, unless the options allow them
 
 	// Steps are the steps that the file depends on. Each step comes after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
@@ -66,7 +66,7 @@ type Report struct {
 	doubt          string                   // a short form of Lacks, for the headline
 	alsoLacks      []string                 // further reasons why --strict fails
 	last           *Step                    // the step that made the file
-	revokedKeys    map[string]*evidence.Key // the result of inquiry.revocations
+	revokedKeys    map[string]*evidence.Key // the revoked keys, by public key in hex
 	otherHistory   bool                     // the build's .git has different commits than the .git recomputed from the clone
 }
 
@@ -105,12 +105,12 @@ type Step struct {
 	name string
 }
 
-// Log describes the log entries of the builds' summaries.
+// Log describes what the transparency log shows about the proof's builds.
 type Log struct {
 	Builds    int `json:"builds"`
 	Cosigners int `json:"cosigners"` // the lowest number of coordinators that signed any build's checkpoint
 	Witnesses int `json:"witnesses"`
-	// StatusAt is the date of the status list. Later withdrawals are not known.
+	// StatusAt is the date of the status list. The check cannot see withdrawals after that date.
 	StatusAt time.Time `json:"status_at,omitzero"`
 }
 
@@ -145,14 +145,14 @@ func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 // OfFailedBuild reports whether the evidence is genuine, and verification failed only because a command failed.
 func (r *Report) OfFailedBuild() bool { return !r.Verified() && r.failedCommands == len(r.Failures) }
 
-// Confirmed reports whether the file is verified, and other machines reproduced each of its steps.
+// Confirmed reports whether the file is verified and Lacks is empty. Among other things, other machines have then reproduced every step.
 func (r *Report) Confirmed() bool { return r.Verified() && r.Lacks == "" }
 
 func (r *Report) fail(format string, args ...any) {
 	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
-// lack records a reason why --strict fails. The headline shows the first reason.
+// lack records a reason why --strict fails, in a brief form and as a sentence. The headline shows the brief form of the first reason.
 func (r *Report) lack(brief, sentence string) {
 	if r.Lacks == "" {
 		r.doubt, r.Lacks = brief, sentence
@@ -270,7 +270,7 @@ func (q *inquiry) remark() {
 	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says who owns the workers")
 	say(!r.byRecipe(), "that the file is harmless: a build that others reproduced can still contain harmful code")
 	if r.byRecipe() && len(q.Trust.Witnesses) == 0 && q.Trust.AsOf.IsZero() {
-		return // each build's own NotProven lines add something only if the user gave witnesses or a date
+		return // without witnesses or a date, the builds' own NotProven lines would add nothing
 	}
 	said := map[string]bool{}
 	for _, s := range r.Steps {

@@ -26,7 +26,7 @@ type Request struct {
 	// Proof is the path of a proof file. Gathered is a proof fetched from a farm; if it is set, Proof is ignored.
 	Proof    string
 	Gathered *lineage.Proof
-	// Build applies when the proof is fetched from a farm. If it is not zero, the proof's last step must be in this build.
+	// Build, unless zero, is the build that must contain the proof's last step. It applies only when the proof is fetched from a farm.
 	Build [32]byte
 	// WithdrawnBy names the challenge that withdrew the bundle's result, if the farm reports one. Only CheckBundle uses it.
 	WithdrawnBy string
@@ -62,7 +62,7 @@ func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 	for name, f := range c.Files {
 		files[name] = committed{f.SHA256, f.Written, f.Target, f.Executable}
 	}
-	top, err := filepath.EvalSymlinks(dir) // otherwise ".." could lead to the wrong directory
+	top, err := filepath.EvalSymlinks(dir) // resolve links first, or the ".." below could lead to the wrong directory
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 	return out, nil
 }
 
-// Check reads the files that the request names and checks them. A damaged proof gives a report that fails. The error
-// is a *dossier.BadRequest. Check stops waiting when ctx ends, because a file may be a pipe that nobody writes to.
+// Check reads the files that the request names and checks them. A damaged proof gives a failed report, not an error. Every error is a
+// *dossier.BadRequest. Check returns as soon as ctx ends, because a file may be a pipe that nobody writes to.
 func (r *Request) Check(ctx context.Context) (*Report, error) {
 	if r.Bundle != "" || r.Key != "" || r.With != "" || r.Alone {
 		return nil, &dossier.BadRequest{Malformed: true, Err: errors.New("a proof needs no other files: omit BUNDLE, --key, --with and --alone")}

@@ -10,13 +10,12 @@ import (
 	"gavel/verify/policy"
 )
 
-// A signature made before its key was revoked stays valid (PROTOCOL 5.1). So an ordinary file still passes if a worker's key
-// was revoked later, and the report just names the worker. A release is checked more strictly, because a key may have been
-// stolen long before its revocation. It fails if the builder's key is revoked, and a validator with a revoked key does not
-// count.
+// A signature made before its key was revoked stays valid (PROTOCOL 5.1). So an ordinary file still passes if a worker's key was revoked
+// later, and the report just names the worker. A release is checked more strictly, because a key may have been stolen long before its
+// revocation. A release fails if the builder's key is revoked, and a validator with a revoked key does not count.
 
-// revocations returns the keys that were revoked up to the time Trust.AsOf, indexed by the key in hex. The keys that a
-// revoked key replaced are included, because a thief can rotate a stolen key, and only the current key can be revoked.
+// revocations maps each revoked key, in hex, to its revocation. It ignores revocations after Trust.AsOf. All predecessors of a revoked key
+// count as revoked too, because a thief can rotate a stolen key, and only the current key can be revoked.
 func (q *inquiry) revocations() map[string]*evidence.Key {
 	revoked := map[string]*evidence.Key{}
 	for _, e := range slices.Backward(q.farm.Status.Events) {
@@ -66,10 +65,10 @@ func (q *inquiry) weighRevoked() {
 	}
 }
 
-// KeyRevoked reports whether the newest status list revokes a key (in PKIX DER) or one of its successors.
+// KeyRevoked reports whether the newest status list revokes a key (in PKIX DER), or a later key that replaced it by rotation.
 func (r *Report) KeyRevoked(pkix []byte) bool { return r.revokedKeys[hex.EncodeToString(pkix)] != nil }
 
-// refuseRevoked marks a release's step as faulty if the step relies on a worker whose key was revoked.
+// refuseRevoked marks a release's step as faulty if the worker with the revoked key built it, or if too few confirmations remain.
 func (s *step) refuseRevoked(worker, fact string) {
 	switch {
 	case s.fault != "":

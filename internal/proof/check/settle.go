@@ -2,8 +2,8 @@ package check
 
 import "slices"
 
-// node is a step, a directory, an input or a content. A node is called settled (resolved) once all its dependencies are. So
-// a step is accepted as a file's origin only after the origins of its own inputs are known.
+// node is a step, a directory, an input or a content. A node is "settled" once the nodes that it needs are settled. So a step is accepted
+// as a file's origin only after the origins of its own inputs are known.
 type node struct {
 	needs    []*node
 	either   bool // one settled dependency is enough to settle this node

@@ -13,7 +13,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// Headline returns the words that stand before the file's name in the first line of a report.
+// Headline returns the outcome, such as "verified", that precedes the file's name in the first line of a report.
 func (r *Report) Headline() string {
 	switch {
 	case !r.Verified():
@@ -175,7 +175,7 @@ func CommandLine(arguments []string) string {
 	return strings.Join(words, " ")
 }
 
-// briefCommand returns the command if it is short. It never cuts a command, because the rest could change the meaning.
+// briefCommand returns the command, or a note that it is too long. It never truncates, because the omitted part could change the meaning.
 func (s *Step) briefCommand() string {
 	if line := s.command(); len(line) <= maxBriefCommandBytes {
 		return line
@@ -264,7 +264,7 @@ func (r *Report) String() string {
 	return b.String()
 }
 
-// describe returns a step's line. A release's report says "workers", because it keeps "machines" for independent ones.
+// describe returns a step's line in a report. For a release the line says "workers", because there "machines" means independent machines.
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {

@@ -22,9 +22,9 @@ const (
 
 // Graph holds the data for drawing a proof. All its texts are escaped, as in a report.
 type Graph struct {
-	// Source is git+URL@COMMIT if the requester of the last step says that its inputs are that commit's tree.
+	// Source is the origin of the last step's inputs, as git+URL@COMMIT. It is only the requester's claim, and may be empty.
 	Source string
-	// Nodes begin with the steps that made the file. Unlike Report.Steps, Nodes includes faulty steps.
+	// Nodes lists the steps, beginning with those that made the file. Unlike Report.Steps, Nodes includes faulty steps.
 	Nodes []Node
 	// Leaves are the paths of the inputs that no step made, sorted.
 	Leaves []string
@@ -85,18 +85,18 @@ func (q *inquiry) trace() (*Report, *Graph) {
 type tracer struct {
 	*inquiry
 	Graph
-	steps   []*step // one for each node
+	steps   []*step // steps[i] is the step of Nodes[i]
 	numbers map[*step]int
-	below   map[*node]reach // a cache for the directories and inputs already visited
+	below   map[*node]reach // caches the results of collectBelow
 }
 
-// reach holds the steps and the number of leaves below a directory or an input.
+// reach describes the inputs in a directory, or a single input: the indexes of the steps that made them, and how many no step made.
 type reach struct {
 	steps  []int
 	leaves int
 }
 
-// makers returns the indexes of the nodes that produced c. Faulty steps are included only if no good step produced c.
+// makers returns the indexes in t.Nodes of the steps that made c, and adds missing nodes. It omits faulty steps if a good step made c.
 func (t *tracer) makers(c *content, sum lineage.Sum, target string) (numbers []int) {
 	for _, s := range c.producers {
 		if s.fault != "" && len(c.needs) > 0 {
@@ -165,8 +165,8 @@ func FaultOf(a assurance.Assurance) Fault {
 	return FaultDisowned
 }
 
-// Workers names the workers that got the delivered result of a row or of a whole build. It also names the workers whose
-// different result was rejected.
+// Workers returns the names of the workers that got the delivered result, and of those whose different result was rejected. In a shift,
+// only the given row is compared. Pass lineage.Alone as row to compare the whole build.
 func Workers(t *build.Transcript, row int) (agreed, rejected []string) {
 	rows := t.Build.DeliveredRows()
 	for i := range t.Build.Attempts {

@@ -5,8 +5,8 @@ import (
 	"gavel/verify/policy"
 )
 
-// trustWorkflow begins the check of a release that has no recipe, such as a Bazel release. It removes the workflow from
-// the policy and returns it. All inputs from the build tool are then allowed, unless the policy has its own list.
+// trustWorkflow prepares the check of a release that has no recipe, such as a Bazel release. It takes the workflow out of q.Policy, returns
+// it, and turns on Strict. If the policy has no tool_inputs list, all inputs from the build tool become allowed.
 func (q *inquiry) trustWorkflow() *policy.Workflow {
 	p := *q.Policy
 	w := p.Workflow
@@ -17,8 +17,8 @@ func (q *inquiry) trustWorkflow() *policy.Workflow {
 	return w
 }
 
-// checkWorkflow requires that a CI job of the policy's workflow built or fetched the file, in a run for Options.Tag. A
-// majority of the coordinators must have signed that fact. The checkout holds the tag's commit.
+// checkWorkflow checks that a CI job built or fetched the file while it ran the policy's workflow for Options.Tag. The transparency log,
+// which a majority of the coordinators signs, must confirm that. q.Checkout must hold the tag's commit.
 func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	if q.Policy == nil || q.Policy.Workflow == nil || q.Checkout == nil {
 		q.report.fail("--release needs a clone and a policy with release_workflow, because the file has no recipe")
@@ -39,7 +39,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 		r.Release.CIJob, q.answered = job.String(), true
 	}
 	for _, s := range steps {
-		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports the weaker steps
+		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports unconfirmed steps
 			r.fail("step %s was reproduced by only one other machine, but a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
 			break
 		}
