@@ -1,6 +1,6 @@
-// Package trial recognises a trial farm, whose workers use the weak sandbox "process". Such a farm is only for trying gavel
-// on one's own code. Its pools admit only workers of that sandbox's class. The class marks the farm: coordinators of any
-// gavel version enforce it, and every client can see it.
+// Package trial recognises a trial farm, whose workers use the weak sandbox "process". Such a farm is only for trying gavel on one's own
+// code. A trial farm is recognised by its pools, which require the worker class of that sandbox. The class serves as the marker because
+// coordinators of every gavel version enforce it, and every client can see it.
 package trial
 
 import (
@@ -20,12 +20,11 @@ import (
 // Sandbox is the name of the weak sandbox.
 const Sandbox = "process"
 
-// Class is the prefix of the class of workers that use the weak sandbox. It names neither processor nor kernel, so that
-// the farm still works after an upgrade of the machine.
+// Class is the prefix of the worker class that a worker with the weak sandbox reports. It names no processor model or kernel version, so
+// that the farm still works after an upgrade of the machine.
 const Class = runtime.GOOS + "/" + runtime.GOARCH + "/" + Sandbox
 
-// Founded reports whether a genesis belongs to a trial farm. Pools that are created later do not count, whatever their
-// class.
+// Founded reports whether a genesis belongs to a trial farm. Only the pools in the genesis decide this, and never a pool created later.
 func Founded(g *raftfsm.Genesis) bool {
 	return slices.ContainsFunc(g.Pools, func(p build.Pool) bool { return admitsOnlyIt(p.Class) })
 }
