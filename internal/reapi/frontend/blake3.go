@@ -47,7 +47,7 @@ func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	return status.Error(codes.Internal, "the farm cannot translate BLAKE3 digests; ask its operator")
 }
 
-// rename waits for a free slot, and then calls the session's Rename.
+// rename calls the session's Rename, which translates digests between BLAKE3 and SHA-256. At most renamesAtOnce calls run at a time.
 func (s *Server) rename(ctx context.Context, session *Session, q *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 	if err := s.renames.Acquire(ctx, 1); err != nil {
 		return nil, err

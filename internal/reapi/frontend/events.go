@@ -19,16 +19,16 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// events is the Build Event Service, for Bazel's --bes_backend. Bazel's events hold the user's environment, which must not
-// reach the farm. So only the fields that package buildevents extracts are passed on. Bazel fails if an event is refused, so
-// every event from an authorised caller is acknowledged.
+// events is the Build Event Service, for Bazel's --bes_backend. It forwards only the fields that package buildevents extracts, because
+// Bazel's events hold the user's environment, which must not reach the farm. It acknowledges every event from an authorised caller,
+// because Bazel fails if an event is refused.
 type events struct {
 	admit func(context.Context) (*Session, error)
 	large *semaphore.Weighted // has largeEventsAtOnce slots
 }
 
-// RegisterEvents adds the Build Event Service to a gRPC server. The function admit returns a call's session, of which only
-// the field Notes is used.
+// RegisterEvents adds the Build Event Service to a gRPC server. The callback admit authorises a call and returns the caller's session.
+// The service uses only the session's Notes.
 func RegisterEvents(to *grpc.Server, admit func(context.Context) (*Session, error)) {
 	bespb.RegisterPublishBuildEventServer(to, events{admit, semaphore.NewWeighted(largeEventsAtOnce)})
 }

@@ -20,8 +20,8 @@ const (
 	largeEventsAtOnce = 16
 )
 
-// rawStream is gRPC's transport of one call. gRPC has one size limit for all methods, and ends a call that exceeds it.
-// Reading the transport directly lets one method skip a message of any size, while the other methods keep the limit.
+// rawStream reads the bytes of one call directly from gRPC's transport. gRPC has one size limit for all methods, and ends a call whose
+// message exceeds it. With rawStream one method can skip a message of any size, while the other methods keep the limit.
 type rawStream interface {
 	Read(n int) (mem.BufferSlice, error)
 }
@@ -47,8 +47,8 @@ func (f *frame) Read(to []byte) (int, error) {
 	return piece.CopyTo(to), f.err
 }
 
-// nextEvent reads a stream's next message, passes its first bytes to the callback `take`, and discards the rest. The
-// semaphore `large` has largeEventsAtOnce slots. The error is io.EOF after the last message.
+// nextEvent reads a stream's next message and passes it to the callback `take`. It cuts the message off after smallEventBytes, or after
+// api.MaxMessageBytes if the semaphore `large` has a free slot. The error is io.EOF after the last message.
 func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []byte, whole bool)) error {
 	prefix, err := from.Read(5) // gRPC's header: a compression flag and the message's length
 	if err != nil {
@@ -58,7 +58,7 @@ func nextEvent(from rawStream, large *semaphore.Weighted, take func(request []by
 	prefix.Free()
 	f := &frame{from: from, left: int64(binary.BigEndian.Uint32(header[1:]))}
 	var plain io.Reader = f
-	if header[0] != 0 { // gRPC has already refused any other compression
+	if header[0] != 0 { // compressed, and so gzip: gRPC has already refused any other compression
 		plain, err = gzip.NewReader(f)
 	}
 	var kept bytes.Buffer

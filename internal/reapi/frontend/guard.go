@@ -32,15 +32,15 @@ const (
 	// maxStreamsPerConnection limits the concurrent calls of one connection. A client queues further calls. Each running
 	// or queued action keeps a call open, so a low limit would block the uploads of later actions.
 	maxStreamsPerConnection = 16384
-	// minPing is the shortest time between two keepalive pings of a client. gRPC's default of 5 minutes would end the
-	// connections of Siso and Buck2.
+	// minPing is the shortest interval that the server allows between a client's keepalive pings. Siso and Buck2 ping more often than gRPC's
+	// default of 5 minutes allows, and would be disconnected.
 	minPing = 5 * time.Second
 )
 
-// Guard returns the options for a gRPC server that serves REAPI. They limit messages and connections. A request gets
-// INVALID_ARGUMENT if it cannot be decoded, has more than cas.MaxListItems items or has an invalid instance name. No
-// REAPI call ends with UNKNOWN. The statuses of the server's other services are not changed. Interceptors that earlier
-// options have installed see the final status.
+// Guard returns the options for a gRPC server that serves REAPI. The options limit messages and connections. A request gets
+// INVALID_ARGUMENT if it cannot be decoded, has more than cas.MaxListItems items or has an invalid instance name. Errors of REAPI calls
+// are converted, so that none ends with UNKNOWN. Errors of the server's other services are not converted. An interceptor that is
+// installed before these options sees the converted status.
 func Guard() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(api.MaxListMessageBytes), grpc.MaxSendMsgSize(api.MaxAnswerBytes), grpc.MaxConcurrentStreams(maxStreamsPerConnection),
@@ -50,7 +50,7 @@ func Guard() []grpc.ServerOption {
 	}
 }
 
-// listsBlobs reports whether a request's size limit is api.MaxListMessageBytes instead of api.MaxMessageBytes.
+// listsBlobs reports whether a request may list many blobs. Such a request may have api.MaxListMessageBytes instead of api.MaxMessageBytes.
 func listsBlobs(request proto.Message) bool {
 	switch request.(type) {
 	case *repb.FindMissingBlobsRequest, *repb.BatchUpdateBlobsRequest, *repb.BatchReadBlobsRequest, *repb.UpdateActionResultRequest,
@@ -72,11 +72,11 @@ func guarded(name string) bool {
 	return false
 }
 
-// guardCodec decodes requests. gRPC turns every codec error into INTERNAL, which clients retry. So the codec does not
-// fail. It puts the reason for a refusal into refusalField, and the interceptors refuse the request.
+// guardCodec decodes requests. It does not return an error for a bad request, because gRPC turns every codec error into INTERNAL, which
+// clients retry. Instead it stores the reason in the request's refusalField, and the interceptors then refuse the request.
 type guardCodec struct{ encoding.CodecV2 }
 
-// refusalField is a field number that protobuf reserves, so no message has it.
+// refusalField is the field number under which guardCodec stores a refusal. Protobuf reserves this number, so no message defines it.
 const refusalField = protowire.FirstReservedNumber
 
 // Unmarshal implements encoding.CodecV2.
@@ -166,7 +166,7 @@ func (s guardedStream) RecvMsg(m any) error {
 	return refusalIn(m)
 }
 
-// maxStatusBytes bounds the message of a status.
+// maxStatusBytes limits the length of the message in a gRPC status.
 const maxStatusBytes = 2048
 
 // offline lists messages that programs print when they have no network.

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 )
 
-// inflatingAtOnce limits concurrent decompressions, because a small message can grow to gRPC's size limit before its
-// caller is authenticated. gRPC then decodes it like any message of that size.
+// inflatingAtOnce limits concurrent decompressions. A small compressed message can grow to gRPC's size limit, and this happens before its
+// sender is authenticated. The decoding that follows costs as much as for any message of that size.
 const inflatingAtOnce = 4
 
 // Siso can compress its calls with gzip. The compressor is registered in init, because gRPC's registry is global.
@@ -21,7 +21,7 @@ type boundedGzip struct {
 	turns chan struct{}
 }
 
-// Decompress implements encoding.Compressor. gRPC has already received the whole message, so a slow sender blocks nobody.
+// Decompress implements encoding.Compressor. It waits for a slot. A slow sender cannot hold one, because gRPC already has the whole message.
 func (g boundedGzip) Decompress(from io.Reader) (io.Reader, error) {
 	g.turns <- struct{}{}
 	plain, err := g.Compressor.Decompress(from)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// offeredFor is how long a result's blob is served from memory. Clients download it right after they get the result.
+	// offeredFor is how long after Memory.Offer a client can download a blob from memory. Clients fetch outputs right after they get a result.
 	offeredFor = 5 * time.Second
 	// maxOffered limits the number of blobs that are offered for download at one time.
 	maxOffered = 1 << 14
@@ -26,10 +26,9 @@ const (
 	minHeldBytes = 2 << 20
 )
 
-// Memory caches the small blobs that have passed through a proxy, so that the pipeline reads them without a round trip. A
-// client may download a blob from Memory only once, and only just after the farm has sent or accepted the blob. All other
-// downloads go to the farm, so that the client notices if the farm has lost the blob. A proxy without a pipeline has a nil
-// Memory.
+// Memory caches the small blobs that have passed through a proxy, so that the pipeline reads them without a round trip to the farm. A
+// client's download is served from Memory only once, and only just after the farm has sent or accepted the blob (see Offer). All other
+// downloads go to the farm, so that the client notices if the farm has lost the blob. A proxy without a pipeline has a nil Memory.
 type Memory struct {
 	*held.Blobs
 	offered *lru.Cache[cas.Digest, time.Time]
@@ -41,7 +40,7 @@ func NewMemory() *Memory {
 	return &Memory{held.NewShrinking(minHeldBytes), offered}
 }
 
-// Serves makes the proxy of server s use m. Call it before s starts serving.
+// Serves makes m the cache of the proxy in server s. Call it before s starts serving.
 func (m *Memory) Serves(s *Server) { s.memory = m }
 
 // Offer caches blobs that the farm has just sent or accepted. Each may be served from memory for one download.
@@ -71,7 +70,7 @@ func (m *Memory) take(r cas.Resource) ([]byte, bool) {
 	return m.Get(r.Digest)
 }
 
-// uploaded keeps a blob that the farm has accepted from a client.
+// uploaded caches a blob that a client has uploaded and the farm has accepted. Unlike Offer, it does not offer the blob for download.
 func (m *Memory) uploaded(r cas.Resource, data []byte, zstd bool) {
 	if !m.covers(r) {
 		return
@@ -89,7 +88,7 @@ func (m *Memory) uploaded(r cas.Resource, data []byte, zstd bool) {
 	}
 }
 
-// upload collects the messages of a ByteStream write, as long as the blob can still be kept in memory.
+// upload collects the data of a ByteStream write for Memory. It stops collecting if the blob is too large to cache.
 type upload struct {
 	name cas.Resource
 	zstd bool
@@ -107,7 +106,7 @@ func (u *upload) add(m *Memory, q *bspb.WriteRequest) {
 	}
 }
 
-// inBatch returns the resource of a blob in a batch request. Any digest function except SHA-256 counts as BLAKE3.
+// inBatch returns the cas.Resource for one digest of a batch request. Any digest function except SHA-256 counts as BLAKE3.
 func inBatch(instance string, by repb.DigestFunction_Value, d *repb.Digest) cas.Resource {
 	return cas.Resource{Instance: instance, Blake3: by != repb.DigestFunction_UNKNOWN && by != repb.DigestFunction_SHA256, Digest: cas.Digest{Hash: d.GetHash(), Size: d.GetSizeBytes()}}
 }

@@ -75,12 +75,12 @@ func actionOf(operation string) (n named, err error) {
 	return n, nil
 }
 
-// A command's output can be read while the command runs, as the stream [INSTANCE/]stdout/BUILD.
+// stdoutSegment is part of the ByteStream name [INSTANCE/]stdout/BUILD, under which a running command's output can be read.
 const stdoutSegment = "stdout/"
 
 func stdoutOf(id [32]byte) string { return stdoutSegment + hex.EncodeToString(id[:]) }
 
-// IsStdout reports whether a ByteStream resource is a command's output. An instance may also be named stdout.
+// IsStdout reports whether a ByteStream resource name refers to a command's output. A blob of an instance called "stdout" does not count.
 func IsStdout(resource string) bool {
 	above := resource[:strings.LastIndex(resource, "/")+1]
 	return strings.HasSuffix("/"+above, "/"+stdoutSegment) && reservedIn(above) == ""
