@@ -15,8 +15,8 @@ type Phases struct {
 	VerifyMillis int64
 }
 
-// Phases returns the phases of an uncached answer that took answerMillis in total. A direct answer comes from an
-// idle worker, so all time outside the command counts as fetching.
+// Phases returns the phases of an answer that is not from the cache. answerMillis is the answer's total time. A direct
+// answer comes from an idle worker and never waits, so all its time outside the command counts as FetchMillis.
 func (a Answer) Phases(answerMillis int64) (p Phases) {
 	switch b := a.Build; {
 	case a.direct != nil:

@@ -33,15 +33,15 @@ const (
 	translationsAtOnce = 28
 )
 
-// translate converts a client's action to the farm's form, and the farm's result back to the client's form.
+// translate is the pipeline stage that converts a client's REAPI action to a gavel action, and the build's result to a REAPI result.
 type translate struct {
 	next   Executor
 	store  *blobs
 	info   func(context.Context) (*gavelv1.InfoResponse, error)
 	key    *seal.PrivateKey // decrypts the commands' stdout and stderr in a pool with prices
-	ownKey bool             // see Config.OwnKey
+	ownKey bool             // true if the coordinators lack the key; see Config.OwnKey
 	tasks  *tasks
-	turns  *semaphore.Weighted // limits translations to translationsAtOnce
+	turns  *semaphore.Weighted // limits concurrent translations to translationsAtOnce
 }
 
 // Execute implements Executor.
@@ -74,7 +74,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 	return t.compose(ctx, a, answer)
 }
 
-// begin starts to translate an action and to store its blobs, and returns a function that waits for both.
+// begin translates an action and stores its blobs in the background. The returned function waits for both steps.
 func (t *translate) begin(ctx context.Context, a Action) func() (*Prepared, error) {
 	var p *Prepared
 	var err error
@@ -88,14 +88,14 @@ func (t *translate) begin(ctx context.Context, a Action) func() (*Prepared, erro
 	return func() (*Prepared, error) { <-done; return p, err }
 }
 
-// prepare translates an action. It checks that the user owns the action and all its inputs, because the farm
-// checks only the account. Otherwise a user could name another user's file by its digest and copy it with a command.
+// prepare translates an action. It checks that the action's user owns the action and all its inputs. The farm checks only
+// the account, so without this check a user could name another user's file by its digest, and copy the file with a command.
 func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err error) {
 	if err := t.turns.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
 	defer t.turns.Release(1)
-	info, err := t.info(ctx) // do not use lastInfo, whose table of platforms could be outdated
+	info, err := t.info(ctx) // fetch it anew: the cached copy (lastInfo) may have an outdated table of platforms
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (t *translate) image(ctx context.Context, name string) (platform.Image, err
 	return t.store.Image(ctx, name)
 }
 
-// readAction reads an action and its command. It reports a missing blob in the form that REAPI prescribes.
+// readAction reads an action and its command. If either blob is missing, it returns REAPI's error for missing blobs.
 func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []byte, err error) {
 	if raw, err = from.read(ctx, d, cas.MaxActionBytes); err == nil {
 		if d, err = action.CommandDigest(raw); err == nil {
@@ -139,8 +139,8 @@ func readAction(ctx context.Context, from *blobs, d cas.Digest) (raw, command []
 	return raw, command, err
 }
 
-// missingInputsError returns an error that lists the action's missing inputs. If none is missing, it returns the error
-// `why`.
+// missingInputsError returns an error that lists the action's missing inputs. If it finds none, it returns the original
+// error, `why`.
 func (t *translate) missingInputsError(ctx context.Context, a Action, why error) error {
 	var m repb.Action
 	if raw, err := t.store.read(ctx, a.Name, cas.MaxActionBytes); err != nil || proto.Unmarshal(raw, &m) != nil {
@@ -177,7 +177,7 @@ func Missing(blake3 bool, ds ...cas.Digest) error {
 	return s.Err()
 }
 
-// compose sets answer.Result, and lets the action's user read the result's blobs.
+// compose builds the REAPI result in answer.Result, and lets the action's user read the result's blobs.
 func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answer, error) {
 	r, trees, blobs, err := ResultOf(a.Action, answer.Manifest, answer.run)
 	if err != nil {
