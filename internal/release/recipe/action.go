@@ -26,12 +26,12 @@ type Action struct {
 	// Blobs are the encoded action, command and directories.
 	Blobs map[cas.Digest][]byte
 
-	open      map[cas.Digest]opener // opens each input file, except those of packages
+	open      map[cas.Digest]opener // by digest: a function that opens the input file; the packages' files are not included
 	packages  *deps.Set
 	sizeBytes int64
 }
 
-// Action returns the job's action. It is safe for concurrent use.
+// Action returns the job's action. `results` holds the outputs of the jobs that j needs. Action is safe for concurrent use.
 func (j *Job) Action(results Results) (*Action, error) {
 	a := &Action{Action: j.Order.Action, open: maps.Clone(j.files.open), packages: j.packages}
 	a.Env = slices.Clone(a.Env)
@@ -105,7 +105,7 @@ func (a *Action) encode(entries []tree.Entry) (err error) {
 	return err
 }
 
-// Upload stores the action with all its inputs, and returns their size.
+// Upload stores the action with all its inputs, and returns the inputs' total size.
 func (a *Action) Upload(ctx context.Context, to cas.Uploader) (sizeBytes int64, _ error) {
 	open := maps.Clone(a.open)
 	for d, raw := range a.Blobs {

@@ -16,7 +16,7 @@ import (
 
 const (
 	attributesName = ".gitattributes"
-	// maxAttributesBytes limits the size of a .gitattributes file. It allows one line each for 100,000 files.
+	// maxAttributesBytes limits the size of a .gitattributes file. The limit leaves room for 100,000 lines that each name one file.
 	maxAttributesBytes = 16 << 20
 	// maxAttributesLineBytes is git's limit: git ignores lines of this length or more.
 	maxAttributesLineBytes = 2048
@@ -27,7 +27,7 @@ var attributeState = regexp.MustCompile(`^[-!]?([\w.][\w.-]*)(=|$)`)
 
 type attributeFile struct {
 	lines  []attributeLine
-	macros map[string][]string // only the macros in the repository's top-level file apply
+	macros map[string][]string // by macro name: the attributes that it sets; only the top-level .gitattributes's macros apply
 }
 
 type attributeLine struct {
@@ -74,7 +74,7 @@ func asPattern(text string) ignore.Patterns {
 	return ignore.Parse([]byte("\n" + text))
 }
 
-// attributesIn returns the parsed .gitattributes of a directory in the commit. Like git, it ignores a symlink of that name.
+// attributesIn returns the parsed .gitattributes of a directory in the commit. Like git, it ignores a .gitattributes that is a symlink.
 func (w *walk) attributesIn(dir string) (*attributeFile, error) {
 	if w.attributes[dir] == nil {
 		var text strings.Builder
@@ -92,8 +92,8 @@ func (w *walk) attributesIn(dir string) (*attributeFile, error) {
 }
 
 // hasLFSFilter reports whether a file in the commit has the attribute filter=lfs. For each attribute, the nearest
-// .gitattributes wins, and within that file the last matching line wins. A macro is expanded for NAME, but not for -NAME,
-// !NAME or NAME=VALUE.
+// .gitattributes wins, and within that file the last matching line wins. A macro is expanded only where it is set as plain
+// NAME, not as -NAME, !NAME or NAME=VALUE.
 func (w *walk) hasLFSFilter(p string) (bool, error) {
 	top, err := w.attributesIn(".")
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package recipe computes a release's actions from a clone's git objects, a tag, and the jobs in that commit's
-// gavel.toml. It does not depend on the work tree, git's settings or a farm, so the builder and all verifiers get the
-// same digests. A released Version never changes. Test vectors check that, and also catch changes in imported packages.
+// Package recipe computes a release's actions from a clone's git objects, a tag, and the jobs in that commit's gavel.toml. The actions
+// do not depend on the work tree, git's settings or a farm, so the builder and all verifiers get the same digests. A published version
+// of the recipe must always compute the same actions. Test vectors check that, and also catch changes in imported packages.
 package recipe
 
 import (
@@ -24,7 +24,7 @@ import (
 // Version is the newest version of the recipe. Every action and every proof records the version that it uses.
 const Version = 2
 
-// ErrNoRelease says that a commit has no gavel.toml with a table [release].
+// ErrNoRelease says that a commit has no gavel.toml with a [release] table.
 var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release]")
 
 // Commit is a tagged commit with the release settings from its gavel.toml. It is not safe for concurrent use.
@@ -42,21 +42,21 @@ type Commit struct {
 	Packages fetch.Release
 	Observer deps.Observer
 
-	clone    string // the top of the work tree, or a bare clone
+	clone    string // the clone's path: the top of its work tree, or the directory of a bare clone
 	top      string // the project's directory in the commit, or "."
 	seconds  string // the commit time, in Unix seconds
 	temp     string
 	trees    map[string]*directory   // the cache of c.filesOf, by directory; c.Use resets it
 	prepared map[*jobfile.Job]*Job   // the cache of c.Prepare; c.Use resets it
 	inputs   string                  // the directory with copies of packages and Git LFS files, or empty
-	unpack   map[string]func() error // by subdirectory of c.inputs: a function that extracts it from the archive
+	unpack   map[string]func() error // by subdirectory of c.inputs: a function that extracts that subdirectory from InputsArchive
 }
 
-// Open reads the commit of a tag. An empty tag means the tag at HEAD. Open uses the commit's gavel.toml in dir, or in
-// the nearest parent directory. If Open succeeds, the caller must close the commit.
+// Open reads the commit of a tag. An empty tag means the tag at HEAD. dir is a directory of the clone. Open looks in the
+// commit for a gavel.toml in that directory, and then in its parents. If Open succeeds, the caller must close the commit.
 func Open(ctx context.Context, dir, tag string) (*Commit, error) { return OpenFile(ctx, dir, tag, "") }
 
-// OpenFile is like Open, but uses the gavel.toml at the path `file` in the commit, if set. dir may be anywhere in the clone.
+// OpenFile is like Open, but a non-empty `file` gives the gavel.toml's path in the commit. dir may then be anywhere in the clone.
 func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
 	t, err := checkout.FindTag(ctx, dir, tag)
 	if err != nil {
@@ -121,7 +121,7 @@ func (c *Commit) readJobs(r *source.Repository, dir string) error {
 		return none
 	}
 	var raw strings.Builder
-	if _, err := r.Blob(id, 2*jobfile.MaxBytes+2, &raw); err != nil { // UTF-16 doubles the size, and adds a BOM
+	if _, err := r.Blob(id, 2*jobfile.MaxBytes+2, &raw); err != nil { // the file may be in UTF-16, which doubles its size and adds a 2-byte BOM
 		return c.Locate(err)
 	}
 	if _, c.Release, err = jobfile.ReadRelease([]byte(raw.String())); err != nil {
@@ -164,8 +164,8 @@ func (c *Commit) findFile(r *source.Repository, dir string) (string, error) {
 	}
 }
 
-// descend follows a clean path through the directories of a commit. It returns the last entry that it found, and the
-// rest of the path after that entry.
+// descend looks up the clean path p in a commit, as far as the path exists. It returns the last entry that it found, and the
+// part of p below that entry. `rest` is empty if all of p was found.
 func descend(r *source.Repository, p string) (e source.Entry, rest string, _ error) {
 	e = source.Entry{ID: r.Tree, Mode: modeDirectory}
 	for p != "" && p != "." && e.Mode == modeDirectory {

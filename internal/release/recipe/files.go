@@ -55,16 +55,16 @@ func onDisk(name string) opener { return func() (io.ReadCloser, error) { return 
 // directory holds the build inputs that come from one directory of a commit.
 type directory struct {
 	commit *Commit
-	// dir is a temporary copy on disk, from which lock files and scripts are read. Names, modes and links come only
-	// from git's objects, because a file system may not support all of them.
+	// dir is the path of a temporary copy of the files, from which lock files and scripts are read. The inputs' names, modes
+	// and links come from git's objects, never from this copy, because a file system may not support all of them.
 	dir     string
 	root    *os.Root // a handle on dir, open while the copy is written
 	entries []tree.Entry
 	open    map[cas.Digest]opener
-	leftOut []string     // the topmost paths that a .gavelignore excludes, and links that point outside the tree
+	leftOut []string     // paths that a .gavelignore excludes (without their children), and links that point outside the tree
 	lfs     []tree.Entry // the files that are stored in Git LFS
 
-	seen  int64 // the number of entries so far, including excluded ones
+	seen  int64 // the number of git tree entries read so far, including excluded ones
 	bytes int64
 }
 
@@ -93,12 +93,12 @@ func byPath(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) }
 // walk holds the state for reading one repository or submodule.
 type walk struct {
 	*source.Repository
-	clone string // the work tree's directory that corresponds to the build's files
-	at    string // the repository's path in the build: empty, or ending in a slash
+	clone string // the directory on disk, in this repository's work tree, that corresponds to w.dir
+	at    string // the repository's path in the input tree: empty, or ending in a slash
 	git   checkout.Committed
 
-	dir        string                    // the commit's directory that the build gets
-	blobs      map[string]copied         // the copies of the build's files, by blob id
+	dir        string                    // the directory of the commit whose files become inputs
+	blobs      map[string]copied         // the input files' copies on disk, by git blob id
 	attributes map[string]*attributeFile // the cache of w.attributesIn, by directory
 }
 
@@ -130,8 +130,8 @@ func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rule
 	return f.addGit(w)
 }
 
-// addGit adds the minimal .git directory. Since recipe 2 it also holds the blobs of the build's files, so that git
-// archive works. Each blob is a loose object, so the farm already has most of them from the previous release.
+// addGit adds a minimal .git directory to the inputs. Since recipe 2, .git also holds the input files' blobs, so that `git
+// archive` works. The blobs are loose objects, not a pack, so the farm already has most of them from the previous release.
 func (f *directory) addGit(w *walk) error {
 	all := map[string]opener{}
 	for name, content := range w.git.GitFiles() {
@@ -150,7 +150,7 @@ func (f *directory) addGit(w *walk) error {
 	return nil
 }
 
-// asObject opens a blob as a loose object.
+// asObject opens the copied file, encoded as a loose git object.
 func (b copied) asObject() (io.ReadCloser, error) {
 	in, err := os.Open(b.name)
 	if err != nil {
@@ -179,8 +179,8 @@ func (f *directory) addSubmodule(ctx context.Context, w *walk, dir string, rules
 	return f.addRepository(ctx, w, dir, rules)
 }
 
-// addDirectory adds a git tree, and returns the ignore rules that apply in it. If leftOut is true, the tree is recorded
-// only in the minimal .git directory.
+// addDirectory adds a git tree to the inputs, and returns the ignore rules that apply in the tree. If leftOut is true, the
+// tree's files do not become inputs, and only the minimal .git directory lists them.
 func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string, rules *ignore.Rules, leftOut bool) (*ignore.Rules, error) {
 	raw, list, err := w.Directory(id)
 	if err != nil {
@@ -208,7 +208,7 @@ func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string
 	return rules, nil
 }
 
-// add adds one entry of a git tree. e.Name must be the entry's path in the repository.
+// add adds one entry of a git tree to the inputs. e.Name must be the entry's whole path below w.dir.
 func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ignore.Rules, leftOut bool) (err error) {
 	p, isDir := w.at+e.Name, e.Mode == modeDirectory || e.Mode == modeSubmodule
 	if !leftOut && rules.Ignored(p, isDir) {
@@ -245,7 +245,7 @@ func (f *directory) addLink(w *walk, t *checkout.Tracked) error {
 	} else {
 		t.Target, t.SizeBytes = target.String(), size
 		f.entries = append(f.entries, tree.Entry{Path: p, Type: tree.Symlink, Target: t.Target})
-		_ = f.root.Symlink(t.Target, p) // an error affects only the local copy
+		_ = f.root.Symlink(t.Target, p) // ignore an error: it affects only the copy on disk, not the inputs
 	}
 	return err
 }
@@ -285,8 +285,8 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 	return nil
 }
 
-// create creates the local copy of a file. If the file system rejects the name or confuses it with another name, the
-// copy gets a temporary name outside f.dir.
+// create creates the local copy of a file. If the file system rejects the name, or treats it as equal to an existing name,
+// the copy gets a temporary name outside f.dir.
 func (f *directory) create(p string) (*os.File, error) {
 	if out, err := f.root.OpenFile(p, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		return out, nil

@@ -20,8 +20,8 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// A release's folder keeps its inputs in InputsDir, or in InputsArchive if the folder is flat. Either one has the
-// subdirectories packagesDir and lfsDir.
+// A release's folder keeps copies of the packages and Git LFS files in the directory InputsDir. A flat folder, which has no
+// subdirectories, keeps them in InputsArchive instead. Both contain the directories packagesDir and lfsDir.
 const (
 	InputsDir     = "release.inputs"
 	InputsArchive = InputsDir + ".tar"
@@ -32,7 +32,7 @@ const (
 // MaxInputs limits the number of files in an archive of inputs. The same limit applies to image archives.
 const MaxInputs = 100_000
 
-// copyName matches the file names of packages and Git LFS files. The names are hashes, so they cannot escape a directory.
+// copyName matches the file names of copied packages and Git LFS files. Such a name is a hash, so it cannot be a path out of its directory.
 var copyName = regexp.MustCompile(`^[a-z0-9]{1,8}-[0-9a-f]{40,128}(\.stored)?$`)
 
 // KeepInputs makes Prepare copy the packages into dir. Call KeepLFS to add the Git LFS files.
@@ -68,8 +68,8 @@ func (c *Commit) TakeInputs(folder string) {
 	c.Packages = fetch.Release{Copies: filepath.Join(c.inputs, packagesDir), Foreign: true}
 }
 
-// unpacked extracts one directory of the inputs archive, if there is an archive. After an error some files are missing,
-// but the caller may still find them elsewhere.
+// unpacked extracts one directory of the inputs archive, if there is an archive. An error need not be fatal: some files are
+// then missing, but the caller may find them elsewhere.
 func (c *Commit) unpacked(dir string) error {
 	if once := c.unpack[dir]; once != nil {
 		return once()
@@ -132,8 +132,8 @@ func (c *Commit) lfsCopy(d cas.Digest) string {
 	return filepath.Join(c.inputs, lfsDir, "sha256-"+d.Hash)
 }
 
-// inLFS returns a function that opens a Git LFS file. Building a release calls that function, but verifying does not. The
-// function opens the first file with digest d in the clone's LFS store, the work tree or the release's inputs.
+// inLFS returns a function that opens a Git LFS file. Only building a release calls that function; verifying does not. The
+// function looks for a file with digest d in the clone's LFS store, then in the work tree, and then in the release's inputs.
 func (c *Commit) inLFS(ctx context.Context, clone, p string, d cas.Digest) opener {
 	fits := func(name string) bool {
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() != d.Size {

@@ -28,8 +28,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// These are a job's default limits. The action states them, instead of using the sandbox's defaults, because a command can
-// read its limits.
+// These are a job's default limits. The action states them explicitly, because a command can read its limits, and so its
+// result could otherwise depend on the sandbox's defaults.
 const (
 	memoryBytes = 2 << 30
 	diskBytes   = 4 << 30
@@ -51,8 +51,8 @@ type Job struct {
 	fetched  []deps.Here
 }
 
-// Image returns the job's image as gavel.toml names it, or sandbox.HostRoot. pinned is false if the image is given by a
-// name, which could later refer to another image.
+// Image returns the job's image as gavel.toml names it, or sandbox.HostRoot if there is none. pinned is false if gavel.toml
+// gives a name instead of a digest, because a name could later refer to another image.
 func Image(j *jobfile.Job) (image string, pinned bool) {
 	image = sandbox.HostRoot
 	if at := slices.IndexFunc(j.Options, func(o jobfile.Option) bool { return o.Flag == "image" }); at >= 0 {
@@ -99,7 +99,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 		return err
 	}
 	a := &j.Order.Action
-	// The salt makes the action unique to this tag, commit and job, even if another job has the same files and command.
+	// Silo becomes the action's salt. It makes the digest unique to this tag, commit and job, even if another job has the same files and command.
 	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", c.Version, j.Name, c.File, c.ID, c.Tag)
 	a.LaterInputs, j.own = true, slices.Clone(a.Env)
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
@@ -126,7 +126,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	return nil
 }
 
-// FileIn returns the path of the gavel.toml that is recorded in the salt of a job's encoded action, or "".
+// FileIn returns the gavel.toml path that an encoded action's salt records. It returns "" if the action is not for this job and commit.
 func FileIn(action []byte, job, commit string) string {
 	before, _, isAction := bytes.Cut(action, []byte(", commit "+commit+", tag "))
 	if _, file, found := bytes.Cut(before, []byte(": job "+job+" of ")); isAction && found && len(file) <= maxPathBytes {
@@ -135,7 +135,7 @@ func FileIn(action []byte, job, commit string) string {
 	return ""
 }
 
-// hasInput reports whether p is a file of the commit or an output of a needed job, or lies below one.
+// hasInput reports whether the path p is, or lies below, a file of the commit or an output of a job that j needs.
 func (j *Job) hasInput(p string) bool {
 	leads := func(top string) bool { return strings.HasPrefix(path.Clean(p)+"/", top+"/") }
 	for _, need := range j.Needs {
@@ -169,7 +169,8 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	}
 	unread := c.unpacked(packagesDir)
 	if _, err := os.Stat(c.Packages.Copies); err == nil && c.Packages.Foreign {
-		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version)) // use a temporary cache, so that later checks do not get this untrusted folder's Go modules instead of the registry's
+		// The release's folder is untrusted. Keep its Go modules out of the user's cache, where later checks would take them for the registry's.
+		cache = filepath.Join(c.temp, fmt.Sprint("packages-", c.Version))
 	}
 	web := fetch.New(cache)
 	web.Release = new(c.Packages)
@@ -178,7 +179,7 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 		if o.Action.Root != sandbox.HostRoot {
 			_ = json.Unmarshal(config, &image) // j.command has already parsed config
 		}
-		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // assume amd64 without an image, because a commit does not name its farm's architecture
+		web.Release.Arch = cmp.Or(image.Architecture, "amd64") // without an image, assume amd64: a commit does not name its farm's architecture
 	}
 	if at := slices.IndexFunc(o.Action.Env, func(v attest.EnvVar) bool { return v.Name == "PYTHON_VERSION" }); at >= 0 {
 		web.Release.Python = o.Action.Env[at].Value // the official Python images set this variable
@@ -203,7 +204,7 @@ func (j *Job) FromLFS() (paths []string) {
 // LeftOut lists the paths in the job's directory that are in the commit but excluded from the build.
 func (j *Job) LeftOut() []string { return j.files.leftOut }
 
-// Secrets lists the files that gavel submit would not upload because they are secret, such as a farm's committed keys.
+// Secrets lists the job's files that gavel submit would refuse to upload as secrets, such as a farm's keys that were committed.
 func (j *Job) Secrets() (paths []string) {
 	for _, e := range j.files.entries {
 		local := filepath.Join(j.files.dir, filepath.FromSlash(e.Path))

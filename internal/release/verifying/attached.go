@@ -20,8 +20,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// checkAttached checks a file that the proof lists as attached. That list is unsigned, so checkAttached also verifies that
-// the attached Sigstore bundle and public key come from the farm.
+// checkAttached checks a file of the folder against its entry in the proof's list of attached files. That list is unsigned,
+// so checkAttached also verifies that the attached Sigstore bundle and public key come from the farm.
 func (c *Checked) checkAttached(of *lineage.Proof, a lineage.Attached, name string, d fs.DirEntry) error {
 	if a.Name == InputsArchive || a.Name == InputsName {
 		return checkInputs(name, d, &a.SHA256)

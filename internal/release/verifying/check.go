@@ -38,11 +38,11 @@ func ImageDir(image string) string {
 
 // Wanted holds the user's requirements for one proof.
 type Wanted struct {
-	check.Options // if Cluster is nil, the commit names the farm
+	check.Options // if Cluster is nil, the farm that the commit names is required
 	File          lineage.Sum
-	Name          string   // the file's path, with slashes; the check fails if the path names a different released file
+	Name          string   // the path of the user's file, with slashes; the check fails if this is the name of another released file
 	Whole         bool     // check all released files, and ignore File and Name
-	Account       build.ID // the account that must have submitted the builds; if zero, the commit names it
+	Account       build.ID // the account that must have submitted the builds; if zero, the commit's account or CI job is required
 }
 
 type inquiry struct {
@@ -53,9 +53,9 @@ type inquiry struct {
 	results recipe.Results
 }
 
-// Check reports whether a proof shows that a file was built by the commit's recipe. An error means that no check was
-// possible, for example because a package cannot be fetched. Check switches c to the proof's recipe version, if c
-// accepts that version.
+// Check reports whether a proof shows that a file was built by the commit's recipe. A failed check is in the report. An
+// error means that no check was possible, for example because a package cannot be fetched. Check switches the commit c to
+// the proof's recipe version, if the commit accepts that version.
 func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*check.Report, error) {
 	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: int(c.Version), FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
 	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
@@ -86,7 +86,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	return q.report, nil
 }
 
-// claims returns an error unless the proof claims to be for this release. It switches c to the proof's recipe version.
+// claims returns an error unless the proof claims c's tag, commit and project. It switches c to the proof's recipe version.
 func claims(c *recipe.Commit, p *lineage.Proof) error {
 	switch r := p.Release; {
 	case r == nil:
@@ -106,7 +106,7 @@ func (q *inquiry) fail(format string, args ...any) {
 	q.report.Failures = append(q.report.Failures, fmt.Sprintf(format, args...))
 }
 
-// refuseOthers adds a failure for each job or build that is not part of the release.
+// refuseOthers adds a failure for each job or build in the proof that is not part of the release.
 func (q *inquiry) refuseOthers() {
 	for _, claimed := range q.proof.Release.Jobs {
 		if !slices.ContainsFunc(q.commit.All, func(j *jobfile.Job) bool { return j.Name == claimed.Name }) {
@@ -129,7 +129,7 @@ func buildOf(p *lineage.Proof, j *jobfile.Job) *lineage.Build {
 	return nil
 }
 
-// ConfigOf returns the configuration that a proof has for an image, or nil.
+// ConfigOf returns an image's OCI configuration from the proof, or nil if the proof lacks it.
 func ConfigOf(p *lineage.Proof, image string) []byte {
 	for _, config := range p.Release.Images {
 		if cas.Of(config).OCI().String() == image {

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Clock counts the validators that rebuilt one job with their clock set to a different date. One validator alone can neither
-// fail nor pass a release, because nobody can check its finding.
+// Clock counts the validators that rebuilt one job with their clock set to a different date. Nobody can check what such a
+// validator reports, so one report alone can neither fail nor pass a release.
 type Clock struct {
 	Asked     bool // the build's terms ask the validators to use a different date
 	Same      int  // validators that got the same result

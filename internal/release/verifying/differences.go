@@ -15,10 +15,10 @@ import (
 // maxDifferences limits how many differences are listed for one job.
 const maxDifferences = 6
 
-// comparison lists how a build's action differs from the commit's action. The list decides nothing: it explains why the two
-// digests differ.
+// comparison lists how a build's action differs from the commit's action. The list only explains a mismatch to the user. The
+// check itself compares the two actions' digests.
 type comparison struct {
-	other string        // names the other side in messages, such as "the commit"
+	other string        // what messages call the expected side, such as "the commit"
 	blobs lineage.Blobs // the blobs of both actions
 	found []string
 	git   []string // differences in .git; listed last, because any change to a commit changes its .git too
@@ -57,7 +57,7 @@ func (c *comparison) add(format string, args ...any) {
 	c.found = append(c.found, fmt.Sprintf(format, args...))
 }
 
-// named compares two maps, and records each name that is extra, missing or different.
+// named compares two maps, and records each key that is extra, missing or different in `got`. `noun` is what messages call a key.
 func (c *comparison) named(noun string, got, want map[string]string) {
 	both := maps.Clone(got)
 	maps.Copy(both, want)
@@ -107,8 +107,8 @@ func settings(a *action.Action) map[string]string {
 	return all
 }
 
-// directory compares two directories. It enters only subdirectories that both have, so a proof cannot make it do more
-// work than the commit's size allows.
+// directory compares two directories recursively. It enters only subdirectories that both have, so the commit's size bounds
+// the work, however large the proof's tree is.
 func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 	if got == want || len(c.found) > maxDifferences {
 		return
@@ -127,7 +127,7 @@ func (c *comparison) directory(prefix string, got, want lineage.Sum) {
 	}
 }
 
-// list returns a description of each entry in a directory, and the digest of each subdirectory. Both maps are by path.
+// list returns a description of each entry in a directory, and the digest of each subdirectory. Both maps are keyed by path.
 func (c *comparison) list(prefix string, sum lineage.Sum) (entries map[string]string, below map[string]lineage.Sum, _ error) {
 	d, err := c.blobs.Directory(lineage.Digest{SHA256: sum})
 	if err != nil {

@@ -28,13 +28,13 @@ type folder struct {
 	proofs      []string // the paths of the proofs that were checked
 	layout      []Placed
 	olderRecipe bool // the proof uses recipe 1, which lists no attached files
-	// wanted holds a check for each entry that the folder must have. The walk removes each entry that it finds.
+	// wanted maps each path that the folder must have to the function that checks it. visit deletes each path that it finds.
 	wanted map[string]func(name string, d fs.DirEntry) error
 	dirs   map[string]bool // the directories that the folder may have
 }
 
-// checkFolder adds a failure for each entry that is changed, missing, or not part of the release. The argument `of` is
-// the proof that came with the folder. An error says that the folder cannot be read.
+// checkFolder adds a failure for each entry of the folder that is changed, missing, or not part of the release. `of` is the
+// proof that came with the folder. An error means that the folder cannot be read.
 func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.Proof) (err error) {
 	f := &folder{report: c.Report, proofs: proofs, olderRecipe: of.Release.Recipe < 2, dirs: map[string]bool{".": true}}
 	if f.layout, err = layoutOf(c.Commit, of); err != nil {
@@ -114,8 +114,8 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	return nil
 }
 
-// stray returns the error for an entry that is not in the release. It recognises a released file under another name,
-// because browsers rename downloads.
+// stray returns the error for an entry that is not in the release. If the entry has a released file's content, the error
+// names that file, because browsers rename downloads.
 func (f *folder) stray(name string, d fs.DirEntry) error {
 	if sum, err := digestOf(name, d); err == nil && sum != lineage.EmptySum {
 		if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == sum }); at >= 0 {
@@ -189,8 +189,8 @@ func (f *folder) checkSums(name string, d fs.DirEntry) error {
 	return fmt.Errorf("does not match the proof: its line %d is %.200q, and should be %.200q", line+1, is[line], should[line])
 }
 
-// checkProof accepts a proof file that this check has used. For another proof of the release, it adds a note that the
-// proof was not checked.
+// checkProof checks a proof file in the folder. A file that is among f.proofs has been verified already, and passes. Any
+// other proof of the same commit passes too, but with a note that it was not checked.
 func (f *folder) checkProof(c *Checked, name string, d fs.DirEntry) error {
 	info, err := d.Info()
 	if err != nil {

@@ -18,12 +18,12 @@ import (
 	"gavel/sandbox"
 )
 
-// ErrOtherImage says that an image address in the commit does not resolve to the pinned image. A reviewer who follows
-// the address would inspect the wrong image.
+// ErrOtherImage says that a registry address in the commit's images setting does not resolve to an image that a job pins by
+// digest. A reviewer who follows the address would inspect the wrong image.
 var ErrOtherImage = errors.New("an address in the commit's images setting does not lead to the pinned image")
 
-// ImageSource returns the argument for gavel image add that names an image in a release's folder. exists says whether
-// the folder has that path.
+// ImageSource returns the argument with which `gavel image add` reads an image from a release's folder. exists is true if
+// the folder has the OCI layout or archive that the argument names.
 func ImageSource(c *recipe.Commit, folder, image string) (source string, exists bool) {
 	at, chosen := filepath.Join(folder, ImageDir(image)), ""
 	if c.Flat {
@@ -33,7 +33,7 @@ func ImageSource(c *recipe.Commit, folder, image string) (source string, exists 
 	return "oci:" + at + chosen, err == nil
 }
 
-// withDigest returns the commit's image addresses that have a digest.
+// withDigest returns the registry addresses in the commit's images setting that include a digest.
 func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
 	for _, address := range c.Images {
 		if ref, _ := ociimage.ParseReference(address); ref.Digest != "" { // package jobfile has validated the address
@@ -43,9 +43,9 @@ func withDigest(c *recipe.Commit) (all []ociimage.Reference) {
 	return all
 }
 
-// FollowAddresses checks that each image address with a digest in the commit resolves to a pinned image, and returns the
-// pairs of address and image. `configs` holds the pinned images' configurations, by digest. The function `get` returns the
-// manifest or index of an address.
+// FollowAddresses checks the registry addresses in the commit's images setting. Each address that includes a digest must
+// resolve to an image that a job pins. The result pairs each such address with its image. `configs` holds the pinned images'
+// configurations, by digest. `get` returns the manifest or index at an address.
 func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociimage.Reference) ([]byte, error)) (all []check.ImageAddress, _ error) {
 	pinned := slices.Sorted(maps.Keys(configs))
 	for _, ref := range withDigest(c) {

@@ -49,9 +49,9 @@ func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	return err
 }
 
-// blameInputs checks whether the error `cause`, such as a missing package, comes from missing or modified inputs in the
-// release's folder. If so, a check of the whole folder gets a failed report instead of the error. A check of a single file
-// still gets an error, because it does not require the folder's inputs to be intact.
+// blameInputs handles `cause`, an error that stopped the check, such as a missing package. If the inputs in the release's folder are
+// intact, it returns cause. If they are missing or modified, a check of the whole folder fails: blameInputs sets c.Report and returns
+// nil. A check of a single file does not require intact inputs, so it gets an error that names both problems.
 func (c *Checked) blameInputs(w Wanted, cause error) error {
 	p, err := c.first()
 	if err != nil || p.Release == nil {

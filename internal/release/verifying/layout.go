@@ -14,7 +14,7 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// These are the file names of a flat folder's Sigstore bundle, and of the key that signed the bundle.
+// These are the file names of the Sigstore bundle and of its signer's public key, in a flat folder (one without subdirectories).
 const (
 	BundleName = "release.sigstore.json"
 	KeyName    = "release.pub"
@@ -29,7 +29,7 @@ const IgnoreAll = "*\n"
 // attachable lists the files that a proof may name as attached.
 var attachable = []string{BundleName, KeyName, InputsArchive, InputsName}
 
-// furtherProof matches the name that gavel rebuild --farm gives its proof.
+// furtherProof matches the file name of another farm's proof, as `gavel rebuild --farm` writes it.
 var furtherProof = regexp.MustCompile(`^release-[0-9a-f]{12}\.proof$`)
 
 // Placed is an output of a released job. Its Path is relative to the release's folder.
@@ -39,8 +39,8 @@ type Placed struct {
 	Output string // the output's path in the project
 }
 
-// Layout lists the results that belong in a release's folder, sorted by path. A flat folder has only regular files. An
-// error says that two files would get the same name.
+// Layout lists the outputs that belong in a release's folder, sorted by path. For a flat folder it lists only regular files,
+// and returns an error if two of them would get the same name.
 func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 	taken := map[string]string{}
 	for _, name := range slices.Concat([]string{ProofName, SumsName}, attachable) {

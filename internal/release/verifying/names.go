@@ -46,9 +46,9 @@ func (q *inquiry) findOutputs() {
 
 func endsWith(name, end string) bool { return strings.HasSuffix("/"+name, "/"+end) }
 
-// namedBy returns the released files that the user's path may refer to. It prefers the file whose path is the longest
-// suffix of name. Otherwise it returns all files with the same base name. It follows links. The proof's location is
-// ignored, because anybody can copy a proof into a subdirectory.
+// namedBy returns the released files that the user's path, `name`, may refer to. If some released paths are suffixes of
+// name, the longest one wins. Otherwise all files with name's base name match. A released symlink stands for its target.
+// namedBy does not resolve name relative to the proof's directory, because anybody can copy a proof into a subdirectory.
 func namedBy(layout []Placed, name string) (files []Placed) {
 	entries := slices.DeleteFunc(slices.Clone(layout), func(p Placed) bool { return p.Type == tree.Dir || !endsWith(name, p.Path) })
 	if len(entries) > 0 {

@@ -12,8 +12,8 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// openProject opens the project that contains the directory `source`. Only if that project has no release does it open the
-// project that the proof names. The choice matters, because a vendored project has its own farm and account.
+// openProject opens the project that contains the directory `source`. If that project has no release, it falls back to the project that the
+// proof names. The user's directory comes first, because a vendored project in the same commit trusts its own farm and account.
 func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {
@@ -30,8 +30,8 @@ func openProject(ctx context.Context, source, tag string, proof proofFile) (*rec
 	return recipe.OpenFile(ctx, source, tag, file)
 }
 
-// foreignDirs are the usual directories for vendored projects. openProject refuses a proof that names a project there,
-// because that project's authors could get any file signed for the commit.
+// foreignDirs are the usual directories for vendored projects. openProject does not fall back to a project in one of them.
+// That project's authors choose its farm and account, so they could make a valid proof for any file.
 var foreignDirs = []string{"vendor", "vendored", "node_modules", "third_party", "third-party", "thirdparty", "3rdparty", "external", "extern", "deps", "subprojects", "testdata"}
 
 // claimedFile returns the path of the gavel.toml that a proof's actions name, or "".
@@ -44,7 +44,7 @@ func claimedFile(p *lineage.Proof) string {
 	return ""
 }
 
-// sameProject returns an error if a proof is for another project of the commit.
+// sameProject returns an error if the proof is for a different gavel.toml of the commit than c.File.
 func sameProject(c *recipe.Commit, p *lineage.Proof) error {
 	if file := claimedFile(p); file != "" && file != c.File {
 		return fmt.Errorf("the proof is for the project %.400q, but the check is for %s: if you trust that project, run the check in %.400q of the clone", file, c.File, path.Dir(file))

@@ -28,8 +28,8 @@ type Request struct {
 	dossier.Request
 	Tag, Source string
 	Proofs      []string // if empty, the proof in the file's folder is used
-	// Online makes the check require a recent status list of each farm. The lists are fetched from Logs, or else from the
-	// log that the commit names.
+	// Online makes the check require a recent status list of each farm. The lists are fetched from the URLs in Logs. If
+	// those have no list of the commit's farm, that list is fetched from the log address in the commit.
 	Online bool
 	Logs   []string
 }
@@ -37,7 +37,7 @@ type Request struct {
 // Checked is a release whose proofs were checked.
 type Checked struct {
 	Report *check.Report
-	Commit *recipe.Commit // nil if the tag had to come from a proof, and that proof is damaged
+	Commit *recipe.Commit // nil if the user gave no tag and the first proof is too damaged to name one
 	Proof  *lineage.Proof // the first proof; nil if it is damaged
 	Folder string         // the folder that was checked, or else the folder of the first proof
 
@@ -52,8 +52,8 @@ func proofAt(path string) proofFile {
 	return sync.OnceValues(func() (*lineage.Proof, error) { return readProof(path) })
 }
 
-// ByWorkflow reports whether the policy trusts a workflow instead of a recipe. It does not read File, which may be a
-// pipe.
+// ByWorkflow reports whether the user's policy trusts a CI workflow (release_workflow) instead of a recipe. It does not read
+// r.File, because that may be a pipe, which can be read only once.
 func (r *Request) ByWorkflow() (bool, error) {
 	asked := r.Request
 	asked.File = os.DevNull
@@ -74,9 +74,9 @@ func IsFolder(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// Check reads the files and checks them. File may be the release's folder. If Tag is empty, the proof names the tag.
-// The caller must close the result. If the commit has no recipe, the error wraps recipe.ErrNoRelease, and the file is
-// not verified.
+// Check verifies r.File, which is a released file or the release's whole folder. If r.Tag is empty, the proof's tag is used.
+// The caller must close the result. If the commit has no recipe, the error wraps recipe.ErrNoRelease, and the file is not
+// verified.
 func (r *Request) Check(ctx context.Context) (*Checked, error) {
 	whole := IsFolder(r.File)
 	out, err := r.check(ctx, whole)
@@ -140,7 +140,7 @@ func adviseRecipe(none error) error {
 	return fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", none)
 }
 
-// lacksRecipe returns an error if the user names a tag whose commit has no recipe. That error explains a missing proof.
+// lacksRecipe returns an error if the user names a tag whose commit has no recipe. That error says more than "the proof is missing".
 func (r *Request) lacksRecipe(ctx context.Context) error {
 	c, err := recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag)
 	if err == nil {
@@ -151,8 +151,8 @@ func (r *Request) lacksRecipe(ctx context.Context) error {
 	return nil
 }
 
-// proofs returns the paths of the proofs to check. If the policy lists several release_farms, it returns all proofs in
-// the folder.
+// proofs returns the paths of the proofs to check: r.Proofs, or else the release's own proof. If r.File is a folder and the
+// policy lists several release_farms, the other farms' proofs in the folder are added.
 func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
 	if len(r.Proofs) > 0 {
 		return r.Proofs, nil
@@ -201,7 +201,7 @@ func InFolder(file string) bool {
 		return false
 	}
 	defer f.Close()
-	start, _ := io.ReadAll(io.LimitReader(f, 64)) // the file may be another kind of proof, from gavel prove
+	start, _ := io.ReadAll(io.LimitReader(f, 64)) // the first bytes tell a release's proof from one that `gavel prove` wrote
 	return lineage.IsRelease(start)
 }
 
@@ -264,7 +264,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		return nil
 	}
 	out.Report.Release.Farms = passed
-	defer out.lists.refuseUnused(out.Report) // deferred, so that a missing proof, the likelier cause, is reported first
+	defer out.lists.refuseUnused(out.Report) // deferred, so that a missing proof, the likely cause of an unused status list, is reported first
 	for _, f := range farms {
 		if !slices.Contains(passed, fmt.Sprintf("%x", f.Cluster)) {
 			v := policy.Violation{Rule: "release_farms", Why: fmt.Sprintf("no proof of the farm %x was given: add it with another --proof", f.Cluster)}
@@ -301,7 +301,7 @@ func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, 
 		return nil, nil, err
 	}
 	if len(farms) > 0 {
-		var says build.ID // the farm that the proof claims; it only selects one of the policy's farms, and Check verifies it later
+		var says build.ID // the farm that the proof claims; unverified here, it only selects an entry of `farms`, and Check verifies it below
 		if g, err := dossier.ReadGenesis(p.Genesis); err == nil {
 			says = g.Digest()
 		}

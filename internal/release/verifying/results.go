@@ -19,12 +19,12 @@ func ResultOf(p *lineage.Proof, j *jobfile.Job) *build.Manifest {
 	return m
 }
 
-// BuiltAt returns the approximate time of a job's build, according to the farm. The proof has passed Check.
+// BuiltAt returns the approximate time of a job's build, according to the farm. The proof must have passed Check.
 func BuiltAt(p *lineage.Proof, j *jobfile.Job) time.Time {
 	return time.UnixMilli(transcriptOf(p, j).WallMillis)
 }
 
-// ProfileOf returns the sandbox profile under which a job was built. The proof has passed Check.
+// ProfileOf returns the sandbox profile under which a job was built. The proof must have passed Check.
 func ProfileOf(p *lineage.Proof, j *jobfile.Job) build.Profile {
 	return transcriptOf(p, j).Build.Profile
 }
@@ -35,7 +35,7 @@ func transcriptOf(p *lineage.Proof, j *jobfile.Job) *build.Transcript {
 	return t
 }
 
-// Differing names the outputs in which two proofs of a release differ. Both proofs have passed Check.
+// Differing names the outputs in which two proofs of a release differ. Both proofs must have passed Check.
 func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
 	for _, j := range c.All {
 		all = append(all, DifferingJob(first, j, ResultOf(second, j))...)
@@ -43,7 +43,7 @@ func Differing(c *recipe.Commit, first, second *lineage.Proof) (all []string) {
 	return all
 }
 
-// DifferingJob lists the differences between the result `got` and job j's result in p. The proof has passed Check.
+// DifferingJob lists the differences between the result `got` and job j's result in the proof. The proof must have passed Check.
 func DifferingJob(p *lineage.Proof, j *jobfile.Job, got *build.Manifest) []string {
 	if got.Status != build.StatusExited || got.ExitCode != 0 {
 		return []string{fmt.Sprintf("job %s failed: %v %d", j.Name, got.Status, got.ExitCode+got.Signal)}

@@ -19,8 +19,8 @@ import (
 
 const (
 	fetchPatience = 30 * time.Second
-	// recent is the age up to which a status list counts as current. A farm signs a list each minute, but the user's clock may
-	// be wrong by a few minutes.
+	// recent is the age up to which a status list counts as current. A farm signs a list each minute. The rest of the
+	// allowance is for the user's clock, which may be wrong by a few minutes.
 	recent = 15 * time.Minute
 )
 
@@ -44,7 +44,8 @@ func (l *statusList) of(farm build.ID) bool {
 	return err == nil && f.Says.Origin == evidence.StatusOrigin(tlog.Origin(farm))
 }
 
-// SortAddresses moves the URLs in r.Status and r.MoreStatus to r.Logs. It refuses a URL unless r.Online is set.
+// SortAddresses separates URLs from file paths in r.Status and r.MoreStatus: URLs move to r.Logs, and paths to r.MoreStatus. A URL is an error unless
+// r.Online is set.
 func (r *Request) SortAddresses() error {
 	paths := append([]string{r.Status}, r.MoreStatus...)
 	r.Status, r.MoreStatus = "", nil
@@ -108,8 +109,8 @@ func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID)
 	return lists, nil
 }
 
-// age checks how old the status list in the verified report r is at the time `now`. If the list is old or undated, an
-// offline check adds a note to the report `shown`. An online check fails instead, because anybody can serve an old copy.
+// age checks the age, at `now`, of the status list that report r was verified with. If the list is old or undated, an offline check adds a
+// note to `shown`, the report that the user sees. An online check returns an error instead, because anybody can serve an old copy.
 func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
 	if !r.Verified() || !shown.Verified() {
 		return nil

@@ -33,7 +33,8 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	}
 }
 
-// checkOrderer compares a build's requester with the account or CI job that the user or the commit names.
+// checkOrderer checks who ordered a build. The requester must be the account that the user, or else the commit, names. If neither names an account,
+// the requester must be a CI job of the commit's repository and workflow.
 func (q *inquiry) checkOrderer(b *build.Build, wrong func(format string, args ...any)) {
 	if account := cmp.Or(q.Account, q.commit.Account); account != (build.ID{}) {
 		if b.Requester != account {
