@@ -20,14 +20,14 @@ type FSM struct {
 	changed chan struct{} // closed, and replaced, by every Apply and Restore
 	observe func(Applied)
 	inspect func(*State, *Applied)
-	topics  map[ID]*topic // the subscriptions of watchers, by the id that they follow
+	topics  map[ID]*topic // the watchers' subscriptions, keyed by the id that is watched
 }
 
 // Observe sets a function that is called for every entry from now on, in order and under the state's lock.
 // fn must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
 
-// Inspect is like Observe, but fn also gets the state after the entry. It does not replace the function set by Observe.
+// Inspect is like Observe, but fn also gets the state after the entry. Both functions can be set at the same time.
 func (f *FSM) Inspect(fn func(*State, *Applied)) { f.inspect = fn }
 
 // New returns a cluster's state machine with no entries applied.
@@ -59,7 +59,6 @@ func (f *FSM) Apply(index uint64, data []byte) []build.Outcome {
 	return out.Outcomes
 }
 
-// announce wakes all goroutines that wait on the channel from Changed.
 func (f *FSM) announce() {
 	close(f.changed)
 	f.changed = make(chan struct{})

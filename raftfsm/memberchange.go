@@ -22,7 +22,7 @@ func (s *State) applyRoster(m *build.Command) build.Outcome {
 	return s.applyAdmin(m)
 }
 
-// joinCluster adds the holder of an invitation as a candidate coordinator. A repeated command only updates the addresses.
+// joinCluster adds the holder of an invitation as a candidate coordinator. If the candidate joins again, only its addresses are updated.
 func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 	if had := s.membership.find(sender); had != nil && had.Standing < StandingRemoving {
 		if had.Name != m.Name || !bytes.Equal(had.SealKey, m.SealKey) {
@@ -73,7 +73,7 @@ func (ms *membership) roomFor(name string) build.Outcome {
 	return ms.roomInChain()
 }
 
-// roomInChain refuses a membership change if the farm has reached its limit of build.MaxRosters rosters.
+// roomInChain refuses a membership change if the farm already has build.MaxRosters rosters. Each change adds a roster to the chain.
 func (ms *membership) roomInChain() build.Outcome {
 	if len(ms.chain)+len(ms.planned) >= build.MaxRosters {
 		return build.Refuse(build.CodeRefused, "the cluster's membership has changed %d times, which is the limit for a farm", build.MaxRosters)
@@ -82,8 +82,8 @@ func (ms *membership) roomInChain() build.Outcome {
 }
 
 // openCoordinator opens a candidate's account. The caller has checked that no member has the name. If a removed
-// coordinator's account still has the name, that account is renamed and keeps its credits. The new name contains "~",
-// so no other account can choose it.
+// coordinator's account still has the name, that old account is renamed and keeps its credits. Its new name contains "~",
+// which no account may choose.
 func (ps *participants) openCoordinator(id ID, key []byte, name, operator string) build.Outcome {
 	var former *Account
 	for _, a := range ps.accounts { // at most one account has the name, so the iteration order does not matter
@@ -100,7 +100,7 @@ func (ps *participants) openCoordinator(id ID, key []byte, name, operator string
 	return out
 }
 
-// ready records a member's addresses. It also marks a candidate as caught up.
+// ready records the sender's addresses. If the sender is a candidate, it also records that the candidate has copied the logs and blobs.
 func (ms *membership) ready(sender ID, m *build.Ready) build.Outcome {
 	member := ms.find(sender)
 	switch {

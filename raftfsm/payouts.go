@@ -24,8 +24,8 @@ type Payout struct {
 	Number  uint64
 	Amount  escrow.Credits
 	State   build.PayoutState
-	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits only for
-	// its builds with a Sequence below Before to settle. If it waited for later builds too, a busy worker would never be paid.
+	// Before is the number of builds that had been submitted when the payout was requested. A worker's payout waits until the worker's
+	// earlier builds (Sequence < Before) have settled. If it waited for later builds too, a busy worker would never be paid.
 	Before     uint64
 	WallMillis int64 // when the payout was requested
 	SentBy     ID    // the treasurer that sent the payout to the bank, or zero
@@ -47,8 +47,8 @@ func (p *Payout) Movement(cluster ID) escrow.TransferID {
 	return (&build.Spend{Number: p.Number}).Movement(cluster, p.Account)
 }
 
-// Payouts calls visit for the payouts of all accounts, sorted by account and number. The argument `waits`
-// is the reason why a held payout cannot be sent to the bank yet, or "".
+// Payouts calls visit for the payouts of all accounts, sorted by account and number. visit's argument `waits` is the reason
+// why a held payout cannot be sent to the bank yet, or "".
 func (s *State) Payouts(visit func(p Payout, waits string)) {
 	s.books.payouts(func(p Payout, waits string) {
 		if p.State == build.PayoutHeld && s.membership.awaitsBooks() {
@@ -85,7 +85,7 @@ func (bk *treasuryBooks) payouts(visit func(p Payout, waits string)) {
 	}
 }
 
-// oldestParts maps each worker to the Sequence of the oldest live build that the worker has bid for or run.
+// oldestParts maps each worker to the Sequence of the oldest unsettled build in which the worker took part, by a bid or a run.
 func (bs *builds) oldestParts() map[ID]uint64 {
 	oldest := map[ID]uint64{}
 	for _, b := range slices.Backward(bs.liveInOrder()) {
@@ -206,7 +206,7 @@ func (bk *treasuryBooks) step(sender ID, m *build.PayoutStep) build.Outcome {
 
 func (bk *treasuryBooks) mayStep(sender ID, p *Payout, to build.PayoutState) build.Outcome {
 	switch sent := p.State == build.PayoutSent; {
-	case sent && to == build.PayoutSent && p.SentBy != sender: // a former treasurer sent it; a second bank would pay it again
+	case sent && to == build.PayoutSent && p.SentBy != sender: // a former treasurer sent it, so the new treasurer's bank could pay it a second time
 		return build.Refuse(build.CodeWrongState, "the former treasurer %s has sent this payout: ask that treasurer's bank, then confirm or return the payout", bk.participants.name(p.SentBy))
 	case p.State == to:
 	case !p.State.Open():

@@ -12,7 +12,7 @@ import (
 // Bid is a bid that its worker has revealed.
 type Bid struct {
 	Worker       [32]byte
-	Operator     [32]byte       // the operator's key, which is used to break ties
+	Operator     [32]byte       // identifies the worker's operator; used to break ties
 	Domain       string         // the independent party that owns the worker: an operator or a machine
 	Price        escrow.Credits // below 0 if the bidder would pay for the work
 	FinishMillis uint64         // the promised finish time, in farm time since bidding opened
@@ -52,7 +52,7 @@ type Ranked struct {
 type Outcome struct {
 	Ranking   []Ranked       // every bid, best first
 	Awarded   bool           // whether the first bid in Ranking has a score of at least 0
-	Reference escrow.Credits // the best score of any independent party other than the winner's; at least 0
+	Reference escrow.Credits // the runner-up's score: the best among the other independent parties' bids; at least 0
 	drawn     int            // the winner's index in Ranking; 0 unless [Outcome.Among] drew the winner
 }
 
@@ -64,9 +64,9 @@ func (o Outcome) Winner() (Ranked, bool) {
 	return o.Ranking[o.drawn], true
 }
 
-// Clear ranks bids by score. It breaks ties by the lowest hash of sigma (the beacon signature) and the operator key, and
-// then by the lowest worker id. The order of bids does not matter. If a winner defaults, call Clear again without that bid.
-// Clear fails if a bid is invalid or a worker bids twice, because the caller should have refused such a bid earlier.
+// Clear ranks bids by score. Ties go to the lowest hash of sigma (the beacon signature) and Operator, and then to the lowest
+// worker id. The order of bids does not matter. If the winner abandons the build, call Clear again without its bid. Clear
+// fails if a bid is invalid or a worker bids twice, because the caller should have refused such a bid earlier.
 func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 	if len(bids) > MaxAsks {
 		return Outcome{}, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)

@@ -39,7 +39,7 @@ func (b *Build) lockEscrow(e *Env) {
 	must(e.Ledger.Open(esc, escrow.Escrow, ""))
 	if amount := b.Terms.Budget + b.Terms.Priority; amount > 0 {
 		id := b.transfer(e, b.Requester, due{to: esc, amount: amount, purpose: "escrow"})
-		must(e.Ledger.Retire(id)) // the transfer cannot be repeated, because each build is created only once
+		must(e.Ledger.Retire(id)) // the ledger need not remember the id to refuse a repeat, because each build is created only once
 	}
 }
 
@@ -59,7 +59,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 		return Refuse(CodeUnknownAccount, "the requester has no account")
 	}
 	if need := t.Budget + t.Priority; a.Available < need && e.Rules.Has(RuleFinesFollowPay) && t.ValueAtRisk > 0 && t.Budget == t.RiskBudget() {
-		if _, out := e.Field(t, requester, operator, e.wholeStake); out.Code != Done { // more credits would not help, so report this instead
+		if _, out := e.Field(t, requester, operator, e.wholeStake); out.Code != Done { // report missing workers first: credits would not help
 			return out
 		}
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that a build with a value at risk of %s may cost: lower --value-at-risk or add credits", a.Available, need, t.ValueAtRisk)
@@ -108,7 +108,7 @@ func (b *Build) Act() (Act, bool) {
 	return 0, false
 }
 
-// arm sets the auctioneer's deadline if a step is due, and otherwise clears the deadline.
+// arm starts the auctioneer's deadline if a step is due and no deadline is running. If no step is due, it clears the deadline.
 func (b *Build) arm(e *Env) {
 	_, due := b.Act()
 	switch {
@@ -166,7 +166,7 @@ func (b *Build) requeue(e *Env) {
 		b.conclude(e, NoBids, "too many auctions ended without a worker that keeps its promise")
 		return
 	}
-	var held []escrow.TransferID // stake that stays on hold, because fines are taken from it at the settlement
+	var held []escrow.TransferID // holds on stake that must stay, because the settlement takes fines from them
 	for i := range b.Attempts {
 		if hold := b.Attempts[i].Hold; hold != noHold {
 			held = append(held, hold)
@@ -176,7 +176,7 @@ func (b *Build) requeue(e *Env) {
 	b.Used = held
 	b.State, b.Deadline = Queued, b.Terms.DeadlineMillis
 	b.Dispatched, b.NotBefore = false, e.Now+e.Params.RetryMillis
-	if e.Pool.Lane == LaneRate { // the build leaves the queue only when a worker is free, so no pause is needed
+	if e.Pool.Lane == LaneRate { // a rate pool dispatches a build only when a worker is free, so it needs no pause before the retry
 		b.NotBefore = 0
 	}
 	b.AuctionNumber++
@@ -187,9 +187,9 @@ func (b *Build) requeue(e *Env) {
 	b.Draws = nil
 }
 
-// appoint gives a build to a worker without an auction, at a price that the lane sets. If that is not possible now, it
-// changes nothing and returns begun == false. It also returns able == false if the worker is not eligible for the build, in
-// which case waiting will not help.
+// appoint gives a build to a worker without an auction, at a price that the lane sets. begun is true if the worker got the
+// build. If not, the build is unchanged, and able says whether a later try can succeed: able is false if the worker is not
+// eligible for this build.
 func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bool) {
 	f := e.kindField(b)
 	if !f.ok {
@@ -335,7 +335,7 @@ func (b *Build) endReveals(e *Env) {
 	}
 }
 
-// standing returns the revealed bids that can still win.
+// standing returns the revealed bids that are still in the running: their bidders have neither defaulted nor been skipped.
 func (b *Build) standing(e *Env) []auction.Bid {
 	var bids []auction.Bid
 	for i := range b.Bids {
@@ -356,8 +356,8 @@ func (b *Build) standing(e *Env) []auction.Bid {
 }
 
 // award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its price is
-// above b.Ceiling, award clears the auction again without that bid. It also collects the penalties of earlier winners that
-// defaulted, because a penalty depends on the new winner's bid.
+// above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier winners that
+// abandoned the build. It does so only now, because a penalty depends on the new auction outcome.
 func (b *Build) award(e *Env) {
 	for i := range b.Bids {
 		if b.Bids[i].Revealed {
@@ -426,8 +426,8 @@ func (b *Build) unawarded(e *Env, busy bool) {
 	b.conclude(e, NoBids, "no bid was at or below what the build is worth")
 }
 
-// payPenalties makes each winner that defaulted compensate the requester for the extra cost of the next winner. The penalty
-// is the fall in the runner-up's score (Reference) between the two awards, and at most the build's stake.
+// payPenalties charges each earlier winner that abandoned the build, and pays the requester for the extra cost of a new winner. The
+// penalty is the runner-up's score at the earlier award minus `reference`, the runner-up's score now. It lies between 0 and b.Stake.
 func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	for i := range b.Penalties {
 		p := &b.Penalties[i]
@@ -442,7 +442,7 @@ func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 // engageWinner records the award and assigns the build to the winner.
 func (b *Build) engageWinner(e *Env, worker ID, domain string, hold escrow.TransferID) {
 	b.State, b.AwardedAt, b.Deadline = Awarded, e.Now, 0
-	if b.FirstAwardedAt == 0 || b.FirstAwardedAt < b.OpenedAt { // an award from an earlier auction does not count
+	if b.FirstAwardedAt == 0 || b.FirstAwardedAt < b.OpenedAt { // replace the time of an award from an earlier auction
 		b.FirstAwardedAt = e.Now
 	}
 	if b.Earner == (ID{}) {

@@ -8,12 +8,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has the rules for disputes since RulesRepeat: who is slashed, who is fined for a differing result, and
-// which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, has the reasons and the odds.
+// This file has the rules for disputes under RulesRepeat and later versions of the rules. They decide who is slashed, who is fined for
+// a differing result, and which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, gives the reasons and the probabilities.
 
-// RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. If a run differs from
-// the worker's first result, the worker stops and commits to the new result. Three runs protect honest workers from a slash,
-// because a race condition that shows in one of eight runs will hardly ever show three more times in a row.
+// RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. If a run differs from the
+// worker's first result, the worker stops and commits to the new result. A wrong result is slashed only if the worker repeats it, so
+// three runs protect honest workers: a race condition that shows in one run of eight will hardly ever show three more times in a row.
 const RecheckRuns = 3
 
 // rechecks returns the maximum number of runs for one worker in a round.
@@ -47,13 +47,13 @@ func alike(parties []*Attempt) bool {
 	return true
 }
 
-// JudgeRepeat decides a dispute from the results of the first round and of the panel. It replaces Judge since RulesRepeat.
-// The argument `limited` is the set of results that hit a time or memory limit.
+// JudgeRepeat decides a dispute. `first` and `panel` are the results of the first round and of the panel. `limited` is the
+// set of results whose runs hit a time or memory limit. Since RulesRepeat, JudgeRepeat replaces Judge.
 //
-// Results that hit a limit do not vote. A result wins if it has two thirds of the votes and more than half of the panel. The
-// winner must also be in `first`, unless exactly one entry of `first` stayed within the limits. If two thirds of the panel
-// hit a limit, the build is judged to exceed its limits. The judged result is then the earliest entry of `first` that hit a
-// limit.
+// Each panel result is a vote, unless it hit a limit. A result wins if it has at least two thirds of the votes, and more
+// than half of the whole panel got it. The winner must also be in `first`, unless exactly one entry of `first` stayed within
+// the limits. If at least two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result
+// is then the earliest entry of `first` that hit a limit.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	if len(panel) < 3 {
 		return Judgement{Verdict: Unverified}
@@ -139,8 +139,8 @@ func (a *Attempt) strays(judged ID) bool {
 }
 
 // convict slashes each worker that repeated a wrong result in its recheck. It slashes nobody if the build may be
-// non-deterministic: a worker did not repeat its own result, or the panel is not unanimous. It also spares a worker
-// whose result other machines of the same kind have confirmed.
+// non-deterministic, as when a worker did not repeat its own result, or the panel is not unanimous. It also spares a worker
+// if other machines of its kind (hardware and kernel) got the same result.
 func (b *Build) convict(judged ID) {
 	if b.limits(judged) {
 		return
@@ -177,8 +177,8 @@ func (b *Build) judgedReason(judged ID, opened int) string {
 	return b.flaky(fmt.Sprintf("results differed; a panel of %d has one of them", opened))
 }
 
-// flaky returns the Reason for a build whose runs differ at random, with the numbers of runs and results. For any other
-// build it returns `otherwise`.
+// flaky returns the text for b.Reason if the build seems non-deterministic. The text counts the runs and the different
+// results. For any other build, flaky returns `otherwise`.
 func (b *Build) flaky(otherwise string) string {
 	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.random() {
 		return otherwise
@@ -193,13 +193,13 @@ func (b *Build) flaky(otherwise string) string {
 	return fmt.Sprintf("flaky: %d runs of the same command gave %d different results", runs, len(results))
 }
 
-// oddFees is the base fine for a validator or panel member with a differing result, in validator fees. Build.oddFine may
-// raise it. The fine is high enough that a worker loses money if it commits to a made-up result. It is low enough that an
-// honest worker loses less than one fee on average, even with the worst builds (TestFineIsBearable).
+// oddFees is the base fine for a validator or panel member whose result differs from the judged one, as a multiple of the validator
+// fee. Build.oddFine may raise it. The fine is high enough that a worker loses money if it commits to a made-up result. It is low
+// enough that an honest worker loses less than one fee on average, however flaky the build is (TestFineIsBearable).
 const oddFees = 3
 
-// fine returns the fine for a wrong result that does not lead to a slash. For a builder, the fine is twice the gain that a
-// forger could expect. That gain is computed with the same probabilities as the required stake.
+// fine returns the fine for a wrong result that does not lead to a slash. A builder pays twice the gain that a forger could
+// expect, under the same probabilities that set the required stake. No fine exceeds b.Stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	fees := b.oddFine()
 	if b.oddTwice(a) {
@@ -216,7 +216,7 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// ends returns the judged result, if its run stayed within the limits. Otherwise, and before RulesRepeat, it returns false.
+// ends returns the judged result, if that result's run ended without hitting a limit. Otherwise, and before RulesRepeat, it returns false.
 func (b *Build) ends() (ID, bool) {
 	if !b.Rules.Has(RuleOddResultFined) {
 		return ID{}, false
@@ -225,7 +225,7 @@ func (b *Build) ends() (ID, bool) {
 	return judged, ok && !b.limits(judged)
 }
 
-// judged returns the result that a panel chose, in a build or a challenge.
+// judged returns the result that won a dispute or a challenge, or false if none did. Usually a panel chose that result.
 func (b *Build) judged() (ID, bool) {
 	if b.toolsDiffer() {
 		return ID{}, false
@@ -251,8 +251,8 @@ func (b *Build) confirmed() bool {
 	return judged || alike(b.parties())
 }
 
-// wages returns the builder's pay under RulesRepeat. A builder whose run hit a limit earns and owes nothing, unless the
-// build is judged to exceed its limits. A confirmed result is paid even if nobody could store it.
+// wages returns the builder's pay since RulesRepeat. A run that hit a limit earns nothing, unless the build is judged to exceed its limits.
+// Such a builder owes nothing either, except a negative price (see owedAtLimit). A confirmed result is paid even if its upload failed.
 func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
 	switch b.Verdict {
@@ -281,8 +281,8 @@ func (b *Build) limits(result ID) bool {
 	return false
 }
 
-// seenElsewhere reports whether another worker, in any round, got the same result as attempt a, ignoring file contents. One
-// such worker is enough, because a flaky test can differ in more than file contents on any machine.
+// seenElsewhere reports whether another worker, in any round, got a's result apart from the contents of files. One such worker is
+// enough. Requiring all would fail honest builders, because on any machine a flaky test can differ in more than file contents.
 func (b *Build) seenElsewhere(a *Attempt) bool {
 	for i := range b.Attempts {
 		o := &b.Attempts[i]

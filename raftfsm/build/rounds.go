@@ -4,9 +4,9 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// sample decides whether the build gets validators. The seed is a beacon signature made after the builder's commitment. A
-// build that mixes workers of several classes is always sampled, unless its terms ask for one run only. Without this rule a
-// builder could avoid any fine by claiming to have different tools.
+// sample decides whether the build gets validators. The seed comes from a beacon signature made after the builder's
+// commitment. A build that mixes workers of several classes (installed tools) always gets validators, unless its
+// terms ask for one run only. Without this rule a builder could avoid any fine by claiming to have different tools.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
@@ -16,7 +16,7 @@ func (b *Build) sample(seed [32]byte) {
 	b.State = Unsealing
 }
 
-// drawSeats shuffles the independent parties other than the builder's, and assigns the first ones as validators.
+// drawSeats draws the validators. It shuffles the independent parties, except the builder's, and fills the seats in that order.
 func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	winner, peers := b.Builder(), b.peers()
 	others := make([]Candidate, 0, len(peers))
@@ -51,7 +51,7 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 }
 
 // seat gives a seat to a worker. It returns false if the worker is absent, has changed its tools, or lacks the stake. A
-// suspended worker joins a panel only as a last resort.
+// suspended worker joins a panel only to break a tie for which no other worker is left.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
 	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // since RuleLeasedValidateForAll, a leased worker validates for any requester
@@ -72,7 +72,7 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 func (b *Build) silentSeat(e *Env, a *Attempt) {
 	round, seat := a.Round, a.Seat
 	b.forfeitSilence(e, a)
-	// A panel that tests whether a result is specific to a machine kind replaces silent workers later, at the vote count.
+	// A kind panel tests whether a result is specific to one kind of machine. Its silent workers are replaced later, when the votes are counted.
 	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // fillSeat may reallocate b.Attempts, so `a` is invalid now
 	if !filled && round == RoundFirst && !b.awaitSeats(e) {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
@@ -81,7 +81,7 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// forfeitSilence fines a worker that did not answer in time. If the fine depends on the paid run time, it is taken later.
+// forfeitSilence fines a worker that did not answer in time. In a rate pool the fine can depend on the paid run time, and then settle takes it.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
 	if !b.finesByTime(e) {
 		b.fineLapse(e, a)
@@ -103,8 +103,8 @@ func (b *Build) fineLapse(e *Env, a *Attempt) {
 	b.post(e, &a.Hold, a.Worker, []due{{to: e.Treasury, amount: fine, purpose: "silence", round: a.Round}})
 }
 
-// advance continues the current round once no worker is active in it. It waits until all sealed results are revealed,
-// and then decides the round.
+// advance moves the build on after an attempt has changed. It does nothing while a worker of the current round is active.
+// Then it waits for the sealed results to be revealed, and once all are, it decides the round.
 func (b *Build) advance(e *Env) {
 	round, ok := b.deciding()
 	if !ok {
@@ -137,7 +137,7 @@ func (b *Build) advance(e *Env) {
 	}
 }
 
-// deciding returns the build's current round. The bool is false if there is none, or its seats are not yet assigned.
+// deciding returns the build's current round. The bool is false if no round is under way, or the round's seats are not yet assigned.
 func (b *Build) deciding() (Round, bool) {
 	switch b.State {
 	case Drawn, Validating, Unsealing:
@@ -169,7 +169,7 @@ func (b *Build) OpenNow() []*Attempt {
 	return sealed
 }
 
-// opens returns the attempt that belongs to an assignment, or a refusal if its result may not be revealed now.
+// opens returns the attempt with the assignment id `lease`. It returns a refusal instead if the attempt's result may not be revealed now.
 func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 	for _, a := range b.OpenNow() {
 		if a.Lease(b.ID) == lease {
@@ -199,8 +199,8 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 	return Outcome{Subject: m.Lease}
 }
 
-// Mismatch records that a sealed result does not match its commitment, as signed by a threshold of coordinators. The worker
-// is slashed, and its result counts as different from all others. The caller has checked the signatures.
+// Mismatch records that a sealed result does not match its commitment. A threshold of coordinators has signed that finding,
+// and the caller has checked the signatures. The worker is slashed, and its result counts as different from all others.
 func (b *Build) Mismatch(e *Env, m *Vouched) Outcome {
 	a, out := b.opens(m.Lease)
 	if a == nil {
@@ -229,7 +229,7 @@ func (b *Build) slash(worker ID) {
 // parties returns the builder and the validators of the first round, in seat order.
 func (b *Build) parties() []*Attempt {
 	var out []*Attempt
-	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // since RulesSecured, an extra validator can replace the builder
+	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // +1: since RulesSecured, an extra validator replaces a builder that hit a limit
 		for _, a := range b.Round(RoundFirst) {
 			if a.Seat == seat && a.State != AttemptSilent && a.State != AttemptLimited {
 				out = append(out, a)
@@ -257,7 +257,7 @@ func (b *Build) decideFirst(e *Env) {
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
-	if len(parties) > int(b.Terms.Validators)+1 { // skip the recheck: it says nothing about runs that hit a limit
+	if len(parties) > int(b.Terms.Validators)+1 { // an extra validator means that the builder hit a limit, and a recheck says nothing about that
 		b.callPanel(e)
 		return
 	}
@@ -270,8 +270,8 @@ func (b *Build) decideFirst(e *Env) {
 	b.advance(e)
 }
 
-// decideUnsampled accepts the builder's result unchecked. Since RulesOperated, a run that hit a limit gets validators
-// instead. Otherwise a builder could claim a timeout, which is never fined, and be paid without building.
+// decideUnsampled accepts the builder's result unchecked. Since RulesOperated, a run that hit a limit gets validators instead, in a
+// pool with prices. Otherwise a builder could claim a timeout, which is never fined, and be paid without building.
 func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:
@@ -285,7 +285,6 @@ func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	}
 }
 
-// unanimous reports whether all first results are equal.
 func (b *Build) unanimous(parties []*Attempt) bool {
 	if b.Rules.Has(RuleLimitsDoNotVote) {
 		return alike(parties)
@@ -317,8 +316,8 @@ func (b *Build) decideRecheck(e *Env) {
 	b.callPanel(e)
 }
 
-// callPanel forms a panel from the next workers in the drawn order. With k validators, the panel has an odd size of at
-// most 2k+1. It has at least 3 seats, unless it only breaks a tie. It starts after a pause of PanelGapMillis.
+// callPanel forms a panel from the next workers in the drawn order. With k validators, the panel has an odd size from 3 to 2k+1. A panel that
+// only breaks a tie has 1 or 2 seats. The seats are filled no earlier than PanelGapMillis after the first round's last run started.
 func (b *Build) callPanel(e *Env) {
 	left := len(b.Names) - int(b.NextName)
 	seats := panelOf(b.Terms.Validators, left)
@@ -380,7 +379,6 @@ func (b *Build) seatPanel(e *Env) {
 	b.PanelSeats = seated
 }
 
-// dismiss releases all attempts that are still active.
 func (b *Build) dismiss(e *Env) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Active() {

@@ -56,7 +56,7 @@ func (b *Build) settle(e *Env) {
 	b.Payment = price
 	if price > 0 && !b.Priced { // batch pools and rate pools have already recorded their prices
 		e.quote(QuotePaid, price, 1)
-		if b.Ceiling == 0 { // do not record capped prices, because each would raise the next auction's price cap
+		if b.Ceiling == 0 { // a capped price is not recorded as a sale, because it would raise the next auction's cap
 			e.sold(b.Builder().Worker, price)
 		}
 	}
@@ -128,10 +128,10 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	_, ends := b.ends()
 	kindFee := b.kindFee(e)
-	unearned := b.sparedFees(e) // fees that no validator earned; the requester still owes them
+	unearned := b.sparedFees(e) // validator fees that nobody earned; the requester pays them to the treasury
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
 		for _, a := range b.Round(round) {
-			// A worker that reports hitting a limit gets no fee if the judged run hit none, because it may not have built at all.
+			// A worker that reports hitting a limit may not have built at all. It gets no fee if the judged result stayed within the limits.
 			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
 			paidByPrice := round == RoundFirst && a.Seat == 0
 			fee := b.seatRuns(round, a.Seat) * b.fee(e, a)
@@ -225,8 +225,8 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice returns the price that the lane sets. After an auction, the price is the result's value minus the runner-up's
-// score (b.Reference), limited to ± the reserve price.
+// lanePrice returns the builder's price under the pool's lane. After an auction, the price is the result's value minus the
+// runner-up's score (b.Reference), clamped to the range from -Reserve to +Reserve.
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 {
 		return price
@@ -239,7 +239,7 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	return paid
 }
 
-// sameShape reports whether the first results differ only in the contents of files.
+// sameShape reports whether the first round's results are equal apart from the contents of files.
 func (b *Build) sameShape() bool {
 	var shapes []ID
 	for _, a := range b.parties() {
