@@ -8,8 +8,8 @@ import (
 )
 
 // tools lists the host files that a command may read and run, as filepath.Glob patterns. It omits /usr/src, because
-// containers keep their projects there. From /etc it includes only the public files that tools need. /proc is safe to
-// include, because Landlock blocks access to other processes' memory, environment and file descriptors.
+// container images often keep a project's source there. From /etc it includes only the public files that tools need. /proc
+// is safe to include, because Landlock blocks access to other processes' memory, environment and file descriptors.
 var tools = []string{
 	"/bin", "/sbin", "/lib*", "/usr/bin", "/usr/sbin", "/usr/lib*", "/usr/include", "/usr/share", "/usr/local", "/usr/*-linux-*",
 	"/etc/ld.so.*", "/etc/passwd", "/etc/group", "/etc/nsswitch.conf", "/etc/os-release", "/etc/debian_version", "/etc/mime.types", "/etc/magic",
@@ -37,7 +37,7 @@ func readable() (paths []string) {
 	return paths
 }
 
-// treeWith returns the element of `trees` that contains dir, or "".
+// treeWith returns the first directory in `trees` that is dir or contains dir, or "".
 func treeWith(trees []string, dir string) string {
 	for _, tree := range trees {
 		if strings.HasPrefix(dir+"/", tree+"/") {

@@ -36,7 +36,7 @@ func landlockVersion() (int, error) {
 	return 0, fmt.Errorf("this kernel or container has no Landlock, which came with Linux 5.13 and Docker 20.10.18: %w", errno)
 }
 
-// restrict limits this thread, and the programs that it runs, to reading `readable` and to reading and writing `writable`.
+// restrict confines this thread and the programs that it runs. They may only read the paths in `readable`, and read and write those in `writable`.
 func restrict(version int, readable, writable []string) error {
 	handled := unix.LandlockRulesetAttr{Access_fs: firstRights}
 	if version >= landlockMoves {
@@ -48,7 +48,7 @@ func restrict(version int, readable, writable []string) error {
 	if version >= landlockSignals {
 		handled.Scoped = unix.LANDLOCK_SCOPE_SIGNAL | unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET
 	}
-	// An older kernel accepts the longer struct, because the fields that it does not know are zero.
+	// An older kernel knows a shorter LandlockRulesetAttr. It still accepts this one, because the extra fields are zero.
 	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&handled)), unsafe.Sizeof(handled), 0)
 	if errno != 0 {
 		return errno

@@ -20,7 +20,7 @@ import (
 
 // launch drops this process's privileges and execs the command. It returns only if that fails.
 func launch() report {
-	runtime.LockOSThread() // the restrictions apply per thread, so this thread must call execve, which ends the others
+	runtime.LockOSThread() // the restrictions apply only to this thread, so the same thread must call execve, which ends all other threads
 	var p plan
 	err := gob.NewDecoder(os.NewFile(planFD, "plan")).Decode(&p)
 	if err == nil {
@@ -40,7 +40,7 @@ func launch() report {
 	return report{Launch: errno}
 }
 
-// confine applies the sandbox to this thread. The seccomp filter comes last, because it may block the other steps.
+// confine applies the sandbox to this thread. The seccomp filter comes last, because it may block system calls that the other steps need.
 func (p *plan) confine() error {
 	unix.Umask(sandbox.Umask)
 	for _, step := range []struct {

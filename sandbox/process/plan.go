@@ -20,7 +20,7 @@ const self = "/proc/self/exe"
 const (
 	planFD   = 3 + iota // carries the plan from the runner to the launcher
 	reportFD            // carries the helpers' reports to the runner
-	leashFD             // a byte from the runner starts the grace period; EOF kills the command
+	leashFD             // controls the supervisor: a byte from the runner sends SIGTERM to the command and starts its grace period; EOF kills it
 )
 
 // plan holds the launcher's instructions. It is encoded as gob, because gob preserves strings that are not UTF-8.
@@ -31,8 +31,8 @@ type plan struct {
 	Landlock           int
 }
 
-// A report says how a command ended. The runner reads only the first report. So if the launcher reports an error, the
-// supervisor's later report of the launcher's exit is ignored.
+// A report says how a command ended. Both helpers write reports to the same pipe, and the runner reads only the first. So an
+// error from the launcher takes precedence over the supervisor's later report that the launcher exited.
 type report struct {
 	Setup    string          // why the sandbox failed
 	Launch   unix.Errno      // why the program could not be started

@@ -32,11 +32,11 @@ type Runner struct {
 	running sync.WaitGroup
 }
 
-// New returns a runner for the worker that owns the directory scratch. It removes the files that an earlier runner
-// left. Only one runner may use scratch at a time. Errors wrap ErrUnavailable.
+// New returns a runner for the worker that owns the directory `scratch`. It removes the files that an earlier runner left.
+// Only one runner may use scratch at a time. Errors wrap sandbox.ErrUnavailable.
 //
-// Commands run in the machine's temporary directory, because a farm's directory is often inside a project. Tools that
-// search parent directories would find that project's go.mod or .git, and fail to read it.
+// Commands run in the machine's temporary directory, not in scratch, because a farm's directory is often inside a project.
+// Tools that search parent directories would find that project's go.mod or .git, and fail to read it.
 func New(scratch string) (*Runner, error) {
 	version, err := landlockVersion()
 	if err != nil {
@@ -95,7 +95,7 @@ func (r *Runner) Describe() sandbox.Description {
 	}
 }
 
-// profiles lists the supported profiles, with and without OneUser. Both behave alike, because this runner has no images.
+// profiles lists the supported profiles. OneUser affects only the files of an image, and this runner has no images, so it supports both values.
 var profiles = []sandbox.Profile{{Number: 1, OneUser: true}, {Number: 1}}
 
 // Roots implements sandbox.Runner.

@@ -24,8 +24,8 @@ import (
 // only if the supervisor was killed.
 const logPatience = 30 * time.Second
 
-// run runs a valid Spec in a new directory with a random path. If a build records that path, its result differs on every
-// run, even on one worker. The farm then finds the build non-deterministic, and blames no worker.
+// run runs a valid Spec in a new directory. The path is random on purpose: if a build records it, the result differs on
+// every run, even on one worker. The farm then finds the build non-deterministic, and blames no worker.
 func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, err error) {
 	began := time.Now()
 	dir, err := os.MkdirTemp(filepath.Split(r.prefix))
@@ -63,13 +63,13 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec) (res sandbox.Result, e
 	return res, nil
 }
 
-// environment returns the command's environment, with the directory `root` in place of WorkRoot. It turns off Git's system
-// configuration file, because Git would find the file but could not read it.
+// environment returns the command's environment, with `root` in place of sandbox.WorkRoot (/build). It turns off Git's
+// system configuration file, because Git would find the file but could not read it.
 func environment(s sandbox.Spec, root, tmp string) []string {
 	fixed := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch})
 	moved := sandbox.Environment(sandbox.Spec{SourceDateEpoch: s.SourceDateEpoch, Env: s.Env, Variation: sandbox.Variation{WorkRoot: root}})
 	s.Env = []string{"PATH=" + hostgo.Path(sandbox.SearchPath), "HOME=" + tmp, "TMPDIR=" + tmp, "GIT_CONFIG_NOSYSTEM=1"}
-	// Drop each variable that has its default value, even if the command sets it, because some defaults are wrong here.
+	// Drop each variable whose value is the usual sandbox default, even if the Spec sets it. Otherwise HOME=/tmp, say, would override the line above.
 	s.Env = append(s.Env, slices.DeleteFunc(moved, func(v string) bool { return slices.Contains(fixed, v) })...)
 	return sandbox.Environment(s)
 }

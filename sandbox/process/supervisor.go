@@ -18,9 +18,9 @@ import (
 // killPause is the time between two rounds of SIGKILL. A process that started during one round dies in the next.
 const killPause = 2 * time.Millisecond
 
-// supervise starts the launcher, and returns when the command and all its descendants have ended. This process is a
-// subreaper, so it adopts every orphan and no process escapes. The command cannot trace this process, because it is
-// outside the command's Landlock domain.
+// supervise starts the launcher, and returns when the command and all its descendants have ended. The supervisor is a
+// subreaper, so it adopts every orphan and no process escapes. The command cannot ptrace the supervisor, which is outside
+// the command's Landlock domain.
 func supervise() report {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return report{Setup: "adopting orphans: " + err.Error()}
@@ -54,7 +54,7 @@ func supervise() report {
 	for {
 		var status unix.WaitStatus
 		switch pid, err := unix.Wait4(-1, &status, unix.WALL, nil); {
-		case err == unix.ECHILD && signalled.Load(): // a sandbox failure, because other machines would not get this exit status
+		case err == unix.ECHILD && signalled.Load(): // a sandbox failure: killAll caused the exit status, so other machines would not get it
 			return report{Setup: "another process sent the command's supervisor a signal to terminate"}
 		case err == unix.ECHILD:
 			r.CPUNanos = cpus.ChildrenNanos()

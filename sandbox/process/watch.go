@@ -30,7 +30,7 @@ const (
 // A watch monitors a command, and kills it when it reaches a limit.
 type watch struct {
 	spec       sandbox.Spec
-	dir        string // holds all of the command's files
+	dir        string // the directory with all of the command's files
 	inputBytes int64
 	launched   bool // the launcher has exec'd the command
 	memory     procmem.Meter
@@ -48,7 +48,7 @@ func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.Fil
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() {
 		leash.Close()
-		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 the command can suspend the supervisor; fails only if that has exited
+		_ = supervisor.Signal(unix.SIGCONT) // before Linux 6.12 a command can suspend the supervisor; an error means that the supervisor has exited
 	})
 	inTime := w.spec.AtTimeLimit(func() {
 		w.note(&sandbox.Result{Status: sandbox.Timeout, Detail: w.spec.TimeoutDetail()})
@@ -97,8 +97,8 @@ func (w *watch) note(res *sandbox.Result) {
 	}
 }
 
-// judge returns the result for the first limit that the command reached, or else `own`. It measures disk usage once more, so
-// that a command that ends between two polls gets the same result on every machine.
+// judge returns the result for the first limit that the command reached, or else the command's own result. It measures disk
+// usage once more, so that a command that exceeds the disk limit after the last poll gets the same result on every machine.
 func (w *watch) judge(own sandbox.Result) sandbox.Result {
 	w.note(w.disk())
 	w.mu.Lock()
@@ -112,8 +112,8 @@ func (w *watch) judge(own sandbox.Result) sandbox.Result {
 func (w *watch) processes(supervisor int) *sandbox.Result {
 	var pids []int
 	var threads int64
-	// The launcher must not count against the limits, so wait until it has exec'd the command. The processes are then listed
-	// again, because the first list may predate the exec.
+	// The launcher must not count against the limits, so check nothing until it has exec'd the command. The loop below lists
+	// the processes anew, because `all` may predate the exec.
 	if !w.launched {
 		all := descendants.Of(supervisor)
 		if w.launched = len(all) > 1 || len(all) == 1 && !isLauncher(all[0].ID); !w.launched {
