@@ -17,7 +17,7 @@ import (
 
 // These constants are the default environment of every command.
 const (
-	UID      = 65534    // the command's user and group; it belongs to no other group
+	UID      = 65534    // the command's user id and group id; the command is in no other group
 	Hostname = "gavel"  // the host name inside the sandbox
 	WorkRoot = "/build" // the writable directory with the input tree
 	Umask    = 0o022
@@ -32,8 +32,7 @@ var ErrRefused = errors.New("refused by the sandbox")
 // elsewhere or later.
 var ErrUnavailable = errors.New("the sandbox is not available")
 
-// HostRoot is the Root that shows the machine's own /usr, /bin, /lib*, its GOROOT and a filtered
-// /etc, all read-only.
+// HostRoot is the Spec.Root that gives the command the machine's own /usr, /bin, /lib*, GOROOT and a filtered /etc, all read-only.
 const HostRoot = "host"
 
 // Spec is one command to run.
@@ -41,12 +40,12 @@ type Spec struct {
 	// Root selects the command's root file system: HostRoot, or an image's config
 	// digest ("sha256:" and 64 hex digits).
 	Root string
-	// Profile is the sandbox behaviour that the command needs. Run refuses a profile that is not in Description.Profiles. If
-	// Root is HostRoot, only Profile.Number must match.
+	// Profile is the version of the sandbox's behaviour that the command needs. Run refuses a profile that is not in
+	// Description.Profiles. If Root is HostRoot, only Profile.Number must match.
 	Profile Profile
 	// Argv is the command. If Argv[0] has no slash, it is looked up in the sandbox's PATH.
 	Argv []string
-	// Env holds "K=V" entries. They follow the fixed variables, in the order given, and override them.
+	// Env holds "K=V" entries. They are added in order after the sandbox's default variables, and override a default of the same name.
 	Env []string
 	// WorkDir is where the command starts, relative to WorkRoot; empty means WorkRoot itself.
 	WorkDir string
@@ -69,13 +68,13 @@ type Spec struct {
 	// Stdout and Stderr, unless nil, also receive the two streams separately, in full and without the sandbox's
 	// own messages. Set both or neither. If a writer fails, the rest of its stream is dropped.
 	Stdout, Stderr io.Writer
-	// Optional says that declared outputs may be absent. The status is then MissingOutput only if the sandbox refuses an
-	// output, or if the working directory exists but cannot be entered.
+	// Optional says that a declared output may be absent without causing the status MissingOutput. That status still results if the
+	// sandbox refuses an output, or if the working directory exists but cannot be entered.
 	Optional bool
 	// Test says that the command is a test, so missing or refused outputs never change its status. If the sandbox refuses a
 	// file in an output directory, the file is skipped and named in Result.Detail.
 	Test bool
-	// Reports lists those paths in Outputs that are optional. A missing report never changes the command's status.
+	// Reports lists the paths in Outputs that the command need not create. A missing report never changes the command's status.
 	Reports []string
 	// OnDisk puts WorkRoot and /tmp on one file system of Limits.DiskBytes on the machine's disk, so that files do not
 	// count as memory. A runner that cannot create such a file system keeps the files in memory, and says so in
@@ -104,24 +103,24 @@ type Spec struct {
 	// successive commands of the same Account, provided that no command leaves anything behind for the
 	// next. If Account is empty, the command gets its own sandbox.
 	Account string
-	// Lost returns how long other load on the machine has delayed the command so far. The runner extends the
-	// time limit by that amount. Lost may be nil.
+	// Lost, unless nil, returns the time that the command has lost so far to other load on the machine. The runner extends the
+	// time limit by that amount.
 	Lost func() time.Duration
 	// Started, unless nil, is called when the command starts. Its argument is the host PID of the root of the command's process
 	// tree. A runner that cannot find that process does not call Started. Started must not block.
 	Started func(first int)
-	// Yield, unless nil, makes the command run at the lowest priority until this context ends. A runner without cgroups
-	// cannot raise the priority again.
+	// Yield, unless nil, makes the command run at the lowest priority until the context is done. The normal priority then returns,
+	// but only if the runner has cgroups.
 	Yield context.Context
 	// Network gives the command the host's network; off by default.
 	Network bool
 	// Variation changes parts of the fixed environment. Its zero value changes nothing.
 	Variation Variation
-	// Anew applies to declared outputs that already exist among the inputs. If Anew is set, such an output counts as missing
-	// unless the command writes, replaces or links it, or changes one of its attributes.
+	// Anew says that an input at the path of a declared output does not count as that output. The output is missing unless the
+	// command writes, replaces or links the file, or changes one of its attributes.
 	Anew bool
 
-	before map[string]mark // the outputs that existed before the command, by path below WorkDir; see Observed
+	before map[string]mark // the outputs as Observed found them before the command started, by path below WorkDir
 }
 
 // Warm is a file system with cache directories that are kept from one command to the next.
@@ -148,8 +147,7 @@ type Limits struct {
 	Pids        int64 // processes and threads at once
 	DiskBytes   int64 // bytes that the command may write to each of WorkRoot and /tmp; with Spec.OnDisk, to both together
 	LogBytes    int64 // bytes of log that are kept; a notice marks the dropped middle
-	// QuotaMillis limits processor time like CPUMillis, but does not change how
-	// many CPUs the command sees.
+	// QuotaMillis limits processor time in thousandths of a CPU. Unlike CPUMillis, it does not change how many CPUs the command sees.
 	QuotaMillis int64
 }
 
@@ -171,12 +169,12 @@ type Result struct {
 	Status   Status
 	ExitCode int // 0..255; set for Exited and MissingOutput
 	Signal   int // set for Signaled
-	// Inline has the outputs that are not in OutputDir; see Spec.InlineBytes.
+	// Inline holds the small output files that are returned in memory instead of in OutputDir; see Spec.InlineBytes.
 	Inline []InlineFile
 	// Missing lists declared outputs that were not made, in Spec order.
 	Missing []string
-	// Untouched lists the outputs in Missing that were already among the inputs, and that the command did not touch.
-	// LeftOut counts such files inside output directories. See Spec.Anew.
+	// Untouched lists the outputs in Missing that exist, but only as inputs that the command did not touch (see Spec.Anew).
+	// LeftOut counts the untouched inputs inside each output directory.
 	Untouched []string
 	LeftOut   []LeftOut
 	// Detail is a human-readable explanation of why a command ended abnormally. For example, it names the limit that was hit, a
@@ -208,16 +206,15 @@ func (res *Result) Note(text string) {
 	res.Detail += text
 }
 
-// LeftOut counts the files in a declared output directory that already existed and that the command
-// did not touch.
+// LeftOut counts the files that were not collected from one output directory, because they are inputs that the command did not touch.
 type LeftOut struct {
 	Output string
 	Files  int
 	One    string // one of these files, as an example
 }
 
-// A mark records the inode and ctime of a directory entry. Replacing or touching the entry changes its mark.
-// The mark uses ctime, because no command can set ctime.
+// A mark records a directory entry's inode and ctime, to detect whether the command replaced or touched the entry.
+// Unlike mtime, ctime cannot be set by a command.
 type mark struct {
 	inode   uint64
 	changed int64 // in nanoseconds
@@ -242,10 +239,10 @@ type Description struct {
 	Notes []string
 }
 
-// InputsTrier is a Runner that can test whether its sandboxes work with an input directory that is visible only to this
-// process.
+// InputsTrier is an optional interface of a Runner. It tests whether a sandbox can use an input directory that only the calling
+// process can see.
 type InputsTrier interface {
-	// TryInputs builds a sandbox with the inputs in dir, and runs nothing in it.
+	// TryInputs sets up a sandbox with the inputs in dir, but runs no command.
 	TryInputs(ctx context.Context, dir string) error
 }
 
