@@ -24,8 +24,8 @@ const (
 	payloadType = "application/vnd.in-toto+json"
 )
 
-// olderMediaTypes are the media types of older bundles, which clients should accept according to
-// sigstore_bundle.proto. A DSSE envelope signed with a plain key is the same in all of them.
+// olderMediaTypes are the media types of older bundles. sigstore_bundle.proto says that clients should accept them.
+// A DSSE envelope signed with a plain key has the same format in all these versions.
 var olderMediaTypes = []string{
 	"application/vnd.dev.sigstore.bundle+json;version=0.1",
 	"application/vnd.dev.sigstore.bundle+json;version=0.2",

@@ -8,10 +8,10 @@ import (
 	"github.com/cyberphone/json-canonicalization/go/src/webpki.org/jsoncanonicalizer"
 )
 
-// canonicalJSON returns v as RFC 8785 JSON. Where possible it uses only encoding/json, because jsoncanonicalizer is ten
-// times slower. This package's structs declare their fields in alphabetical order, so encoding/json departs from the RFC in
-// only two ways: it escapes U+2028 and U+2029, and it sorts map keys as UTF-8, not UTF-16. Pass plain == true if all map
-// keys are ASCII (see isPlain), because both orders then agree.
+// canonicalJSON returns v as RFC 8785 JSON. The argument plain promises that all map keys are ASCII (see isPlain).
+// This package's structs declare their fields in alphabetical order, so encoding/json departs from the RFC in only two ways:
+// it escapes U+2028 and U+2029, and it sorts non-ASCII map keys as UTF-8, not UTF-16. If neither can matter, canonicalJSON
+// skips jsoncanonicalizer, which is ten times slower.
 func canonicalJSON(v any, plain bool) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
@@ -30,7 +30,7 @@ func canonicalJSON(v any, plain bool) ([]byte, error) {
 	return raw, nil
 }
 
-// isPlain reports whether all keys are ASCII. ASCII keys have the same order in UTF-8 and UTF-16.
+// isPlain reports whether all variable names are ASCII. ASCII names sort in the same order in UTF-8 and UTF-16.
 func isPlain(keys []EnvVar) bool {
 	for _, k := range keys {
 		for i := range len(k.Name) {

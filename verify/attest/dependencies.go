@@ -14,16 +14,16 @@ type Dependency struct {
 	Digest Digest // the file's digest; statements omit the size
 }
 
-// A build with dependencies has an input root of exactly two directories. The command starts in
-// SourceDir or below it.
+// SourceDir and DependenciesDir are the only two directories in the input root of a build with dependencies. The command
+// starts in SourceDir or below it.
 const (
 	SourceDir       = "src"
 	DependenciesDir = "deps"
 )
 
-// gitTreeBesideRule names the rule that turns a commit and its dependencies into an input root. That root has
-// exactly two directories. SourceDir is the commit's tree, converted by GitTreeRule. DependenciesDir has the
-// digest given in the statement. Package verify/source computes such an input root.
+// gitTreeBesideRule names the rule that turns a commit and its dependencies into an input root of exactly two directories.
+// SourceDir holds the commit's tree, converted by GitTreeRule. DependenciesDir holds the dependencies, and the statement gives
+// that directory's digest. Package verify/source computes such an input root.
 const gitTreeBesideRule = "gavel:git-tree-beside-dependencies/v1"
 
 const (

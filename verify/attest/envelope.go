@@ -51,8 +51,8 @@ func ReadEnvelope(raw []byte) (statement, sig []byte, err error) {
 	return e.Payload, e.Signatures[0].Sig, nil
 }
 
-// Unbundled converts a bundle to a raw DSSE envelope. It checks neither the statement nor the signature. A summary
-// identifies its inputs by the SHA-256 of this envelope.
+// Unbundled converts a bundle to a raw DSSE envelope. It checks neither the statement nor the signature. A verification
+// summary refers to each input attestation by the SHA-256 of this envelope.
 func Unbundled(bundleJSON []byte) ([]byte, error) {
 	b, err := parseBundle(bundleJSON)
 	if err != nil {

@@ -6,18 +6,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Form is the version of a statement's format. The form determines the URIs in a statement, and the
-// conditions under which a summary says PASSED. A statement keeps its form forever, because auditors
-// derive the statement's bytes again. New forms get higher numbers.
+// Form is the version of a statement's format. It determines the URIs in a statement, and when a verification summary says
+// PASSED. An existing statement never moves to a newer form, because auditors must be able to derive the same bytes again.
+// Newer forms have higher numbers.
 type Form uint32
 
 const (
 	// FormFirst uses URLs below gavel.dev, a DNS name that no farm owns. In this form, a summary says PASSED for every result
 	// that was reproduced.
 	FormFirst Form = 0
-	// FormStated uses URIs of the scheme "gavel:", so nobody has to own a DNS name. It is also safer for verifiers that read
-	// only SLSA's standard fields, in two ways. A summary says FAILED if the command failed or an output differs from a
-	// published digest. And a simulated farm has its own verifier id.
+	// FormStated is the second form. Its URIs have the scheme "gavel:", so nobody has to own a DNS name. Two changes protect
+	// verifiers that read only SLSA's standard fields: a summary says FAILED if the command failed or an output differs from a
+	// published digest, and a simulated farm has its own verifier id.
 	FormStated Form = 1
 )
 
@@ -49,8 +49,8 @@ var forms = [...]formURIs{
 	},
 }
 
-// Accepted returns f and all older forms, newest first. A worker may sign any of them when f is expected, because a worker
-// of an earlier release does not know the newer forms.
+// Accepted returns the forms that a worker may sign for a build of form f: f itself and all older forms, newest first.
+// Older forms are allowed because a worker of an earlier release does not know the newer ones.
 func (f Form) Accepted() []Form {
 	out := make([]Form, 0, f+1)
 	for ; f > FormFirst; f-- {
@@ -94,7 +94,7 @@ func formOfBuildType(name string) (f Form, ok bool) {
 	return 0, false
 }
 
-// isGitTreeRule reports whether a rule is GitTreeRule, in any form.
+// isGitTreeRule reports whether name is the URI of GitTreeRule in any Form.
 func isGitTreeRule(name string) bool {
 	for f := range forms {
 		if forms[f].gitTree == name {
@@ -104,7 +104,7 @@ func isGitTreeRule(name string) bool {
 	return false
 }
 
-// isSimulatedBuilder reports whether a builder's id belongs to a simulated farm, in any form.
+// isSimulatedBuilder reports whether a builder id has the prefix that any Form uses for simulated farms.
 func isSimulatedBuilder(id string) bool {
 	for f := range forms {
 		if strings.HasPrefix(id, forms[f].simulatedBuilder) {

@@ -8,10 +8,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Guessable lists the runs in m that produced no output bytes. A validator can guess the result of such a run without
-// building. Salted output digests cannot detect the guess, because there are no bytes to hash. Every test is guessable,
-// because test reports are not part of the result. In a shift, each row is one run, and `ends` must be the shift's file that
-// records how each row ended. Any other build has only run 0.
+// Guessable returns the rows of result m that produced no output bytes. A validator can guess such a result without building.
+// Salted output digests cannot detect the guess, because there are no bytes to hash. Every test is guessable, because test
+// reports are not part of the result. For a shift, ends must be the content of the shift's ends file. For any other build,
+// ends is empty and the whole build counts as row 0.
 func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 	left := make([]bool, max(1, strings.Count(string(ends), "\n")))
 	for i := range m.Outputs {

@@ -11,9 +11,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// sshKeyID returns the key id that the DSSE library writes: the key's SSH fingerprint (RFC 8709 and RFC
-// 5656). The DSSE library is not used here, because it links the whole SSH package, which is too large for
-// the browser checker.
+// sshKeyID returns the key's SSH fingerprint (RFC 8709 and RFC 5656), which the DSSE library writes as a signature's key id.
+// This package does not call that library, because the library links the whole SSH package. That package is too large for the
+// verifier that runs in a browser.
 func sshKeyID(pub crypto.PublicKey) (string, error) {
 	var fields []string
 	switch key := pub.(type) {

@@ -80,7 +80,7 @@ func Leaf(statement, sig, pkix []byte) ([]byte, error) {
 	return leafBody(details, algorithm, &Record{Digest: digest, Signature: sig, PKIX: pkix})
 }
 
-// payloadDigest returns the hash algorithm for a kind of key, and the digest of the statement's payload.
+// payloadDigest hashes the statement's Payload with the algorithm for the key's type. details and algorithm name that type and hash.
 func payloadDigest(statement, pkix []byte) (details, algorithm string, digest []byte, err error) {
 	details, algorithm, _, err = recordedBy(pkix)
 	if err != nil {
@@ -115,8 +115,8 @@ func leafBody(details, algorithm string, r *Record) ([]byte, error) {
 	}, true)
 }
 
-// ReadLeaf reads an entry in exactly the form that Leaf writes. It checks no signature, because
-// that needs the statement (Record.Check). Errors wrap ErrLeaf.
+// ReadLeaf reads a log entry in exactly the form that Leaf writes. Errors wrap ErrLeaf. The signature cannot be checked
+// without the statement; use Record.Check for that.
 func ReadLeaf(body []byte) (*Record, error) {
 	r, err := readLeaf(body)
 	if err != nil {

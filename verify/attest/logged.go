@@ -167,9 +167,9 @@ type LogKey struct {
 }
 
 // TrustedRoot returns the trusted_root.json from which cosign learns a log's present and former keys. origin is both
-// the host name in the log's base URL and the key name in checkpoints. cosign 3 still accepts entries signed by an
-// expired key. The reason is that cosign checks a key's validity period only against a signed entry timestamp
-// (Sigstore's "inclusion promise"), and Gavel's log entries have none.
+// the host name in the log's base URL and the key name in checkpoints. cosign 3 accepts Gavel's log entries even if the key has
+// expired. It checks a key's validity period only against a signed entry timestamp (Sigstore's "inclusion promise"), and
+// Gavel's entries have no such timestamp.
 func TrustedRoot(origin string, logKeys []LogKey) ([]byte, error) {
 	root := &trustrootpb.TrustedRoot{MediaType: "application/vnd.dev.sigstore.trustedroot+json;version=0.1"}
 	for _, k := range logKeys {

@@ -11,9 +11,9 @@ import (
 
 var payloadStart = regexp.MustCompile(`"payload"\s*:\s*"`)
 
-// cutPayload splits a large bundle into its base64 payload and the frame, which is everything else. A small bundle stays
-// whole. Only the frame then goes to protojson, which needs up to 100 times its input size in memory and runs before the
-// signature is checked.
+// cutPayload splits a large bundle into its base64 payload and the frame, which is everything else. A small bundle is returned
+// whole as the frame. The split keeps large untrusted input away from protojson, which needs up to 100 times its input size in
+// memory and runs before the signature is checked.
 func cutPayload(raw []byte) (frame, payload []byte, _ error) {
 	if raw = bytes.TrimRight(raw, " \t\r\n"); len(raw) <= maxFrameBytes {
 		return raw, nil, nil

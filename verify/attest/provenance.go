@@ -18,7 +18,7 @@ var ErrProvenance = errors.New("the provenance cannot be written")
 // they are on a panel (docs/spec/PROTOCOL.md, panel).
 type Role string
 
-// The roles of authors.
+// These are the roles in which a worker signs a provenance.
 const (
 	RoleBuilder   Role = "builder"
 	RoleValidator Role = "validator"
@@ -45,7 +45,7 @@ type Builder struct {
 	Class          string   // the worker's class, which names its installed tools
 }
 
-// Provenance is the content of a statement. Equal provenances give equal bytes; the order of Env does not matter.
+// Provenance is the content of a worker's provenance statement. Equal values encode to equal bytes; the order of Env does not matter.
 type Provenance struct {
 	Form           Form // FormUnder(rules), for the rules in force when the build was submitted
 	Cluster, Build [32]byte
@@ -80,12 +80,12 @@ type Provenance struct {
 	OutputsAtRoot bool
 	// Reports are optional paths in addition to Outputs. They are not compared, and are not part of Result.
 	Reports []string
-	// Warm says that the author's run used directories from the requester's earlier builds.
+	// Warm says that the signing worker used cache directories that it kept from the requester's earlier builds.
 	Warm bool
 
 	// Result is the build's result. Its regular files are the statement's subjects.
 	Result *build.Manifest
-	// These times are the author's wall clock in milliseconds since 1970, for information only.
+	// These times come from the signing worker's clock, in milliseconds since 1970. They are for information only.
 	StartedMillis, FinishedMillis int64
 }
 

@@ -17,12 +17,12 @@ import (
 	"gavel/verify/keys"
 )
 
-// Recipe is a parsed provenance statement. It says how to repeat the build, and which result the author claims.
+// Recipe is a parsed provenance statement. It says how to repeat the build, and which result the signing worker claims.
 type Recipe struct {
 	// Provenance holds the fields that were read from the statement. Its Result and its times are not set.
 	Provenance
-	// Status, ExitCode and Signal say how the command ended. ResultDigest is the result digest that the
-	// author committed to and later revealed.
+	// Status, ExitCode and Signal say how the command ended. ResultDigest is the digest that the signing worker committed to
+	// and later revealed (commit–reveal).
 	Status           string
 	ExitCode, Signal uint32
 	ResultDigest     [32]byte
@@ -81,7 +81,7 @@ type dsseEnvelope struct {
 	} `json:"signatures"`
 }
 
-// recipePayload returns the signed bytes, and the key whose signature was checked.
+// recipePayload returns the statement in a bundle or raw envelope. Unless pub is nil, it checks the signature and returns pub's fingerprint.
 func recipePayload(raw []byte, pub crypto.PublicKey) (payload []byte, key string, err error) {
 	var pkix []byte
 	if pub != nil {

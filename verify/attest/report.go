@@ -21,7 +21,7 @@ import (
 // Report explains in words which facts a verified statement proves.
 type Report struct {
 	Predicate string   `json:"predicate"` // PredicateSLSA or PredicateVSA
-	Subjects  []string `json:"subjects"`  // the file's names in the statement
+	Subjects  []string `json:"subjects"`  // the names under which the statement lists the verified file
 	SHA256    string   `json:"sha256"`    // the file's digest, in hex
 	Key       string   `json:"key"`       // the fingerprint of the key that signed
 	// BuilderID, BuildType and InvocationID are the signer's claims in a provenance statement. In Gavel's statements,
@@ -46,9 +46,9 @@ type Report struct {
 	Claimed   []string `json:"claimed"`
 	NotProven []string `json:"not_proven"`
 
-	// The following fields let the caller make further checks. PKIX is the signer's key in DER. Log is the
-	// bundle's log entry. The entry is known to match Statement, Signature and PKIX, but its inclusion in a
-	// log has not been checked. Summary is set for a Gavel cluster's verification summary.
+	// The following fields let the caller make further checks. PKIX is the signer's key in DER. Log is the bundle's log entry, or
+	// nil. The entry matches Statement, Signature and PKIX, but its inclusion proof has not been checked. Summary is set only if
+	// the statement is a Gavel cluster's verification summary.
 	Statement, Signature, PKIX []byte    `json:"-"`
 	Log                        *LogEntry `json:"-"`
 	Summary                    *Summary  `json:"-"`
@@ -85,9 +85,9 @@ func parseProvenance(st *intoto.Statement) (*parsedStatement, error) {
 	return &parsedStatement{statement: st, provenance: p}, nil
 }
 
-// parseOwnSummary parses a Gavel cluster's summary, and returns nil for any other statement. It is a fast
-// path that avoids protojson, which would take longer than checking all signatures of a shift. A summary has
-// only one canonical form, so SLSA's fields can be derived from the parsed Summary.
+// parseOwnSummary is a fast path for a Gavel cluster's summary, and returns nil for any other statement. It avoids protojson,
+// which would take longer than checking all signatures of a shift. SLSA's fields are derived from the parsed Summary instead of
+// being decoded. They equal the signed fields, because parseSummary accepts only the canonical encoding.
 func parseOwnSummary(payload []byte) *parsedStatement {
 	if !bytes.HasPrefix(payload, []byte(`{"_type":"`+intoto.StatementTypeUri+`","predicate":{"gavel_agreed":`)) {
 		return nil

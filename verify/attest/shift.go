@@ -11,9 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A shift is one build that runs many actions, called rows (api/action). A shift succeeds even if some
-// rows fail. In the result, each row has its own directory, such as outputs/0007 for row 7. One more file
-// says how each row ended.
+// These constants describe a shift: one build that runs many actions, called rows (see api/action). A shift succeeds even if
+// some rows fail. In the result, each row has its own directory, such as outputs/0007 for row 7. The result also has an
+// "ends file", which says how each row ended.
 const (
 	// ShiftCommand is the first argument of every shift.
 	ShiftCommand = "gavel-shift"
@@ -37,8 +37,8 @@ func (e Ends) Succeeded(row int) bool {
 }
 
 // FindEnds returns the content of the ends file that has this SHA-256, or "" if it finds none. If all rows succeeded, the
-// content depends only on the number of rows. So FindEnds first generates that content for every possible number of rows. If
-// no digest matches, it tries the contents in the argument candidates.
+// content depends only on the number of rows, so FindEnds first tries that content for every possible number. It then tries
+// each of the candidates.
 func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	var all []byte
 	h := sha256.New()

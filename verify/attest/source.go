@@ -12,7 +12,7 @@ import (
 // stored in Git's objects, converted to a REAPI Directory. Regular files keep their bytes and their
 // executable bit; Git attributes, filters and line-ending conversions are not applied. Symbolic links keep
 // their targets. Nothing is added or left out. A submodule becomes the tree of the submodule's commit.
-// Package verify/source computes the root. This constant is the rule's name in FormFirst.
+// Package verify/source computes the root. The constant is the rule's URI in the first statement format (FormFirst).
 const GitTreeRule = "https://gavel.dev/git-tree/v1"
 
 const (
@@ -64,9 +64,9 @@ type dependencyDigest struct {
 	SHA256    string `json:"sha256,omitempty"`
 }
 
-// hostURI is the URI prefix for the root file system of a build without an image. That file system has no digest, so the
-// worker's declared class follows the prefix instead. The class ends with a digest of the distribution, libc and toolchain,
-// and may also include a stamp of the machine's tools.
+// hostURI begins the URI of the root file system of a build without an image. That file system has no digest, so the rest of
+// the URI is the worker's class, as the worker reported it. The class contains a digest of the distribution, libc and toolchain.
+// It may also contain a stamp that changes whenever the machine's tools change.
 const hostURI = "gavel:host/"
 
 // dependencies lists the build's inputs: the REAPI messages, the input tree, the source commit, the root file system and the

@@ -11,7 +11,7 @@ import (
 // PredicateSLSA is the predicate type of SLSA provenance v1.
 const PredicateSLSA = "https://slsa.dev/provenance/v1"
 
-// BuildType defines the meaning of the fields of externalParameters. The build runs `arguments` in
+// BuildType is the SLSA build type that gives externalParameters the following meaning. The build runs `arguments` in
 // `workingDirectory` of the input root (a REAPI Directory), inside `platformRoot`, and collects
 // `outputPaths`. The variables in `environment` are added to the sandbox's defaults (PATH, HOME=/tmp,
 // TMPDIR=/tmp, HOSTNAME=gavel, TZ=UTC, LC_ALL=C.UTF-8, SOURCE_DATE_EPOCH; user 65534, umask 022, directory
@@ -20,7 +20,7 @@ const PredicateSLSA = "https://slsa.dev/provenance/v1"
 // `source` is set, it names a commit and the rule that turns the commit into the input root. 64-bit integers
 // are decimal strings.
 //
-// This is the name in FormFirst. Form.BuildType returns the name in any form.
+// The constant is the URI in the first statement format (FormFirst). Form.BuildType returns the URI for any format.
 const BuildType = "https://gavel.dev/build/v1"
 
 // These are the prefixes of runDetails.builder.id in the first statement format (FormFirst). The signing worker's key id

@@ -36,10 +36,10 @@ func SubjectsOf(m *build.Manifest) []Subject {
 
 // Agreement describes a worker whose run produced the delivered result.
 type Agreement struct {
-	Domain   string // operator or machine that counts as one party
+	Domain   string // name of the independent party that the worker counts for: its operator or its machine
 	Operator string
 	Worker   [32]byte   // SHA-256 of the worker's key in PKIX DER
-	Host     build.Host // the machine, as the worker reported it; 0 before rules version 9
+	Host     build.Host // identifies the worker's machine, as the worker reported it; 0 before version 9 of the farm's rules
 	Warm     bool       // the worker reports that it used a cache from earlier builds
 }
 
@@ -65,7 +65,7 @@ type LeftOut struct {
 type Expectation struct {
 	Path   string
 	SHA256 [32]byte
-	Match  bool // the delivered result has exactly this file
+	Match  bool // the delivered result has a file with this path and digest
 }
 
 // Summary is the content of a verification summary (VSA), which is the cluster's statement
@@ -81,8 +81,8 @@ type Summary struct {
 	Platform     string   // "host" or an image's config digest, as in build.Terms
 
 	Verdict    build.State // a verdict that delivers a result: Agreed, Judged, NonDeterministic, EnvironmentDependent or Unsampled
-	Validators uint32      // k, the number of validators requested
-	Domains    uint32      // N, the number of independent parties that were eligible
+	Validators uint32      // the number of validators requested
+	Domains    uint32      // the number of independent parties that were eligible for the draw
 	DomainKind build.Domain
 	Agreed     []Agreement // sorted by Domain, then Worker
 	LeftOut    []LeftOut
@@ -94,8 +94,8 @@ type Summary struct {
 	ExitCode, Signal uint32
 	Result           [32]byte  // the result digest that the workers committed to
 	Manifest         [32]byte  // SHA-256 of the canonical manifest
-	Subjects         []Subject // the delivered files, as in each provenance
-	// Ends says how each row of a shift ended. It is set since rules version 9. Subjects then omits failed rows' files.
+	Subjects         []Subject // the delivered files, as each worker's provenance lists them
+	// Ends says how each row of a shift ended. If it is set, Subjects omits failed rows' files. It is empty before version 9 of the rules.
 	Ends Ends
 	// Tests lists the rows that are tests. A test outside a shift is row 0. Workers compare only a test's exit status.
 	Tests []uint32
@@ -139,7 +139,7 @@ func (s *Summary) onlyWarm() bool {
 }
 
 // These are the values of a summary's verifiedLevels field. LevelUnsampled means that no validator was drawn, so nobody
-// rebuilt the result. LevelWarm replaces the other levels if every party used a cache from earlier builds.
+// rebuilt the result. LevelWarm replaces the reproduced or unsampled level if every party used a cache from earlier builds.
 const (
 	LevelWarm             = "GAVEL_WARM"
 	LevelReproducedPrefix = "GAVEL_REPRODUCED_"

@@ -80,8 +80,8 @@ func verifyBundle(bundleJSON []byte, artifact *[32]byte, pub crypto.PublicKey) (
 	return r, nil
 }
 
-// Hint returns the key id (keys.ID) that a bundle gives for its signer. The id proves nothing, but tells
-// the caller which of many keys to try. ok is false if the bundle names no key.
+// Hint returns the id (keys.ID) of the key that a bundle claims to be signed with. The id is unverified, but tells the caller
+// which of many keys to try. ok is false if the bundle names no key.
 func Hint(bundleJSON []byte) (id [32]byte, ok bool) {
 	b, _, err := parseFrame(bundleJSON)
 	if err != nil {
@@ -183,8 +183,8 @@ func parseSmall(raw []byte) (*bundlepb.Bundle, error) {
 	return b, nil
 }
 
-// verifyEnvelope checks the signature. The signature's key id and the bundle's public key hint prove nothing;
-// they are used only to report that another key signed. The key id may be empty, equal the hint (as
+// verifyEnvelope checks the bundle's signature with pub. The signature's key id and the bundle's public key hint are not
+// signed, so they serve only to report that another key was used. The key id must be empty, equal the hint (as
 // sigstore_bundle.proto demands), or be the key's SSH fingerprint (as the DSSE library writes it).
 func verifyEnvelope(b *bundlepb.Bundle, pub crypto.PublicKey, pkix []byte) error {
 	envelope := b.GetDsseEnvelope()

@@ -31,7 +31,7 @@ const (
 	attestationURI = "gavel:attestation/"
 )
 
-// The results of a verification.
+// These are the values of a summary's verificationResult field.
 const (
 	resultPassed = "PASSED"
 	resultFailed = "FAILED"

@@ -13,14 +13,14 @@ import (
 // ErrWithheld says that a file is not a valid Withheld file, or holds a different command than the one that ran.
 var ErrWithheld = errors.New("the file does not reveal the withheld command")
 
-// WithheldType is the type of the file that reveals a withheld command.
+// WithheldType is the value of the "type" field in the JSON file that reveals a withheld command.
 const WithheldType = "gavel.withheld/v1"
 
-// Withheld is the secret that a requester keeps if the command and its environment are not published. The
-// provenance then has only a salted hash of the command (the commitment). With this secret, anybody can
-// recompute the hash and so confirm which command ran.
+// Withheld holds a command that the requester keeps secret, including its environment. The provenance then has only a salted
+// hash of the command (the commitment). If the requester reveals this value, anybody can recompute the hash and so confirm
+// which command ran.
 type Withheld struct {
-	Salt    [32]byte // random; the action includes the salt too, so that its digest does not reveal the command
+	Salt    [32]byte // random; also part of the action, so that nobody can test a guessed command against the action's digest
 	Command []byte   // the encoded REAPI Command
 }
 

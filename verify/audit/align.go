@@ -9,14 +9,14 @@ import (
 	"gavel/raftfsm"
 )
 
-// An aligner compares a segment's leaves with the leaves that the replay expects. Each expected leaf is called a slot. A
-// leaf is "in place" if it belongs to the longest common subsequence of leaves and slots. All other leaves are missing,
-// added, repeated, out of order or changed.
+// An aligner compares the leaves in a segment of the log with the leaves that the replay expects. Each expected leaf is called
+// a slot. A leaf is "in place" if it belongs to the longest common subsequence of leaves and slots. Every other leaf or slot shows
+// that a leaf is missing, added, repeated, out of order or changed.
 type aligner struct {
 	a      *auditor
 	slots  []slot
 	leaves []leaf
-	slotOf []int // slotOf[j] is the index of the slot with leaf j's key, or -1
+	slotOf []int // slotOf[j] is the index of the slot that leaf j matches, or -1
 	leafOf []int // leafOf[i] is the index of the leaf that matches slot i, or -1
 }
 
@@ -88,9 +88,9 @@ func (l *aligner) key(j int) [32]byte {
 	return keyOf(l.leaves[j].of)
 }
 
-// leafFitsSlot reports whether leaf j belongs in slot i. A slot has a zero key if its build's summary file is missing
-// or invalid. Such a slot accepts any summary signed by the cluster's key. An unreadable leaf fits any slot, so that
-// the leaf is not reported twice.
+// leafFitsSlot reports whether leaf j belongs in slot i. Normally their lookup keys must be equal. If a build's summary file is
+// missing or invalid, the summary's slot has a zero key and accepts any leaf that names the cluster's public key. An unreadable
+// leaf fits any slot, so that the leaf is not reported twice.
 func (l *aligner) leafFitsSlot(i, j int) bool {
 	x := &l.leaves[j]
 	if x.raw == nil {
@@ -118,8 +118,8 @@ func (l *aligner) inPlace() bool {
 	return true
 }
 
-// match finds, for each slot, the leaf with the same key. If several leaves have that key, match takes the
-// nearest one, which is most likely the original.
+// match fills slotOf and leafOf by pairing each slot with a leaf that has the same lookup key. If several leaves have that key,
+// match takes the one nearest to the slot's position, which is most likely the original.
 func (l *aligner) match() {
 	l.slotOf, l.leafOf = make([]int, len(l.leaves)), make([]int, len(l.slots))
 	free := map[[32]byte][]int{}
@@ -153,7 +153,7 @@ func distance(a, b int) int { return max(a-b, b-a) }
 // subsequence whose slot indexes increase (Fredman, "On computing the length of longest increasing
 // subsequences", Discrete Mathematics 1975).
 func (l *aligner) leavesInOrder() (leaves []int) {
-	var tails []int // tails[n] is the last leaf of the subsequence of length n+1 that ends at the lowest slot
+	var tails []int // tails[n] is the leaf with the lowest slot index that ends an increasing subsequence of length n+1
 	before := make([]int, len(l.leaves))
 	for j, i := range l.slotOf {
 		if i < 0 {
@@ -262,7 +262,7 @@ func (l *aligner) extra(j int) {
 	}
 }
 
-// compareUnmatched checks leaf j, which is at the position of slot i but has another key. If the leaf is of the
+// compareUnmatched checks leaf j, which is at the position of slot i but has a different lookup key. If the leaf is of the
 // expected kind, the differences are reported field by field.
 func (l *aligner) compareUnmatched(i, j int) {
 	x := &l.leaves[j]

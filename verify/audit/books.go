@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Books holds the money totals of a farm that has a treasurer, in micro-credits. They are computed from the transfers in the
-// log.
+// Books holds a farm's money totals in micro-credits, computed from the transfers in the log. Only a farm with a treasurer has
+// books. The treasurer is the account that records deposits and payouts.
 type Books struct {
 	Deposits int64 `json:"deposits"`
 	Payouts  int64 `json:"payouts"`
@@ -21,8 +21,8 @@ func (a *auditor) checkBooks() {
 	}
 }
 
-// reportBooks adds the totals to r if the farm has a treasurer. The balances must equal deposits minus
-// payouts, so no other credits may be minted or burned.
+// reportBooks sets r.Books. It reports a violation unless the balances add up to deposits minus payouts, and every minted credit
+// came from a deposit.
 func (l *ledger) reportBooks(r *Report) {
 	total := l.total()
 	r.Books = &Books{Deposits: int64(l.deposits), Payouts: int64(l.payouts), Balances: int64(total)}

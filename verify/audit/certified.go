@@ -24,9 +24,9 @@ type certifiedBuild struct {
 	a          *auditor
 	item       *raftfsm.CertifiedItem
 	transcript *build.Transcript
-	raw        []byte // the transcript that the replay made
+	raw        []byte // the encoded transcript, from the replay
 	name       string
-	key        []byte // the cluster's key when the build was certified
+	key        []byte // the cluster's public key at the time when the build was certified
 	files      struct{ transcript, manifest, summary file }
 
 	content  *raftfsm.ID // digest of the delivered result's manifest
@@ -48,7 +48,7 @@ type file struct {
 	err  error
 }
 
-// newCertified returns the certifiedBuild for item, and removes that build from a.waiting and a.transcripts.
+// newCertified returns the certifiedBuild for item. The build no longer waits for a certificate, so it leaves a.waiting and a.transcripts.
 func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 	c := &certifiedBuild{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
 	delete(a.transcripts, item.Transcript)
@@ -59,7 +59,7 @@ func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 	errs := make([]error, len(builds))
 	for _, c := range builds {
-		if c.raw == nil { // the build settled before the audited month, so read its file; ReadTranscript verifies it
+		if c.raw == nil { // not replayed, because the build settled before the audited month; ReadTranscript verifies the file below
 			var err error
 			if c.raw, err = a.read(ctx, evidence.TranscriptPath(c.item.Transcript), tlog.MaxFileBytes); err != nil {
 				return fmt.Errorf("%w: reading the transcript of %s: %w", ErrUnusable, c.name, err)
@@ -151,7 +151,7 @@ func (c *certifiedBuild) checkEnvelope(path string, raw []byte) {
 	}
 }
 
-// reportFileFaults reports the faults in the build's files as violations of the leaf with index `at`.
+// reportFileFaults reports the faults in the build's files as violations at the leaf with index `at`.
 func (c *certifiedBuild) reportFileFaults(at uint64) {
 	for _, f := range c.faults {
 		c.a.report.deviate(at, f.Field, f.Want, f.Got)
@@ -164,7 +164,7 @@ func (c *certifiedBuild) checkSummary() {
 		c.fault(evidence.ManifestPath(*c.content), "the delivered result", err.Error())
 		return
 	}
-	of.Ends = c.summary.Ends // the copy is safe, because package evidence checks Ends against the manifest's digest
+	of.Ends = c.summary.Ends // safe to copy, because package evidence checks Ends against the digest in the manifest
 	logged := c.loggedAttempts()
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.fault("predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
@@ -216,8 +216,8 @@ func (c *certifiedBuild) leftOut(logged int) {
 	}
 }
 
-// ecdsaHolds reports whether r's ECDSA signature is valid. ECDSA can be checked from the digest alone, but
-// Ed25519 needs the whole statement. So ecdsaHolds returns true for a key that is not ECDSA.
+// ecdsaHolds reports whether r's signature is valid, as far as the digest alone can show. An ECDSA signature is verified.
+// An Ed25519 signature always passes, because verifying it needs the whole statement.
 func ecdsaHolds(r *attest.Record) bool {
 	pub, err := keys.ParsePKIX(r.PKIX)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 // because a difference in one group causes differences in the next.
 type differ struct {
 	a     *auditor
-	at    uint64 // index of the log leaf that records the entry's epoch
+	at    uint64 // index of the log leaf for the epoch that contains the entry
 	index uint64 // the entry's index
-	left  int    // how many more fields may be listed
+	left  int    // how many more differing fields may be reported
 }
 
 func (d *differ) say(part, want, got string) {

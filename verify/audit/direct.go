@@ -1,8 +1,8 @@
 package audit
 
-// Outvoted describes a worker whose direct answers were contradicted by a verdict, or refuted. A direct answer is a
-// result that a worker gives before the farm has verified it. A wrong answer is not a violation, because the log records the
-// event correctly.
+// Outvoted describes a worker that gave direct answers which were later contradicted by a verdict, or refuted. A direct answer
+// is a result that a worker gives before the farm has verified it. The audit does not count a wrong answer as a violation,
+// because the log records it correctly.
 type Outvoted struct {
 	Worker string `json:"worker"`
 	Builds uint32 `json:"builds"` // builds with a contradicted answer since the admin last reinstated the worker

@@ -42,9 +42,9 @@ func (a *auditor) epochEntries(ctx context.Context, number, at uint64) (entries 
 	return entries, there, nil
 }
 
-// replayEpoch applies the entries of the next epoch and returns the items that the log must have
-// for them. It stops the replay at the first entry whose record differs from the state machine's
-// result.
+// replayEpoch applies the next epoch's entries, and returns the resulting items: the events for which the log must have leaves.
+// The replay stops at the first entry whose logged record differs from the state machine's result. The argument `at` is the
+// index of the epoch's leaf.
 func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.Item, err error) {
 	number := a.epochs + 1
 	entries, there, err := a.epochEntries(ctx, number, at)
@@ -86,9 +86,9 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 	return items, nil
 }
 
-// stopIfReplayedOtherEntries compares the replay of the segment's last epoch with that epoch's leaf. If both the chain hash
-// and the state hash differ, a file of entries was changed. Every later epoch would then differ too, so the replay stops. If
-// only one hash differs, the leaf is wrong, and the replay continues.
+// stopIfReplayedOtherEntries compares the replay's hashes for the segment's last epoch with the hashes in that epoch's leaf.
+// If both the chain hash and the state hash differ, an epoch's file of entries was changed. The replay then stops, because every
+// later epoch would differ too. If only one hash differs, the leaf itself is wrong, and the replay continues.
 func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	replayed := slices.IndexFunc(items, func(x raftfsm.Item) bool { return x.Epoch != nil && x.Epoch.Number == s.last })
 	logged := s.epochLeaf(s.last)
@@ -102,9 +102,9 @@ func (a *auditor) stopIfReplayedOtherEntries(s *segment, items []raftfsm.Item) {
 	}
 }
 
-// replayEntry applies one entry and compares the result with the log's record of that entry. An error means that this
-// binary cannot replay the log, and ends the audit without a report. If the audit has already found violations, the
-// error becomes one more violation instead, so that the report is not lost.
+// replayEntry applies one entry and compares the result with the log's record of that entry. ok is false if the replay must stop.
+// An error means that this version of Gavel cannot replay the log, and ends the audit without a report. If the audit has
+// already found violations, the error becomes one more violation instead, so that the report is not lost.
 func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item, ok bool, err error) {
 	if e.Index <= a.index {
 		a.report.deviate(at, fmt.Sprintf("entry %d index", e.Index), fmt.Sprintf("more than %d", a.index), fmt.Sprint(e.Index))

@@ -30,7 +30,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, forgetfulMemory{}) // a resumed audit would not copy every file
+	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, forgetfulMemory{}) // never resume: a resumed audit would not copy every file
 	if err != nil {
 		return nil, errors.Join(err, removeExport(dir, made))
 	}
@@ -42,7 +42,7 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	return a.report, writeSums(dir)
 }
 
-// removeExport removes the copied files from dir. It also removes dir if Export created that directory.
+// removeExport removes the copied files from dir. If made is true, Export created dir, and dir is removed too.
 func removeExport(dir string, made bool) error {
 	if made {
 		return os.RemoveAll(dir)

@@ -128,7 +128,7 @@ func (a *auditor) reportStrayFiles(ctx context.Context) error {
 		return err
 	}
 	for _, path := range all {
-		// If the replay stopped early, the audit cannot tell which of these files belong to builds.
+		// If the replay stopped early, the audit cannot tell which files in these four directories belong to the log.
 		if dir, _, _ := cutPath(path); a.known[strings.TrimSuffix(path, "/")] || a.halted && slices.Contains([]string{"transcript", "manifest", "vsa", "epoch"}, dir) {
 			continue
 		}

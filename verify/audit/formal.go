@@ -14,7 +14,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// checkWithoutReplay checks the leaves after the end of the replay. It makes only the checks that need no farm state.
+// checkWithoutReplay checks the leaves that the replay did not reach. It makes only the "formal" checks, which need no farm state.
 func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 	for i := range leaves {
 		x := &leaves[i]
@@ -82,12 +82,12 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// withheldEpoch identifies an epoch whose entries are not in the log's directory, by its number and leaf index.
+// withheldEpoch is an epoch whose entries are not in the log's directory. `at` is the index of the epoch's leaf.
 type withheldEpoch struct{ number, at uint64 }
 
-// publishedMeanwhile reports whether the first missing epoch file has appeared during the audit. If so, the farm is
-// still publishing, and later files do not prove that an earlier file was removed. This audit then treats the later
-// epochs as unpublished too, and the next audit checks them.
+// publishedMeanwhile reports whether the first epoch file that was missing has appeared since. If so, the farm is still
+// publishing, and the gap before the later epochs' files is no sign of a removed file. The caller then treats the later epochs
+// as unpublished too, and the next audit checks them.
 func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	if len(a.withheld) == 0 {
 		return false
@@ -96,8 +96,8 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	return err == nil
 }
 
-// publishedAfter is called when an epoch's entries are found. It reports a violation for each earlier epoch
-// whose entries are missing, because the farm publishes epochs in order.
+// publishedAfter reports a violation for each epoch in a.withheld. Call it when a later epoch's entries are found: the farm
+// publishes epochs in order, so the earlier files should exist.
 func (a *auditor) publishedAfter() {
 	for _, w := range a.withheld {
 		a.report.deviate(w.at, evidence.EpochPath(w.number), "a file with the epoch's entries, because later epochs are published", "no such file")
@@ -139,9 +139,9 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// groupKey returns the beacon's current public key. A handover replaces that key, and its leaf is logged before its entries
-// are published. So groupKey also considers handovers after the last replayed entry. known is false if the entries that
-// generated the first key are not published.
+// groupKey returns the beacon's current public key. A handover replaces that key, and the log shows the handover's leaf before
+// the replay can read the epoch's entries. So a key from such a leaf (a.handedTo) overrides the key in the replayed state.
+// known is false if the entries that generated the first key are not published yet.
 func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	if n := len(a.handedTo); n > 0 {
 		return a.handedTo[n-1], true
@@ -150,8 +150,7 @@ func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	return k.Group.Key, k.Done
 }
 
-// formalHandover checks a change of the beacon's key that comes after the end of the replay. The old key must have signed
-// it.
+// formalHandover checks a handover (a change of the beacon's key) that the replay did not reach. The old key must have signed the new.
 func (a *auditor) formalHandover(x *leaf) {
 	before, after, err := x.of.Handover.Check(a.cluster)
 	if key, known := a.groupKey(); err == nil && known && key != before {
@@ -221,8 +220,8 @@ func (a *auditor) checkUnpublished(ctx context.Context, leaves []leaf) error {
 	return nil
 }
 
-// pendingItem returns the item for a settled build that waits for its certificate. It takes the certificate from the build's
-// leaf or summary.
+// pendingItem returns the CertifiedItem for build w, which has settled in the replay but is certified only in unpublished entries.
+// It takes the certificate from leaf x or from the build's summary file, and verifies it.
 func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.TranscriptOf) (*raftfsm.CertifiedItem, error) {
 	item := &raftfsm.CertifiedItem{Build: w.Build, Transcript: w.Digest}
 	if b := x.of.Build; b != nil {

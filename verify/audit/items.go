@@ -17,8 +17,8 @@ import (
 type slot struct {
 	what string   // a description for the report
 	key  [32]byte // the lookup key that the leaf must have; see keyOf
-	// The function `check` compares the leaf with its expected content. The function `beside`, if set, reports faults in the
-	// files that belong to the leaf. `beside` is called even if the leaf is missing.
+	// check compares the leaf with its expected content. beside, unless nil, reports faults in the files that belong to the
+	// leaf, such as a transcript. beside is called even if the leaf is missing.
 	check  func(x *leaf)
 	beside func(at uint64)
 }
@@ -137,9 +137,8 @@ func (c *certifiedBuild) expectedSlots() ([]slot, error) {
 	return append(out, c.summarySlot()), nil
 }
 
-// checkProvenance checks the leaf of a worker's provenance. The log has only the statement's digest, so
-// the only possible check is that an ECDSA signature matches that digest. An Ed25519 signature cannot be
-// checked without the whole statement.
+// checkProvenance checks the leaf of a worker's provenance. The log has only the statement's digest, which is enough to verify
+// an ECDSA signature (see leaf.forged). An Ed25519 signature is not checked, because that needs the whole statement.
 func (a *auditor) checkProvenance(x *leaf) {
 	if r := x.of.Record; x.forged {
 		a.report.deviate(x.index, "signature", "the worker's signature over the digest "+hex.EncodeToString(r.Digest), "a signature that does not match")

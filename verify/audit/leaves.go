@@ -23,7 +23,7 @@ type leaf struct {
 // segment is a sequence of leaves that ends with an epoch's leaf, or at the end of the log.
 type segment struct {
 	leaves []leaf
-	last   uint64 // the epoch that ends the segment; 0 if the log ends first
+	last   uint64 // number of the last epoch that has a leaf in the segment; 0 if the log ends before the next epoch's leaf
 }
 
 func (s *segment) end() uint64 { return s.leaves[len(s.leaves)-1].index }
@@ -50,11 +50,11 @@ func (s *segment) epochLeaf(number uint64) *leaf {
 // leafReader reads a log segment by segment.
 type leafReader struct {
 	walk      *tlog.Walk
-	span      *span               // used instead of r.walk when only one month is audited
+	span      *span               // reads the leaves instead of walk if only one month is audited
 	bundle    []leaf              // leaves that were read, but that r.next has not returned yet
 	positions []tlog.Position     // where each recently read batch of leaves starts; empty if r.walk cannot resume
 	resumed   uint64              // an earlier audit has checked the leaves below this index
-	skipped   map[uint64][32]byte // root hashes by tree size, for sizes that are needed but that r.walk does not visit
+	skipped   map[uint64][32]byte // tree size → root hash, for the sizes that the audit needs but walk does not visit
 }
 
 func (r *leafReader) read(ctx context.Context) (first uint64, entries [][]byte, err error) {
@@ -140,13 +140,12 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 	}
 }
 
-// maxAhead limits how long a segment waits for a missing epoch leaf. Once the leaves of more than maxAhead
-// later epochs have been read, the segment ends without the missing leaf.
+// maxAhead limits how far leafReader.next reads ahead to find a missing epoch leaf. Once it has read the leaves of more than
+// maxAhead later epochs, it ends the segment without the missing leaf.
 const maxAhead = 3
 
-// lastEpoch returns the highest epoch number in seen, which is the segment's last epoch. It ignores
-// a number that would leave more than maxAhead epochs missing. complete reports whether seen has every epoch
-// from after+1 to last.
+// lastEpoch returns the highest epoch number in seen. It ignores numbers so high that more than maxAhead epochs between `after`
+// and that number would be missing. complete reports whether seen has every epoch from after+1 to last.
 func lastEpoch(seen map[uint64]bool, after uint64) (last uint64, complete bool) {
 	complete = true
 	for n := after + uint64(len(seen)) + maxAhead; n > after; n-- {

@@ -13,16 +13,16 @@ import (
 // credits, so Free includes the stake.
 type balance struct{ Free, Held escrow.Credits }
 
-// Code is the canonical encoding.
+// Code encodes or decodes p in the canonical wire format.
 func (p *balance) Code(c *wire.Coder) { p.Free.Code(c); p.Held.Code(c) }
 
 // ledger is the audit's own simple ledger. It only adds and subtracts the money movements that the log shows. The audit
-// compares the two ledgers to find mistakes in the state machine's.
+// compares it with the state machine's balances, to find mistakes in the state machine's bookkeeping.
 type ledger struct {
 	balances       map[raftfsm.ID]balance
 	pending        map[escrow.TransferID]escrow.Credits
 	minted, burned escrow.Credits
-	// deposits is the part of minted that a treasurer paid in. payouts is the part of burned that a treasurer paid out.
+	// deposits is the share of the minted credits that a treasurer paid in. payouts is the share of the burned credits that were paid out.
 	deposits, payouts escrow.Credits
 }
 
@@ -179,7 +179,7 @@ func (l *ledger) total() (total escrow.Credits) {
 	return total
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes l in the canonical wire format.
 func (l *ledger) Code(c *wire.Coder) {
 	wire.SortedMap(c, &l.balances, 1<<24, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *balance) { p.Code(c) })
 	wire.SortedMap(c, &l.pending, 1<<24, func(x, y escrow.TransferID) int { return wire.Compare32(x, y) },

@@ -29,9 +29,8 @@ func (a *auditor) trustAt(size uint64) tlog.Trust {
 	return m.Trust(size)
 }
 
-// checkRosters checks that a majority of each roster has signed the next roster. It returns an error if the
-// log has a recovery that is not in Options.Recoveries, because the audit then cannot tell who must sign the
-// log.
+// checkRosters checks that a majority of each roster has signed the next roster. It returns an error if the log has a farm
+// recovery that the user has not accepted in Options.Recoveries. The audit then cannot tell who must sign the log.
 func (a *auditor) checkRosters() error {
 	m, err := a.membership()
 	if unaccepted(err) {
@@ -51,13 +50,13 @@ func (a *auditor) checkRosters() error {
 
 func unaccepted(err error) bool { return errors.As(err, new(*build.UnacceptedError)) }
 
-// unusable is an ErrUnusable with its own message.
+// unusable wraps an error so that it matches ErrUnusable but keeps its own message.
 type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lostIn returns the farm recovery that discarded some of the leaves of checkpoint c, if there is one. Three conditions must
-// hold: c does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
+// lostIn returns the farm recovery that discarded some of the leaves of checkpoint c, if there is one. note is c with its signatures.
+// Three conditions must hold: c does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
 func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
 	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
 		return Recovery{}, false
@@ -70,8 +69,8 @@ func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool)
 	return Recovery{}, false
 }
 
-// formalRoster checks a roster change that comes after the end of the replay. The leaf must name the current
-// group key. If the change is a recovery, the leaf also names a new group key, which becomes the current one.
+// formalRoster checks a roster change that the replay did not reach. The leaf must name the beacon's current public key (the
+// group key). If the change is a recovery, the leaf also names a new group key, which becomes the current one.
 func (a *auditor) formalRoster(x *leaf) {
 	key, known := a.groupKey()
 	if r := x.of.Roster; r.Recovery != nil {
@@ -100,9 +99,9 @@ func (a *auditor) groupKeys() (keys []beacon.GroupKey) {
 	return append(keys, a.handedTo...)
 }
 
-// certifiers returns the group keys that may sign a build's certificate. The argument `began` is the key that
-// was current when the build started. That key and all later keys may sign, because the original group may be
-// gone before the build ends. certifiers returns nil if the entries that generated the key are not published.
+// certifiers returns the beacon keys that may sign a build's certificate: `began`, the key at the build's start, and all later
+// keys. Later keys count because a handover may happen before the build ends. If `began` is not a known key, only the newest key
+// may sign, or none if the entries that generated the first key are not published yet.
 func (a *auditor) certifiers(began beacon.GroupKey) []beacon.GroupKey {
 	keys := a.groupKeys()
 	if at := slices.Index(keys, began); at >= 0 {

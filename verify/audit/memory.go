@@ -9,8 +9,8 @@ import (
 
 // memory loads the state that an earlier audit saved, and saves this audit's state for a later one.
 type memory interface {
-	// start sets up a.leaves at the first leaf to check. marks lists tree sizes; a.rootAt must later be able
-	// to return the log's root hash at each of these sizes.
+	// start sets a.leaves to a reader that begins at the first leaf to check. marks lists the tree sizes for which a.rootAt must
+	// later return the log's root hash.
 	start(ctx context.Context, a *auditor, marks []uint64) error
 	// keep may save the audit's progress. It is called after each segment, and with a nil segment when the replay ends.
 	keep(ctx context.Context, a *auditor, s *segment) error
@@ -38,7 +38,7 @@ func (a *auditor) startAtZero(marks []uint64) {
 
 // keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, keep returns ctx's error.
 func (a *auditor) keep(ctx context.Context, s *segment) error {
-	interrupted := ctx.Err() // read before memory.keep, so that the audit never stops without a chance to save
+	interrupted := ctx.Err() // read first, so that keep reports an interruption only after memory.keep had a chance to save
 	return cmp.Or(a.memory.keep(ctx, a, s), interrupted)
 }
 

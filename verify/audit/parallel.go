@@ -8,9 +8,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// inParallel calls do(i) for each i from 0 to n-1, roughly in order, on all processors, and waits for all
-// calls. The calls must not use the report or the source. Only the audit's own goroutine uses them, so
-// that findings keep their order.
+// inParallel calls do(i) for each i from 0 to n-1, roughly in order, on all processors, and waits for all calls.
+// do must not use auditor.report or auditor.src. Only the audit's own goroutine uses those two, so that violations are
+// always reported in the same order.
 func inParallel(n int, do func(i int)) {
 	var next atomic.Int64
 	work := func() {

@@ -14,12 +14,12 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Period limits an audit to the entries of one month, and a few entries around it. The audit begins at a saved state, whose
-// hash must be in the log. Such an audit checks no earlier leaf, and keeps no ledger of its own.
+// Period limits an audit to the entries of one month, and a few entries around that month. The audit begins at a snapshot of the
+// farm state, whose hash must be in the log. It checks no leaf before the snapshot, and does not recompute the balances in its own ledger.
 type Period struct {
 	Month time.Time // the start of the month, in UTC
-	// States holds the states that a coordinator has saved, and may be nil. If it has no usable state, the audit begins at
-	// the state in Options.Resume, or else at the genesis. Options.Resume is not changed.
+	// States holds the monthly snapshots that a coordinator has saved, and may be nil. If no snapshot is usable, the audit begins
+	// at the state in Options.Resume, or else at the genesis. The audit never writes to Options.Resume.
 	States tlog.Source
 	// Begin is called before Options.Observe, with the starting state and its epoch, or with two nils for the genesis.
 	// It may be called several times. Each call means that the audit starts again from that point.
@@ -81,7 +81,7 @@ func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (er
 	if last := a.savedIn(ctx, p.Month); last != nil {
 		s.notBefore = last.Epoch
 	}
-	jumped := false // true if an earlier month's state has entries dated in or after the audited month (a clock jumped)
+	jumped := false // a clock jumped: a snapshot of an earlier month has entries dated in or after the audited month
 	for back := 1; back <= maxMonthsBack && p.Month.AddDate(0, 1-back, 0).UnixMilli() > a.genesis.CreatedWallMillis; back++ {
 		saved := a.savedIn(ctx, p.Month.AddDate(0, -back, 0))
 		if saved != nil && saved.LatestMillis >= p.Month.UnixMilli() {
@@ -118,7 +118,7 @@ func (a *auditor) savedIn(ctx context.Context, month time.Time) *monthstate.Stat
 	return nil
 }
 
-// beginAt starts the audit from a snapshot. The log must show that state at the end of an epoch before the month.
+// beginAt starts the audit from a snapshot, and reports whether it could. The snapshot must match the leaf of an epoch before the month.
 func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snapshot []byte) bool {
 	var replay *raftfsm.Replay
 	index, e, err := a.leaves.span.find(ctx, epoch)
@@ -141,7 +141,7 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 	return true
 }
 
-// vouched returns a replay that starts from a snapshot. The snapshot must be the state at the end of epoch e.
+// vouched returns a replay that starts from a snapshot. It fails unless the snapshot has the hashes that epoch e's leaf records.
 func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
 	defer func() {
 		if p := recover(); p != nil { // a forged snapshot may make the state machine panic
@@ -157,7 +157,7 @@ func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm
 	return r, nil
 }
 
-// keep loads the events, such as roster changes, that follow the period's last leaf. They say who must sign the checkpoint.
+// keep saves nothing. After the period's last segment it loads the later key and roster changes, which say who must sign the checkpoint.
 func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
 		a.takeEvents(a.checkpoint.Size)
@@ -165,8 +165,8 @@ func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	return nil
 }
 
-// takeEvents copies from the status list the events and cluster keys of the log's first `leaves` leaves. a.finish verifies
-// the status list later.
+// takeEvents fills a.events and a.clusterKeys from the status list, for all leaves with an index below `leaves`. The status
+// list is not verified yet; a.finish does that.
 func (a *auditor) takeEvents(leaves uint64) {
 	seen := a.seenAhead(leaves)
 	a.events, a.clusterKeys = seen.Events, seen.Keys

@@ -14,13 +14,13 @@ import (
 
 // unverifiedEntry is a replayed entry whose beacon signatures are not verified yet. auditor.prove verifies them in a batch.
 type unverifiedEntry struct {
-	at    uint64 // index of the log leaf that records this entry's epoch
+	at    uint64 // index of the log leaf for the epoch that contains the entry
 	index uint64
 	data  []byte
 }
 
-// prove verifies the beacon signatures that were accepted unchecked so far. It does nothing until there
-// are enough for a batch, unless `last` is set.
+// prove verifies the beacon signatures that the replay has so far accepted without a check. It does nothing until proveAt
+// signatures have accumulated, unless `last` is true.
 func (a *auditor) prove(last bool) {
 	if n := a.replay.Unproven(); n == 0 || n < proveAt && !last {
 		return
