@@ -17,7 +17,7 @@ import (
 type Receipt struct {
 	Name          string // the file's name, for the report
 	CommandDigest [32]byte
-	Index         uint64 // 0 if the command was refused before it was proposed; such a command is in no log
+	Index         uint64 // 0 if the command was refused before it reached Raft; no log contains such a command
 	Code          uint32
 	Subject       [32]byte
 	Coordinator   [32]byte
@@ -62,10 +62,10 @@ func (r *Receipt) signed(cluster raftfsm.ID) []byte {
 	return h[:]
 }
 
-// pendingReceipts holds the receipts that the audit has yet to check. The field `open` is sorted by entry index.
+// pendingReceipts holds the receipts that the audit has yet to check.
 type pendingReceipts struct {
 	open  []*Receipt
-	later []*Receipt // receipts from coordinators that are not in the genesis
+	later []*Receipt // receipts whose signature is checked last, because the genesis does not list their coordinator
 }
 
 // check returns an error unless one of the given coordinators signed the receipt.
@@ -92,7 +92,7 @@ func (a *auditor) laterReceipts() error {
 	return nil
 }
 
-// newReceipts adds the receipts to the audit, and checks the receipts of the coordinators in the genesis.
+// newReceipts queues the receipts for the audit. It checks a receipt's signature at once if the genesis lists the signer.
 func (a *auditor) newReceipts(all []*Receipt) error {
 	for _, r := range all {
 		if build.MemberIndex(a.genesis.Coordinators, r.Coordinator) < 0 {

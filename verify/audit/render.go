@@ -101,7 +101,7 @@ type Bar struct {
 	any  bool
 }
 
-// NewBar returns a Bar that writes to out. live says that out is a terminal.
+// NewBar returns a Bar that writes to out. Set live if out is a terminal.
 func NewBar(out io.Writer, live bool) *Bar { return &Bar{out: out, live: live, last: time.Now()} }
 
 const (

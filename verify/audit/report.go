@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// ErrUnusable says that there is no log to audit. The caller should give another directory or address.
+// ErrUnusable says that the audit cannot run, for example because the log is missing or an input file is invalid.
 var ErrUnusable = errors.New("cannot audit the log")
 
 // Deviation is a violation that the audit found: a value in the log differs from the expected value.
@@ -61,19 +61,19 @@ type Report struct {
 	// Books holds the money totals. It is set only if the farm has a treasurer, who handles deposits and payouts.
 	Books *Books `json:"books,omitempty"`
 
-	// Outvoted lists the workers whose direct answers were later contradicted; see the type Outvoted.
+	// Outvoted lists the workers that gave a direct (not yet verified) answer that was later contradicted.
 	Outvoted []Outvoted `json:"outvoted,omitempty"`
 
 	Deviations     []Deviation `json:"deviations"`
 	MoreDeviations uint64      `json:"more_deviations,omitempty"`
-	// Stopped says where and why the replay ended before the log did.
+	// Stopped says where and why the replay stopped before the end of the log.
 	Stopped   string   `json:"stopped,omitempty"`
 	Warnings  []string `json:"warnings"`
 	NotProven []string `json:"not_proven"`
 }
 
-// Recovery describes a disaster recovery, in which the admin let one coordinator continue without the others. Entry, Builds
-// and KeptMillis mark the last state that was kept. Later activity may be lost.
+// Recovery describes a disaster recovery, in which the admin let one coordinator continue without the others. Entry, Builds and
+// KeptMillis are the Raft index, build count and time of the last state that was kept. Later activity may be lost.
 type Recovery struct {
 	ID         string `json:"id"`
 	Leaf       uint64 `json:"leaf"`

@@ -24,7 +24,7 @@ import (
 
 // Request holds the command-line options of an audit. An empty field means that the option was not given.
 type Request struct {
-	Dir string // a copy of the log; every file in the copy must belong to the log
+	Dir string // a directory with a copy of the log; any other file in it is a violation
 	URL string // the address of a served log
 	// Served is a coordinator's own log directory. The coordinator may write to it during the audit.
 	Served string
@@ -32,11 +32,11 @@ type Request struct {
 	Source tlog.Source
 
 	Cluster string // id of the trusted cluster, in hex
-	Genesis string // a genesis file whose cluster is trusted
-	// Recoveries has the same meaning as Options.Recoveries.
+	Genesis string // path of the trusted cluster's genesis file
+	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []raftfsm.ID
 	Since      []string
-	Notes      []Note // more checkpoints to compare with
+	Notes      []Note // earlier checkpoints that the log must extend, in addition to the files named in Since
 	Receipts   []string
 	State      string // the resume state file; if empty, a file in the user's cache is used
 	Fresh      bool   // neither load nor save a resume state
@@ -61,7 +61,7 @@ func (r *Request) source() (tlog.Source, error) {
 	return nil, fmt.Errorf("%w: give exactly one log directory or URL", ErrUnusable)
 }
 
-// checkDirectory refuses a path that is not a directory, and a log of a newer data format.
+// checkDirectory returns an error if dir is not a directory, or if its data format is too new for this program.
 func checkDirectory(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
@@ -84,8 +84,7 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 			if err == nil {
 				all, err = history.Open(r.Dir, nil).Unpacked(ctx, all)
 			}
-			// Ignore the data format file in a plain copy of a node's log. checkDirectory has already read
-			// that file.
+			// A log copied from a node includes the data format file. That file is not a stray one, and checkDirectory has checked it.
 			return slices.DeleteFunc(all, func(path string) bool { return path == format.Name }), err
 		}
 		o.Sums = func() ([]byte, error) { return readSumsFile(r.Dir) }

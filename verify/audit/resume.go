@@ -23,23 +23,22 @@ const saveEvery = 30 * time.Second
 // earlierName is the name that violations use for the checkpoint in a saved state.
 const earlierName = "the checkpoint of the audit that this one continues"
 
-// resumingMemory implements memory for an audit with a Resumer. A saved state has two parts: the audit's progress, and
-// the signed checkpoint that the audit saw. A later audit uses the progress only if the rules and options are unchanged
-// (see auditTerms). It always checks that the log extends the saved checkpoint, and replaces the checkpoint only after
-// that check.
+// resumingMemory loads and saves an audit's state through a Resumer. A saved state has two parts: the audit's progress, and the
+// signed checkpoint that the audit saw. A later audit uses the progress only if the rules and options are unchanged (see
+// auditTerms). It always checks that the log extends the saved checkpoint, and replaces the checkpoint only after that check.
 type resumingMemory struct {
 	to    Resumer
 	again bool // true once the audit has resumed from a saved state; a retry then starts at leaf 0
 
 	seen    *seenCheckpoint // the checkpoint of an earlier audit; nil if there is none
 	earlier tlog.Checkpoint // the parsed form of m.seen
-	// These fields describe the state that the Resumer now holds: the number of leaves that an audit can
-	// skip, and the saved checkpoint.
+	// leaves and stored describe the state that the Resumer now holds. leaves is the number of leaves that the next audit may skip,
+	// and stored is the state's checkpoint.
 	leaves uint64
 	stored seenCheckpoint
 
-	// These fields say where a later audit can resume: at the end of the last epoch before any violation. boundary is the
-	// index of that epoch's leaf. stoppable is true while the audit is still at that point, so that its state can be saved.
+	// A later audit can resume at the end of the last epoch before any violation. boundary is the index of that epoch's leaf.
+	// stoppable is true until this audit moves past that leaf. The state can be captured only while stoppable is true.
 	boundary  uint64
 	position  tlog.Position
 	stoppable bool
@@ -125,9 +124,9 @@ func (m *resumingMemory) compare(a *auditor) {
 	a.checkExtends(earlierName, m.earlier)
 }
 
-// keep saves the state periodically and when ctx ends. When the replay ends (s is nil), keep only captures
-// the state, and m.save writes it at the end of the audit. No state is captured after a violation, so the
-// next audit starts before the violation and finds it again.
+// keep saves the state every saveEvery, and when ctx ends. s is the segment just checked, or nil at the end of the replay. With
+// a nil s, keep only captures the state, and m.save writes it at the end of the audit. No state is captured after a violation,
+// so the next audit starts before the violation and finds it again.
 func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
 		p, ok := a.leaves.positionOf(s.end())
@@ -146,9 +145,9 @@ func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error
 	return m.save(a, false)
 }
 
-// save writes the captured state, unless a violation was found. The earlier audit's checkpoint is replaced only if this
-// audit is complete. If a violation is in a leaf that the stored state covers, the next audit would skip that leaf. So save
-// then erases the stored progress and keeps only the stored checkpoint.
+// save writes the captured state, unless a violation was found. It replaces the earlier audit's checkpoint only if ended is
+// true, which means that this audit is complete. If a violation is in a leaf that the next audit would skip, save erases the
+// stored progress and keeps only the stored checkpoint.
 func (m *resumingMemory) save(a *auditor, ended bool) error {
 	r := m.state
 	switch {
@@ -196,9 +195,9 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	return r
 }
 
-// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit may not have
-// read all leaves yet, so missing keys and events come from the status list. Only events whose leaf index is below `leaves`
-// are added. The audit checks the status list against the log at the end.
+// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit may not have read
+// all leaves yet, so seenAhead takes the missing keys and events from the status list, up to but excluding leaf index `leaves`.
+// The status list is still unverified here; the audit checks it against the log at the end.
 func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {
@@ -240,7 +239,7 @@ func (a *auditor) checkResumable(r *resumeState) error {
 	return nil
 }
 
-// resumeFrom continues the audit from the saved state r. If r does not fit the log, nothing changes.
+// resumeFrom continues the audit from the saved state r. If r does not match the log, it returns an error and changes nothing.
 func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64) error {
 	if err := a.checkResumable(r); err != nil {
 		return err
@@ -270,7 +269,7 @@ func (a *auditor) resumeFrom(ctx context.Context, r *resumeState, marks []uint64
 	return nil
 }
 
-// rootsBefore returns the log's root hash for each tree size in `marks` that is less than `start`. It computes the hashes
+// rootsBefore returns the root hashes that the log had at the sizes in marks, for the sizes below start. It computes the hashes
 // from a few tiles, and checks those tiles against the log's checkpoint.
 func (a *auditor) rootsBefore(ctx context.Context, start uint64, marks []uint64) (map[uint64][32]byte, error) {
 	marks = slices.DeleteFunc(slices.Clone(marks), func(size uint64) bool { return size >= start })

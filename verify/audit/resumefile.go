@@ -34,7 +34,7 @@ func (f ResumeFile) Load() ([]byte, error) {
 	}
 	state, ours := bytes.CutPrefix(raw, []byte(resumeMagic))
 	if err == nil && !ours {
-		return raw, nil // the audit then reports that it cannot use the state
+		return raw, nil // not a state file: the audit fails to decode it, and warns
 	}
 	return state, err
 }
@@ -51,7 +51,7 @@ func (f ResumeFile) foreign() bool {
 	return err != nil || string(head) != resumeMagic
 }
 
-// Save replaces the file; a crash leaves the old one or the new one.
+// Save replaces the file atomically: a crash leaves either the old state or the new state.
 func (f ResumeFile) Save(state []byte) error {
 	if err := os.MkdirAll(filepath.Dir(string(f)), 0o700); err != nil {
 		return err

@@ -16,12 +16,12 @@ import (
 // resumeVersion is the version of the state's encoding.
 const resumeVersion = 2
 
-// resumeState is the state of an audit at the end of an epoch, without any violation so far.
+// resumeState is the state of an audit that has reached the end of an epoch and has found no violation.
 type resumeState struct {
 	Cluster raftfsm.ID
 	Seen    seenCheckpoint
 	Terms   auditTerms
-	// Leaves is the number of leaves checked so far; the last is an epoch's leaf. If it is 0, only the field Seen is valid.
+	// Leaves is the number of leaves checked so far. The last of them ends an epoch. If Leaves is 0, only Cluster and Seen are valid.
 	Leaves   uint64
 	Position tlog.Position
 	Epochs   uint64
@@ -36,7 +36,7 @@ type resumeState struct {
 	Snapshot []byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the state in its canonical form.
 func (r *resumeState) Code(c *wire.Coder) {
 	version := uint8(resumeVersion)
 	c.U8(&version)
@@ -81,9 +81,9 @@ func codeSigners(c *wire.Coder, keys *[][]byte, events *[]event) {
 	})
 }
 
-// seenCheckpoint is a signed checkpoint with the keys and rosters needed to verify its signatures. They are
-// saved with the checkpoint, because the log may later be truncated and lose them. The checkpoint would then
-// look forged, and could not prove the truncation.
+// seenCheckpoint is a signed checkpoint with the keys and rosters needed to verify its signatures. The keys and rosters are
+// saved too, because a truncated log may no longer have them. Without them the checkpoint would look forged, and could not
+// prove the truncation.
 type seenCheckpoint struct {
 	Note       []byte
 	Keys       [][]byte

@@ -15,7 +15,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Options holds an audit's trusted inputs and the data to compare the log with.
+// Options configures an audit: what it trusts, and what it compares the log with.
 type Options struct {
 	// Cluster is the id of the trusted cluster, which is the digest of its genesis. If it is nil,
 	// the audit takes the log's own genesis, with a warning.
@@ -26,7 +26,7 @@ type Options struct {
 	Since []Note
 	// Receipts lists coordinators' receipts. The audit checks that the log contains each receipt's command.
 	Receipts []*Receipt
-	// List returns all files in the log's copy. If List is set, every file must belong to the log.
+	// List returns the paths of all files in a local copy of the log. If List is set, a file that is not part of the log is a violation.
 	List func() ([]string, error)
 	// Sums reads the checksum list of an exported log, or returns fs.ErrNotExist. Sums is nil if no list is expected.
 	Sums func() ([]byte, error)
@@ -35,8 +35,8 @@ type Options struct {
 	// Resume saves the audit's state, so that the next audit can continue from that state. If Resume is
 	// nil, nothing is saved. A log that does not extend the saved checkpoint is a violation.
 	Resume Resumer
-	// Observe, if set, is called with the state after each entry whose replay matches the log. A resumed
-	// audit does not call Observe for the entries that it skips.
+	// Observe, if set, is called with the farm state after each replayed Raft entry that matches the log. A resumed audit does not
+	// call Observe for the entries that it skips.
 	Observe func(*raftfsm.State, *raftfsm.Applied)
 	// Period, if set, makes Run audit only one month. List is then ignored.
 	Period *Period
@@ -68,16 +68,16 @@ type auditor struct {
 	receipts    pendingReceipts
 	credit      []unverifiedEntry
 	clusterKeys [][]byte          // the cluster's keys, newest last
-	handedTo    []beacon.GroupKey // the beacon's keys that the log announces after the end of the replay, newest last
+	handedTo    []beacon.GroupKey // the group keys announced in leaves that the replay did not reach, newest last
 	// transcripts holds the transcripts of builds that have settled but are not certified yet. The waiting
 	// field lists those builds in order.
 	transcripts map[raftfsm.ID][]byte
 	waiting     []raftfsm.TranscriptOf
-	recent      map[[32]byte]bool // lookup keys of the previous segment's leaves; see keyOf
+	recent      map[[32]byte]bool // keyOf hashes of the leaves that were expected in the previous segment
 
 	epochs    uint64 // number of replayed epochs
-	index     uint64 // index of the last entry read
-	lastEpoch uint64 // the last epoch according to the log's leaves
+	index     uint64 // index of the last Raft entry read
+	lastEpoch uint64 // number of the last epoch whose leaf was read
 	lastChain raftfsm.ID
 	lastRead  struct {
 		number  uint64
@@ -89,7 +89,7 @@ type auditor struct {
 	untold        bool // the replay ended because later entries are not published
 	ledgerSpoiled bool
 	status        []byte              // the status list; nil if there is none
-	trustedRoot   []byte              // the trusted root's file
+	trustedRoot   []byte              // contents of the trusted root file
 	noRoot        error               // the error from reading the trusted root file
 	events        []event             // the leaves that must also be in the status list
 	known         map[string]bool     // files that belong to the log
@@ -144,7 +144,7 @@ func (a *auditor) audit(ctx context.Context) error {
 	return errors.Join(err, a.memory.save(a, err == nil))
 }
 
-// begin reads the genesis and the checkpoint. ok is false if errors in the genesis make a replay impossible.
+// begin reads the genesis and the checkpoint. ok is false if the genesis is invalid or is not the trusted one.
 func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 	raw, err := a.read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
 	if err != nil {
@@ -252,9 +252,9 @@ func (a *auditor) checkCheckpoints() error {
 	return nil
 }
 
-// reportUnknownSigners reports signatures on a note that are from neither the cluster nor its current coordinators. In
-// a copy of the log, such a signature is a violation, because the audit must verify every byte of a copy. In a served
-// log it causes only a warning, because outside witnesses may add signatures.
+// reportUnknownSigners reports signatures on a signed note that come from neither the cluster nor its current coordinators. In
+// a local copy of the log, such a signature is a violation, because the audit must verify every byte of a copy. In a log that a
+// farm serves, it causes only a warning, because outside witnesses may add signatures.
 func (a *auditor) reportUnknownSigners(name string, note []byte, opened *tlog.Opened) {
 	_, lines, _ := bytes.Cut(note, []byte("\n\n"))
 	known, all := 1+len(opened.Cosigners)+len(opened.Witnesses), bytes.Count(lines, []byte("\n"))
@@ -321,7 +321,7 @@ func (a *auditor) reportProgress() {
 	}
 }
 
-// segment replays the epochs of a segment and compares its leaves.
+// segment replays the epochs of s, and compares the leaves of s with the leaves that the replay expects.
 func (a *auditor) segment(ctx context.Context, s *segment) error {
 	if a.halted {
 		return a.checkAfterReplay(ctx, s.leaves)
@@ -356,7 +356,7 @@ func (a *auditor) segment(ctx context.Context, s *segment) error {
 	return a.checkAfterReplay(ctx, s.leaves[n:])
 }
 
-// end checks the leaves after the last published epoch.
+// end stops the replay after the last published epoch, and checks the given leaves, which follow that epoch.
 func (a *auditor) end(ctx context.Context, leaves []leaf) error {
 	if err := a.keep(ctx, nil); err != nil {
 		return err
@@ -411,8 +411,8 @@ func (a *auditor) finish(ctx context.Context) error {
 	return a.nothingReplayed()
 }
 
-// nothingReplayed returns an error if the log has results but no epoch was replayed, because a clean report would then
-// mislead.
+// nothingReplayed returns an error if the log has build results, no epoch was replayed, and no violation was found. A clean
+// report would be misleading in that case.
 func (a *auditor) nothingReplayed() error {
 	if a.report.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
 		return nil

@@ -15,15 +15,15 @@ const bundleLeaves = 256
 // span reads the leaves of a Period, and checks each leaf against the checkpoint's root.
 type span struct {
 	tiles    *tlog.Reader
-	from, to uint64 // the range of leaves that are not read yet
-	// The span ends with the first epoch whose time is at or after untilMillis, the end of the month. A clock may have jumped,
-	// so that epoch's number must also be at least notBefore, the last epoch that the farm saved in the month. If notBefore is
-	// 0, the span ends with the log.
+	from, to uint64 // the leaves [from, to) are not read yet
+	// untilMillis is the end of the month, and the span ends with the first epoch dated at or after it. A clock may have jumped
+	// ahead, so the span never ends before epoch notBefore, the epoch of the last state that the farm saved in the month. If
+	// notBefore is 0, the span runs to the end of the log.
 	untilMillis int64
 	notBefore   uint64
 }
 
-// read returns the leaves from the given index to the end of the log file that holds it, or to the end of the span.
+// read returns the leaves from index `from` to the end of that leaf's file. It stops earlier if the span ends.
 func (s *span) read(ctx context.Context, from uint64) (entries [][]byte, err error) {
 	for x, err := range s.tiles.Entries(ctx, from, min(s.to, (from/bundleLeaves+1)*bundleLeaves)) {
 		if err != nil {
@@ -55,7 +55,7 @@ func (s *span) cut(leaves []leaf) []leaf {
 	return leaves
 }
 
-// find returns an epoch's leaf and its index, by bisection.
+// find returns the index and content of the leaf of the epoch with this number. It uses binary search.
 func (s *span) find(ctx context.Context, number uint64) (uint64, *evidence.Epoch, error) {
 	for low, high := uint64(0), s.to; low < high; {
 		middle := low + (high-low)/2

@@ -11,7 +11,7 @@ import (
 	"gavel/verify/evidence"
 )
 
-// An event is a leaf that must also be in the status list: a changed key or group key, a withdrawal or a new roster.
+// event is a leaf that must also be in the status list: a changed key or group key, a withdrawal or a new roster.
 type event struct {
 	index uint64
 	raw   []byte
@@ -44,7 +44,7 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 		a.report.deviateOutsideLeaves(evidence.StatusPath, want, got)
 		return 0, false, nil
 	}
-	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // fail now, not after the whole log is read
+	if _, _, err := a.founders().OfStatus(a.status); unaccepted(err) { // the user has not accepted a recovery: fail before reading the whole log
 		return 0, false, unusable{err}
 	}
 	var claimed struct {
@@ -58,7 +58,7 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 	return 0, false, err
 }
 
-// checkStatus checks that the status list has every key change and every withdrawal in the log, and nothing else.
+// checkStatus checks the status list's signatures, and that the list has exactly the log's events, such as key changes and withdrawals.
 func (a *auditor) checkStatus() {
 	if a.status == nil {
 		return

@@ -52,7 +52,7 @@ func readSumsFile(dir string) ([]byte, error) {
 	return readFile(name, maxSumsBytes)
 }
 
-// readSums reads a list of checksums in any common text encoding.
+// readSums parses a checksum list in any common text encoding, and returns the digests by path.
 func readSums(raw []byte) (map[string][32]byte, error) {
 	list, err := typed.Sums(raw)
 	if err != nil {
@@ -84,7 +84,7 @@ func (a *auditor) checkSums(ctx context.Context, all []string) error {
 		a.report.deviateOutsideLeaves(sumsName, "a list of the copy's files", err.Error())
 		return nil
 	}
-	clean := a.report.Clean() // if the report is not clean, other checks have already reported any changed files
+	clean := a.report.Clean() // after a violation, skip changed and missing files: other checks have reported them
 	for _, path := range all {
 		want, ok := sums[path]
 		switch got, read := a.digests[path]; {

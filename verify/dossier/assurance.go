@@ -8,10 +8,10 @@ import (
 	"gavel/verify/attest"
 )
 
-// Assurance says how well the file was checked. It means nothing if the report has failures.
+// Assurance says how well the file was checked. Ignore it if the report has failures.
 type Assurance struct {
-	// Confirmations is how many independent parties produced the file, not counting the first. Contradictions is the size of
-	// the largest group that agrees on another result, or 0 if the transcript is missing.
+	// Confirmations is how many independent parties produced the file, not counting the first. Contradictions is the size of the
+	// largest group that agrees on a different result. Contradictions is 0 if the transcript is missing.
 	Confirmations  int `json:"confirmations"`
 	Contradictions int `json:"contradictions"`
 	// Machines counts the machines that produced the file, as the workers report them. It is 0 if unknown.
@@ -22,7 +22,7 @@ type Assurance struct {
 	// Failed says that the command failed, or that the dossier does not show its success.
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
-	Warm      bool `json:"warm,omitempty"` // no machine built it cold
+	Warm      bool `json:"warm,omitempty"` // every machine that built the file used directories from earlier builds
 	// Lacks says why the file does not pass --strict. It is empty if the file passes.
 	Lacks string `json:"lacks,omitempty"`
 
@@ -35,8 +35,8 @@ func (r *Report) Confirmed() bool {
 	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == ""
 }
 
-// Headline returns the words before the file's name in a report's first line. It returns "verified" only for a file
-// that other machines reproduced. [Report.Confirmed] also demands a complete dossier.
+// Headline returns the words that precede the file's name in a report's first line. It returns "verified" only for a file that
+// other machines reproduced. Unlike [Report.Confirmed], it does not require a complete dossier.
 func (r *Report) Headline() string {
 	switch {
 	case !r.Verified() || r.Assurance == nil:
@@ -47,8 +47,8 @@ func (r *Report) Headline() string {
 	return "verified"
 }
 
-// Weaken makes the file fail --strict for a reason found outside the dossier, such as an unchecked input. The argument brief
-// completes the headline "genuine, but …", and lacks is the full sentence. The headline keeps the first reason.
+// Weaken makes the file fail --strict for a reason found outside the dossier, such as an unchecked input. brief completes the headline
+// "genuine, but …", and lacks is the reason as a full sentence. If the headline already has a reason, that reason stays.
 func (r *Report) Weaken(brief, lacks string) {
 	r.notProven("that the file is right: %s", lacks)
 	if a := r.Assurance; a != nil && a.brief == "" {
@@ -67,7 +67,7 @@ func (q *inquiry) assure() {
 	recipe := q.recipe
 	var a assurance.Assurance
 	var files []attest.Subject
-	var names []string // the file's names in files
+	var names []string // the checked file's names among the result's files
 	switch {
 	case q.summary != nil:
 		s := q.summary.Summary
@@ -125,7 +125,7 @@ func (q *inquiry) missingPart() string {
 	return ""
 }
 
-// lacking explains err, an error of Assurance.Meets, in two forms: a short one for the headline, and a full sentence.
+// lacking explains why the file fails --strict, briefly for the headline and in a full sentence. err comes from Meets, row from rowFault.
 func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) {
 	switch {
 	case errors.Is(row, errEndsMissing):

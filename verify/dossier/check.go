@@ -24,22 +24,22 @@ import (
 // Files are the parts of a dossier. Only Bundle is required.
 type Files struct {
 	Artifact    [32]byte // SHA-256 of the file to check
-	Bundle      []byte   // a Sigstore v0.3 bundle with a provenance or the summary
+	Bundle      []byte   // a Sigstore v0.3 bundle that holds a worker's provenance or the cluster's summary
 	Summary     []byte   // the summary's bundle, if Bundle is a provenance
 	Provenances [][]byte // the provenance bundles of the workers that ran the build
 	Transcript  []byte   // canonical build.Transcript
 	Manifest    []byte   // canonical build.Manifest of the delivered result
 	Status      []byte   // a status list, as the log serves it
-	// Ends are files that may be a shift's FileEnds, which says how each row ended. Only a file with the attested digest is
-	// used.
+	// Ends holds candidates for a shift's FileEnds, the file that says how each row ended. Only a candidate with the attested
+	// digest is used.
 	Ends [][]byte
 }
 
-// ErrUnusable says that nothing could be checked. Either the bundle is unreadable, or the caller named no genesis or
-// key to trust.
+// ErrUnusable says that nothing could be checked. Either the bundle is unreadable, or the Trust is invalid or names no genesis
+// and no key.
 var ErrUnusable = errors.New("the attestation cannot be checked")
 
-// inquiry is the state of one Check.
+// inquiry holds the state of one call to Check.
 type inquiry struct {
 	files  *Files
 	trust  *Trust
@@ -48,29 +48,29 @@ type inquiry struct {
 	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
 	status  *evidence.Status
 	asOf    *tlog.Opened // the status list's signed note, with its cosigners and their times
-	cluster [][]byte     // the cluster's first key, then the replacements in a checked status list
+	cluster [][]byte     // the cluster's public keys: the one in the genesis, then its replacements from the verified status list
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
 	recipe  *attest.Recipe // a worker's provenance; may be nil
 	// bundleAt and summaryAt are the positions of the bundle and the summary in the log; nil if not proven.
 	bundleAt, summaryAt *Logged
-	// signed maps key ids to the keys of workers whose provenance was verified and is listed in the summary.
+	// signed holds, by id, the public key of each worker whose provenance was verified and is listed in the summary.
 	signed map[ID][]byte
 	// recomputed says that the transcript follows the rules and that the summary agrees with it.
 	recomputed bool
-	byRows     bool // the shift as a whole was not reproduced, so only the row that made the file is judged
+	byRows     bool // true if the build is a shift that did not reproduce as a whole; only the file's row is then judged
 	// withdrawal says when and why the result was withdrawn. It is empty if the result was valid at Trust.AsOf.
 	withdrawal string
-	// whole is true if the check covers a whole build instead of one file. The caller then judges each action, so a FAILED
-	// summary or a withdrawal is not a failure.
+	// whole is true in Farm.Check, which checks a whole build instead of one file. A FAILED summary or a withdrawal is then not a
+	// failure, because the caller judges each action with Build.Standing.
 	whole    bool
 	manifest *build.Manifest
 	accepted int // number of provenances that passed the check
 }
 
-// Check compares the parts of a dossier with each other and with the reader's Trust. It lists contradictions in
-// Report.Failures. It returns an error, which wraps ErrUnusable, only if nothing could be checked.
+// Check compares the parts of a dossier with each other and with the trusted inputs in t. It lists contradictions in
+// Report.Failures. It returns an error only if nothing could be checked, and that error wraps ErrUnusable.
 func Check(f *Files, t *Trust) (*Report, error) {
 	q := &inquiry{files: f, trust: t, report: &Report{SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
 	if t.Genesis == nil && len(t.Key) == 0 {
@@ -196,7 +196,7 @@ func (q *inquiry) openBundle() error {
 		return nil
 	}
 	b := q.bundle
-	// Without a genesis the cluster's keys are unknown, and the bundle was verified with the key that the reader named.
+	// Only a cluster key may sign a summary. Without a genesis these keys are unknown, so the key that the user named is accepted.
 	if b.Summary != nil && q.trust.Genesis != nil && !q.isClusterKey(b.PKIX) {
 		q.bundle = nil
 		q.report.fail("the bundle is a summary, but its signing key %s is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
@@ -214,7 +214,7 @@ func (q *inquiry) isClusterKey(pkix []byte) bool {
 	return slices.ContainsFunc(q.cluster, func(key []byte) bool { return bytes.Equal(key, pkix) })
 }
 
-// openSummary checks the cluster's summary that goes with a provenance.
+// openSummary sets q.summary. If the bundle is a provenance, it verifies the separate summary and checks that it lists the provenance.
 func (q *inquiry) openSummary() {
 	if q.bundle != nil && q.bundle.Summary != nil {
 		q.summary = q.bundle
@@ -267,7 +267,7 @@ func (q *inquiry) openSummary() {
 	}
 }
 
-// ID names builds and transcripts.
+// ID is the digest that identifies a build, a transcript or a cluster.
 type ID = build.ID
 
 func contains(list [][32]byte, x [32]byte) bool {
@@ -351,7 +351,7 @@ func latest(o *tlog.Opened) (unix int64) {
 
 func date(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
 
-// judge recomputes the build from its transcript.
+// judge recomputes the build's draw and verdict from its transcript, and compares the summary with the transcript.
 func (q *inquiry) judge() {
 	if q.summary == nil {
 		q.report.notProven("that anyone else built it and got the same file: the cluster's summary is missing")
@@ -408,12 +408,12 @@ func (q *inquiry) ordered() {
 	}
 }
 
-// groupKeys returns the group keys that the reader trusts, and the keys that replaced them according to the status list. If
-// the reader names no key, groupKeys starts from the summary's key, unchecked.
+// groupKeys returns the group keys that the user trusts, and their successors in the status list. If the user named no group
+// key, groupKeys takes the summary's group key on trust.
 func (q *inquiry) groupKeys() [][96]byte {
 	s := q.summary.Summary
 	switch {
-	case len(q.trust.GroupKeys) == 0 && q.status != nil: // if a group key was lost, a later group key may have certified the build
+	case len(q.trust.GroupKeys) == 0 && q.status != nil: // after the loss of a group key, its successor may have certified the build
 		return q.members.GroupKeys(q.status, s.GroupKey)
 	case len(q.trust.GroupKeys) == 0:
 		return [][96]byte{s.GroupKey}

@@ -17,10 +17,10 @@ import (
 
 // Farm checks many builds of one farm against one status list. It is safe for concurrent use.
 type Farm struct {
-	// Status is the checked status list. SignedAt is when a majority had signed it, or zero if the signatures have no date.
+	// Status is the verified status list. SignedAt is when a majority of coordinators had signed it, or zero if too few signatures are dated.
 	Status   *evidence.Status
 	SignedAt time.Time
-	// Recovery is the farm's latest disaster recovery in the status list, or nil. Its id is in Trust.Recoveries.
+	// Recovery is the latest disaster recovery in the status list, or nil. The user has accepted it in Trust.Recoveries.
 	Recovery *build.Roster
 
 	opened      inquiry
@@ -28,7 +28,7 @@ type Farm struct {
 	withdrawals map[ID][]evidence.Event
 }
 
-// OpenFarm checks a status list. t.Genesis must be set.
+// OpenFarm verifies a status list, and returns a Farm that checks builds against it. t.Genesis must be set.
 func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 	if t.Genesis == nil || len(status) == 0 {
 		return nil, fmt.Errorf("%w: the farm's genesis or its status list is missing", ErrUnusable)
@@ -58,8 +58,8 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 
 // Build is a build whose evidence was checked.
 type Build struct {
-	// Report covers only the evidence. If it has no failures, the summary is in the log and matches the transcript and the
-	// manifest. The result may still be withdrawn, FAILED or unconfirmed, so call Standing too.
+	// Report says only whether the evidence is genuine. If it has no failures, the summary is in the log and matches the transcript
+	// and the manifest. The result may still be withdrawn, FAILED or unconfirmed, so call Standing too.
 	Report     *Report
 	Transcript *build.Transcript // nil if Report has failures
 
@@ -107,12 +107,12 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 		q.report.evidence = q.evidence()
 		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
 		b.assurance, b.shortcoming = b.Transcript.Build.Assurance(), b.summary.Shortcoming()
-		b.assurance.Confirmations = b.summary.Reproduced() // the summary counts parties, not workers
+		b.assurance.Confirmations = b.summary.Reproduced() // use the summary's count, which is of independent parties, not of workers
 	}
 	return b
 }
 
-// openNamed compares transcript and manifest with the digests in the signed summary, before either is parsed.
+// openNamed checks the transcript and the manifest against their digests in the signed summary, and only then decodes the manifest.
 func (q *inquiry) openNamed() {
 	switch s := q.bundle.Summary; {
 	case len(q.files.Transcript) > build.MaxTranscriptBytes || build.TranscriptDigest(q.files.Transcript) != s.Transcript:
@@ -124,9 +124,9 @@ func (q *inquiry) openNamed() {
 	}
 }
 
-// Standing returns how well one row of a shift was checked, or the whole build if row is -1. It ignores the row's exit
-// status. It also returns the evidence for a policy check, which lacks the source commit and the packages. It returns an
-// error if the result was withdrawn, or if the summary says FAILED and the row was not reproduced on its own.
+// Standing returns how well one row of a shift was checked, or the whole build if row is -1. It ignores the row's exit status.
+// The returned Evidence is for a policy check, and has no source commit and no packages. Standing returns an error if the
+// result was withdrawn, or if the summary says FAILED and the row was not reproduced on its own.
 func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
 	record, e := &b.Transcript.Build, b.Report.evidence
 	a, byRow := b.assurance, false
@@ -147,8 +147,8 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	return a, e, nil
 }
 
-// agreeOn puts the verdict and the parties of one row into e. It is used when the row was reproduced, but the whole shift
-// was not.
+// agreeOn sets the verdict in e to agreed, and lists in e the parties that got the row's delivered result. Standing calls it
+// when the row was reproduced, but the whole shift was not.
 func (b *Build) agreeOn(row int, e *policy.Evidence) {
 	record, whole := &b.Transcript.Build, e.Agreed
 	digest := record.DeliveredRows()[row]

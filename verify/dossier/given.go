@@ -12,16 +12,16 @@ import (
 	"gavel/verify/attest"
 )
 
-// Given holds the inputs of a check whose files are not in a directory, such as files that a user has opened in a browser.
+// Given is like Request, but for files that are not in a directory, such as files that a user has opened in a browser.
 type Given struct {
-	// Parts are the files by name. Files that are not part of a dossier are not read.
+	// Parts maps file names to their contents. Check ignores files that do not belong to a dossier.
 	Parts  map[string]io.ReaderAt
 	Bundle string // the name of the bundle among Parts
 	Key    string // the name of the signer's public key among Parts, or empty
 	// File is the file to check. If it is nil, the bundle's first subject is checked, and the report says so.
 	File    io.Reader
-	Cluster *ID // the farm that the reader trusts, or nil
-	// Recoveries are the ids of the farm's disaster recoveries that the reader accepts.
+	Cluster *ID // the cluster id of the farm that the user trusts, or nil
+	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []ID
 	Build      *ID // the build that the dossier must describe, or nil
 }

@@ -9,8 +9,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// With returns a Farm that uses the newest status list among f's own and the given ones. Each list must be valid. The newest
-// list must contain the entries of all others, except entries that were lost in a recovery.
+// With returns a Farm for the newest status list, chosen from f's list and the given lists. Each list must be valid. The newest
+// list must contain the entries of all other lists, except entries that were lost in a recovery.
 func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 	for _, raw := range lists {
 		given, err := OpenFarm(f.opened.trust, raw)
@@ -34,7 +34,7 @@ func continues(later, earlier []evidence.Event) bool {
 	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
 }
 
-// newest returns the newest of the reader's status lists. A single list is returned unchecked, and Check checks it later.
+// newest returns the newest of the status lists. With only one list or no genesis, it returns the first list unverified.
 func newest(t *Trust, lists [][]byte) ([]byte, error) {
 	if len(lists) == 1 || t.Genesis == nil {
 		return lists[0], nil

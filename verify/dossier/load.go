@@ -67,7 +67,7 @@ func Load(path, dir string) (*Files, *raftfsm.Genesis, error) {
 	return f, g, nil
 }
 
-// gather reads the dossier's other parts, given the names of the available files. It returns the genesis, or nil.
+// gather fills f with the dossier's parts other than the bundle, and returns the genesis or nil. names lists the available files.
 func (f *Files) gather(place string, names []string, read func(name string) ([]byte, error)) (_ *raftfsm.Genesis, err error) {
 	var genesis []byte
 	for name, into := range map[string]*[]byte{ // map order does not matter, because the files are independent
@@ -100,7 +100,7 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 	return ReadGenesis(genesis)
 }
 
-// endsAbove returns the contents of the FileEnds files in the directories above a downloaded file.
+// endsAbove looks for a downloaded shift's FileEnds in the parent directories of file, and returns the contents of each one found.
 func endsAbove(file string) (found [][]byte) {
 	abs, err := filepath.Abs(file)
 	if err != nil {
@@ -128,8 +128,8 @@ func ReadGenesis(raw []byte) (*raftfsm.Genesis, error) {
 	return g, nil
 }
 
-// readBeside reads a part of the dossier that the user did not name. The directory may come from an untrusted sender. So
-// readBeside never blocks on a pipe, and quotes names that could control a terminal.
+// readBeside reads a dossier file that the user did not name. The directory may come from an untrusted sender. So readBeside
+// never blocks on a pipe, and its errors quote the path, which could contain terminal escape sequences.
 func readBeside(path string) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|openflag.NonBlocking, 0)
 	if at := new(fs.PathError); errors.As(err, &at) {

@@ -6,8 +6,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// machines adds to the report whether the agreeing workers share a machine. It returns the number of their machines, or 0 if
-// any of these workers did not report its machine.
+// machines notes in the report whether the workers that agreed on the result share a machine. It returns the number of distinct
+// machines, or 0 if any of these workers did not report its machine.
 func (q *inquiry) machines() int {
 	if q.summary == nil {
 		return 0

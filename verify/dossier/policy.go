@@ -11,9 +11,8 @@ import (
 	"gavel/verify/policy"
 )
 
-// Hold checks the report against a policy at the given time. Each broken rule is a failure. It is
-// also a failure if neither the reader nor the policy names a farm or a builder, because anybody
-// can run a farm that meets every rule.
+// Hold checks the report against a policy at the given time, and adds a failure for each broken rule. It also adds a failure if
+// neither the user nor the policy names a farm or a builder to trust, because anybody can run a farm that meets every rule.
 func (r *Report) Hold(p *policy.Policy, now time.Time) {
 	e := r.evidence
 	if !r.named && !p.NamesFarm() {
@@ -31,16 +30,16 @@ func (r *Report) Hold(p *policy.Policy, now time.Time) {
 
 // evidence converts the check's findings to the input of a policy.
 func (q *inquiry) evidence() policy.Evidence {
-	// If the reader named a builder's key, that key authenticates only the builder's provenance, not a summary.
+	// A key that the user named identifies the farm only if it signed the summary. A builder's key counts only without a summary.
 	q.report.named = q.trust.Pinned || len(q.trust.Key) > 0 && (q.summary == nil || bytes.Equal(q.summary.PKIX, q.trust.Key))
 	e := policy.Evidence{Simulated: q.report.Simulated, Warm: map[policy.Party]bool{}}
-	// The log counts only if the reader confirmed the genesis, because the genesis lists the coordinators that sign the log.
-	// The summary itself must be in the log: a logged provenance is not enough.
+	// The build counts as logged only if the user confirmed the genesis, because the genesis lists the coordinators that sign the
+	// log. The summary itself must be in the log: a logged provenance is not enough.
 	if b, s := q.bundleAt, q.summaryAt; b != nil && s != nil && q.trust.Pinned {
 		e.Logged, e.Cosigners, e.Witnesses = true, both(b.Cosigners, s.Cosigners), both(b.Witnesses, s.Witnesses)
 	}
-	// The group key must come from the reader, or from a summary that a majority cosigned. Otherwise anybody with the
-	// cluster's key could invent a group and its transcript.
+	// The transcript counts only if the group key comes from the user, or from a summary in the log that a majority cosigned.
+	// Otherwise anybody with the cluster's key could invent a group key and certify a false transcript with it.
 	e.Recomputed = q.recomputed && (len(q.trust.GroupKeys) > 0 || e.Logged)
 	statement := q.recipe
 	if q.summary == nil {
@@ -57,7 +56,7 @@ func (q *inquiry) evidence() policy.Evidence {
 	e.Platform, e.WallMillis, e.Simulated = s.Platform, s.WallMillis, e.Simulated || s.Simulated
 	e.Hosts = map[policy.Party]string{}
 	for _, a := range s.Agreed {
-		// The summary says who agreed. A party's key counts only if its own signature was checked.
+		// The summary only claims that this party agreed. So party.Key is set only if the worker's own signature was verified.
 		party := policy.Party{Domain: a.Domain, Operator: a.Operator}
 		if key := q.signed[a.Worker]; key != nil {
 			party.Key = keys.ID(key)
@@ -74,7 +73,7 @@ func (q *inquiry) evidence() policy.Evidence {
 	return e
 }
 
-// state adds the source and dependencies of the provenance r to e, because a summary has neither. r may be nil.
+// state copies the source and dependencies from the provenance r into e, because a summary has neither. r may be nil.
 func state(e *policy.Evidence, r *attest.Recipe) {
 	if r == nil {
 		return

@@ -18,7 +18,7 @@ type Report struct {
 	Cluster  string   `json:"cluster,omitempty"` // the cluster id, in hex
 	Verdict  string   `json:"verdict,omitempty"`
 	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
-	// Account is the name of the account that ordered the build, and so chose its command. Only the transcript shows it.
+	// Account names the requester, who submitted the build and chose its command. It is empty without a transcript.
 	Account string `json:"account,omitempty"`
 	// Domains is the number of independent parties that got this result. DomainKind says whether a party is an operator or
 	// a machine. Operators is the number of distinct operators among the parties.
@@ -36,7 +36,7 @@ type Report struct {
 	Dependencies []Dependency `json:"dependencies,omitempty"`
 	// Log is the statement's place in the log; nil if not proven.
 	Log *Logged `json:"log,omitempty"`
-	// Bundle is the report on the bundle alone; nil if its signature is wrong.
+	// Bundle is the result of checking only the bundle; nil if the bundle is invalid.
 	Bundle *attest.Report `json:"-"`
 	// BundleBytes is the content of the bundle file, if a Request read it.
 	BundleBytes []byte `json:"-"`
@@ -45,7 +45,7 @@ type Report struct {
 	// Violations are the broken rules of a policy; Hold sets them.
 	Violations []policy.Violation `json:"violations,omitempty"`
 	evidence   policy.Evidence
-	named      bool // the reader named the farm or the signer
+	named      bool // true if the user said which farm or signer to trust
 	//lint:ignore U1000 package failure reaches it through an interface
 	failureKinds
 
@@ -77,8 +77,8 @@ type Logged struct {
 	CosignedUnix int64 `json:"cosigned_unix,string"`
 }
 
-// Verified reports whether there are no failures, so the file is genuine. A genuine file may never have been built
-// again: call [Report.Confirmed] before you publish the file.
+// Verified reports whether the check found no failures, which means that the file is genuine. It does not mean that a second
+// machine reproduced the file: call [Report.Confirmed] before you publish the file.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 func (r *Report) fail(format string, args ...any) {

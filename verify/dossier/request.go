@@ -40,7 +40,7 @@ func unreadable(format string, args ...any) error {
 	return &BadRequest{false, fmt.Errorf(format, args...)}
 }
 
-// Limits for small files that a request names.
+// maxKeyBytes limits the size of a public key file.
 const (
 	maxKeyBytes = 64 << 10
 )
@@ -54,21 +54,21 @@ type Request struct {
 	GroupKey     string   // the beacon's group key, in hex
 	With         string   // directory of the other parts; empty means the bundle's directory
 	Status       string   // path of a status list that replaces the dossier's own
-	Alone        bool     // do not read other parts
-	Policy       string   // file with a policy
+	Alone        bool     // read only the bundle, not the files beside it
+	Policy       string   // path of a policy file
 	AsOf         string   // when the result must have been valid: a date, or an RFC 3339 time
 	Witnesses    []string // the trusted witnesses, each as NAME=KEY
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
-	Recoveries   []ID     // ids of the farm's disaster recoveries that the reader accepts
+	Recoveries   []ID     // ids of the farm's disaster recoveries that the user accepts
 	Strict       bool     // fail unless the report is Confirmed
-	// MoreStatus and MorePolicies are further files in addition to Status and Policy. All of them are applied.
+	// MoreStatus and MorePolicies are paths of further status lists and policies. The newest list is used, and every policy must be met.
 	MoreStatus, MorePolicies []string
 
 	read *sync.Map // caches each file's content by path, as a func() ([]byte, error); see ReadOnce
 }
 
-// ReadOnce makes the request and its later copies cache the policy, the genesis, the status list and the keys. Call it
-// before you use a request for several checks, because a pipe can be read only once.
+// ReadOnce turns on caching of the policy, genesis, status and key files. Later copies of r share the cache. Call it before you
+// use a request for several checks, because a pipe can be read only once.
 func (r *Request) ReadOnce() {
 	if r.read == nil {
 		r.read = new(sync.Map)
@@ -165,12 +165,12 @@ func (r *Request) check() (*Report, error) {
 	return report, nil
 }
 
-// Demands holds the contents of the files that a request names. It is for callers that check evidence from a source other
-// than a dossier.
+// Demands holds a request's parsed inputs: the file's digest, what the user trusts, and the policy. It is for callers whose
+// evidence is not a dossier.
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
-	// These are nil unless the request names them.
+	// The following fields are nil unless the request sets the matching option.
 	Cluster     *ID
 	Status      []byte         // the first of StatusLists
 	Policy      *policy.Policy // all policies, combined
@@ -234,7 +234,7 @@ func (r *Request) statusLists() (lists [][]byte, _ error) {
 	return lists, nil
 }
 
-// policy combines the request's policies, or returns nil. The result witnesses is true if a policy sets a witness quorum.
+// policy returns the request's policies combined into one, or nil if there are none. witnesses is true if any sets a witness quorum.
 func (r *Request) policy() (_ *policy.Policy, witnesses bool, _ error) {
 	var each []*policy.Policy
 	for _, path := range given(r.Policy, r.MorePolicies) {
@@ -264,7 +264,7 @@ func digestOfFile(path string) ([32]byte, error) {
 	return digest, errors.Join(err, f.Close())
 }
 
-// trust reads the reader's trusted inputs, and the policy if there is one.
+// trust reads the inputs that the user trusts, and the policy if there is one.
 func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
 	counted := false
 	if t, err = r.named(); err == nil {
@@ -350,7 +350,7 @@ func parsePublicKey(path string, pem []byte) ([]byte, error) {
 	return keys.PKIX(public)
 }
 
-// hold checks the report against a policy, at the time asOf or else now.
+// hold checks the report against a policy as of the time asOf. A zero asOf means now.
 func (r *Request) hold(report *Report, rules *policy.Policy, files *Files, asOf time.Time) {
 	if asOf.IsZero() {
 		asOf = time.Now()

@@ -13,8 +13,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// verifyBundle checks a bundle about the file. A shift's summary omits the files of failed rows from its subjects. Such
-// a file is still genuine if the summary's manifest lists it.
+// verifyBundle checks a bundle's signature, and that the bundle attests the checked file. A shift's summary does not list the
+// files of failed rows as subjects. verifyBundle still accepts such a file if the summary's manifest lists it.
 func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report, error) {
 	if q.whole {
 		return attest.VerifyFirstSubject(raw, pub)
@@ -47,8 +47,8 @@ func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report
 var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
 	" says which command. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
 
-// rowFault returns an error if the checked file comes from a shift, and no successful row made it. The argument files lists
-// the result's files, and names holds the checked file's names in that list.
+// rowFault returns an error if the checked file comes from a shift, unless a successful row is known to have made it. files
+// lists all files of the result, and names holds the checked file's names in that list.
 func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	digest, isShift := attest.ShiftEnds(files)
 	var ends attest.Ends
@@ -56,7 +56,7 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 		ends = q.summary.Summary.Ends
 	}
 	other := ends == "" && q.recipe != nil && len(q.recipe.Argv) > 0 && q.recipe.Argv[0] != attest.ShiftCommand
-	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // no row makes the file FileEnds
+	if !isShift || other || slices.Contains(names, attest.EndsSubject) { // FileEnds belongs to the shift, not to a row
 		return nil
 	}
 	if ends = attest.FindEnds(digest, append(slices.Clip(q.files.Ends), []byte(ends))...); ends == "" {
@@ -93,7 +93,7 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	return false
 }
 
-// guessed warns that rebuilds prove little, if the summary says that the file's result can be guessed.
+// guessed adds a warning if the command left no output bytes, because a validator could then guess the result without building.
 func (q *inquiry) guessed() {
 	if q.summary == nil {
 		return
@@ -104,7 +104,7 @@ func (q *inquiry) guessed() {
 	}
 }
 
-// tests adds a warning that test reports were not compared, if the build is a test or a shift with a test.
+// tests adds a warning that test reports were not compared. It does so only if the build is a test, or a shift with a test.
 func (q *inquiry) tests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
 		q.report.notProven("anything about the reports of a test in this build: only its exit status was compared")

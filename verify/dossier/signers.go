@@ -12,8 +12,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// party returns the keys of the workers that agreed, according to the unverified transcript. They are the candidates for the
-// bundle's signer.
+// party returns the public keys that may have signed the bundle: those of the workers that agreed on the result. The keys come
+// from the transcript, which is not verified yet.
 func (q *inquiry) party() (out [][]byte) {
 	var t build.Transcript
 	if q.whole || wire.Decode(q.files.Transcript, &t) != nil {
@@ -70,7 +70,7 @@ func (q *inquiry) statements() {
 		bundles = append([][]byte{q.files.Bundle}, bundles...)
 	}
 	for i, raw := range bundles {
-		if q.whole && (q.accepted < i || i == len(all)) { // one provenance was invalid or surplus, so the build has already failed
+		if q.whole && (q.accepted < i || i == len(all)) { // stop at an invalid or surplus provenance: Farm.Check then fails the build
 			break
 		}
 		id, _ := attest.Hint(raw)

@@ -12,9 +12,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Trust holds the inputs that the reader trusts independently of the dossier.
+// Trust holds the inputs that the user trusts independently of the dossier.
 type Trust struct {
-	// Genesis names the coordinators and the cluster's key; nil if only Key is known. Pinned says that the reader has
+	// Genesis names the coordinators and the cluster's key. It is nil if only Key is known. Pinned is true if the user has
 	// confirmed the genesis, for example by its digest.
 	Genesis *raftfsm.Genesis
 	Pinned  bool
@@ -22,18 +22,18 @@ type Trust struct {
 	// genesis, and a provenance with the keys in the transcript. With a genesis, only that cluster's keys may sign a
 	// summary.
 	Key []byte
-	// GroupKeys are the beacon's group keys, compressed. If there are none, the summary's key is used unchecked.
+	// GroupKeys are the beacon's trusted group keys, compressed. If there are none, the group key in the summary is taken on trust.
 	GroupKeys     [][96]byte
 	Witnesses     []tlog.Cosigner
 	WitnessQuorum int
-	// Recoveries are the ids of the farm's disaster recoveries that the reader accepts.
+	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []ID
-	// AsOf is the time at which the result must have been valid. Zero means the latest time that the files cover.
+	// AsOf is the time at which the result must have been valid. If it is zero, every withdrawal and revocation in the status list applies.
 	AsOf time.Time
 }
 
-// pin compares the genesis with the cluster id that the reader knows. It sets Pinned if they match, and returns a failed
-// report if they differ.
+// pin compares the genesis with the cluster id that the user gave. It sets Pinned if they match, and returns a failed report if
+// they differ.
 func (t *Trust) pin(cluster string) (failed *Report) {
 	if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(cluster) {
 		failed = &Report{}
@@ -44,7 +44,7 @@ func (t *Trust) pin(cluster string) (failed *Report) {
 	return nil
 }
 
-// usable returns an error if t is invalid, because no dossier could then pass.
+// usable returns an error if t's witness quorum, witnesses or keys are invalid. No dossier could pass with such a Trust.
 func (t *Trust) usable() error {
 	if t.WitnessQuorum < 0 || t.WitnessQuorum > len(t.Witnesses) {
 		return fmt.Errorf("%w: the witness quorum is %d, but %d witnesses are named: the quorum must be between 0 and the number of witnesses", ErrUnusable, t.WitnessQuorum, len(t.Witnesses))

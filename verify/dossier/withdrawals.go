@@ -12,7 +12,8 @@ import (
 	"gavel/verify/internal/failure"
 )
 
-// stoodBy reports a failure if the summary says FAILED, or was made after Trust.AsOf.
+// stoodBy adds a failure if the summary was made after Trust.AsOf, or says FAILED. For a whole build, and for a shift that did not reproduce, FAILED
+// is judged later, because a single row may still pass.
 func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("the summary did not exist yet on %s: it says that it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
@@ -73,8 +74,8 @@ func (q *inquiry) standing() {
 	q.revocations(stands)
 }
 
-// statusTime returns the date of the status list: the oldest time among the newest signatures that form a majority. A
-// minority of coordinators therefore cannot make an old list look newer by signing it again.
+// statusTime returns the date of the status list: the latest time T such that a majority of coordinators signed at T or later. A minority
+// therefore cannot make an old list look newer by signing it again. dated is false if too few signatures have a time.
 func (q *inquiry) statusTime() (unix int64, dated bool) {
 	var times []int64
 	for _, name := range q.asOf.Cosigners {

@@ -26,8 +26,8 @@ const (
 	TypeHandover = "gavel.handover/v1"
 )
 
-// Epoch is the leaf of an epoch, which consists of the Raft entries First to Last. Chain is a hash chain over the
-// entries.
+// Epoch is the log leaf that ends an epoch. The epoch consists of the Raft entries First to Last, which are linked by a hash
+// chain.
 type Epoch struct {
 	Type       string `json:"type"`
 	Number     uint64 `json:"number,string"`
@@ -57,7 +57,7 @@ type Build struct {
 	Certificate Certificate `json:"certificate"`
 }
 
-// Certificate is the coordinators' joint signature on a list of transcripts.
+// Certificate is the coordinators' joint signature on a list of transcript digests.
 type Certificate struct {
 	Transcripts []Hex     `json:"transcripts"`
 	Signature   HexString `json:"signature"`
@@ -77,7 +77,7 @@ func BuildLeaf(item *raftfsm.CertifiedItem, verdict build.State) ([]byte, error)
 	return canonical(&Build{TypeBuild, Hex(item.Build), verdict.String(), Hex(item.Transcript), CertificateOf(&item.Certificate)})
 }
 
-// Key is the leaf of a key that was revoked or replaced. Keys are PKIX DER.
+// Key is the leaf of a key that was revoked or replaced. OldKey and NewKey are public keys in PKIX DER.
 type Key struct {
 	Type       string    `json:"type"`
 	Account    Hex       `json:"account"`
@@ -107,7 +107,7 @@ type Withdrawal struct {
 	Build      Hex    `json:"build"`
 	Transcript Hex    `json:"transcript"` // digest of the build's transcript
 	Result     Hex    `json:"result"`     // the delivered result
-	Challenge  Hex    `json:"challenge"`  // the build that refuted the result
+	Challenge  Hex    `json:"challenge"`  // id of the challenge, the build that refuted the result
 	Found      Hex    `json:"found"`      // the result that the challenge's panel found instead
 	Panel      Hex    `json:"panel"`      // digest of the challenge's transcript
 	Reason     string `json:"reason"`
@@ -126,8 +126,8 @@ func WithdrawalLeaf(i *raftfsm.WithdrawalItem) ([]byte, error) {
 	})
 }
 
-// Handover is the leaf that records a change of the group key. The old group key has signed H("draw" ‖ cluster ‖ "handover"
-// ‖ H("handover" ‖ cluster ‖ old ‖ new) ‖ round).
+// Handover is the leaf that records a change of the beacon's group key. Signature is the old key's signature on H("draw" ‖
+// cluster ‖ "handover" ‖ H("handover" ‖ cluster ‖ old ‖ new) ‖ round).
 type Handover struct {
 	Type       string    `json:"type"`
 	Old        HexString `json:"old"` // a compressed point of the curve group G2
@@ -169,7 +169,7 @@ func (h *Handover) Check(cluster ID) (before, after beacon.GroupKey, err error) 
 	return before, after, nil
 }
 
-// Hex is 32 bytes in lower-case hex.
+// Hex is a 32-byte value that JSON encodes as lower-case hex.
 type Hex [32]byte
 
 func (h Hex) String() string { return hex.EncodeToString(h[:]) }

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// All combines policies into one that is met only if each of them is met. The result has the first policy's fields, except
-// that ReleaseFarms and Workflow come from all policies. All returns nil if there is no policy.
+// All combines policies into one that is met only if every one of them is met. The result's exported fields show only the first
+// policy's rules, except that ReleaseFarms and Workflow are merged from all policies. All returns nil if there is no policy.
 func All(policies ...*Policy) (*Policy, error) {
 	if len(policies) == 0 {
 		return nil, nil
@@ -34,7 +34,7 @@ func All(policies ...*Policy) (*Policy, error) {
 		}
 	}
 	for i := range all.more {
-		if all.Workflow != nil && all.more[i].ToolInputs == nil { // the CI job is trusted with tool inputs, so allow all of them
+		if all.Workflow != nil && all.more[i].ToolInputs == nil { // a trusted CI job may use any tool input, unless the policy lists some
 			all.more[i].ToolInputs = []Input{{Pattern: "*"}}
 		}
 	}

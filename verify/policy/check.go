@@ -21,27 +21,27 @@ type Party struct {
 
 // Evidence holds the known facts about one result. The caller must have checked the signatures.
 type Evidence struct {
-	// Summarised says that there is a cluster's verification summary. Without a summary, Agreed lists the signers of
-	// provenances, and there is no verdict.
+	// Summarised is true if the evidence includes the cluster's verification summary. Without a summary, Agreed lists the signers
+	// of provenances, and there is no verdict.
 	Summarised bool
 	ClusterKey [32]byte // SHA-256 of the key, in PKIX DER, that signed the summary
 	Verdict    string   // from the summary
 	DomainKind string   // operator or machine; empty where unknown
 	Agreed     []Party  // all parties that got this result, including the builder
 	Simulated  bool     // the signer says that the farm is simulated
-	// Hosts maps each party to the machine that the party reports, if any.
+	// Hosts maps each party to the machine on which it says it ran, if it names one.
 	Hosts map[Party]string
 	// Warm marks the parties that used a cache from earlier builds.
 	Warm map[Party]bool
 
 	Platform string // "host" or an image's config digest; empty where unknown
-	Source   string // git+URL@COMMIT; empty where none is named
+	Source   string // git+URL@COMMIT; empty if the build names no source
 	// Dependencies are the packages among the inputs, according to a provenance. Stated is true if a provenance was read.
 	Dependencies []Package
 	Stated       bool
 
-	WallMillis int64 // time of settlement, or else of the build, in Unix milliseconds; 0 if unknown
-	NowMillis  int64 // the reader's clock
+	WallMillis int64 // when the build settled, or else when it ran, in Unix milliseconds; 0 if unknown
+	NowMillis  int64 // the time of the check, in Unix milliseconds
 
 	// Logged is true if the statement was proven to be in the log. Cosigners and Witnesses name the coordinators and witnesses
 	// that signed the checkpoint, in addition to the log's key.
@@ -96,7 +96,7 @@ func (c *checker) violated(rule, format string, args ...any) {
 	c.found = append(c.found, Violation{rule, fmt.Sprintf(format, args...)})
 }
 
-// count keeps only the parties that signed with a key that the policy allows.
+// count sets c.parties to the agreeing parties. If the policy lists builders, it keeps only those that signed with a listed key.
 func (c *checker) count() {
 	if c.policy.Builders == nil {
 		c.parties = c.evidence.Agreed
@@ -135,7 +135,7 @@ func (c *checker) apart() (out []Party) {
 	return out
 }
 
-// Machines counts the independent parties with this result, as min_validators does. Parties on one machine count once.
+// Machines counts the independent parties that got this result, including the builder. As in min_validators, parties on one machine count once.
 func (e *Evidence) Machines() int {
 	c := &checker{policy: new(Policy), evidence: e, parties: e.Agreed}
 	return len(distinct(c.apart(), func(p Party) string { return p.Domain }))
@@ -159,7 +159,7 @@ func (c *checker) agreement() {
 		if len(c.apart()) < len(c.parties) {
 			once = ": workers that share a machine count once"
 		}
-		// The verdict is set to a passing one here, because the "verdicts" rule checks the real verdict.
+		// Only the number of confirmations is checked here, so use a verdict that passes. The "verdicts" rule checks the real verdict.
 		counted := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: max(0, len(domains)-1)}
 		if !e.Summarised {
 			c.violated("min_validators", "the policy requires %d independent rebuilds, but only the cluster's verification summary can show them, and it is missing", p.MinValidators)

@@ -51,7 +51,7 @@ func (a *Allowed) allows(p Package) bool {
 		return strings.HasPrefix(p.URL, prefix)
 	}
 	rest, same := strings.CutPrefix(p.URL, a.URL)
-	// The package's URL may extend the entry with qualifiers, or with a version if the entry has none.
+	// After the entry's text, the package's URL may have qualifiers ("?…"). It may have a version ("@…") only if the entry has none.
 	return same && (rest == "" || rest[0] == '?' || rest[0] == '@' && !strings.Contains(a.URL[strings.LastIndexByte(a.URL, '/')+1:], "@"))
 }
 

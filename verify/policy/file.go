@@ -28,7 +28,7 @@ type Policy struct {
 	Images        []string
 	Repositories  []string
 	Dependencies  []Allowed  // the allowed packages; nil allows all, and an empty list allows none
-	ToolInputs    []Input    // the inputs that a build tool may write or fetch itself; nil allows none, or all with Workflow
+	ToolInputs    []Input    // the files that a build tool may write or fetch itself; nil allows none, but allows all if Workflow is set
 	Workflow      *Workflow  // the CI job that must have built a release, if the release has no recipe
 	Builders      [][32]byte // the allowed worker keys, each as the SHA-256 of its PKIX DER
 	Clusters      [][32]byte
@@ -73,57 +73,57 @@ func Parse(raw []byte) (*Policy, error) {
 	return p, nil
 }
 
-// written is the JSON of a policy's file.
+// written holds the JSON of a policy file, before validation.
 type written struct {
 	// Type is "gavel.policy/v1".
 	Type string `json:"type"`
 	// MinValidators is how many independent parties besides the builder must have got the same result. Workers that
 	// share a machine count once, unless Simulated is true.
 	MinValidators int `json:"min_validators"`
-	// MinOperators is how many distinct operators must have got the result, the builder's too.
+	// MinOperators is how many distinct operators must have got the result, including the builder's operator.
 	MinOperators int `json:"min_operators"`
 	// DomainKind is what counts as one party: "operator" or "machine".
 	DomainKind string `json:"domain_kind"`
-	// Images are the roots in which the build may have run: "sha256:…" or "host".
+	// Images are the images in which the build may have run: "sha256:…", or "host" for a build without an image.
 	Images []string `json:"images"`
-	// Repositories are the URLs whose commits the result may be built from (gavel submit --source).
+	// Repositories are the URLs of the repositories that the build's source may come from (gavel submit --source).
 	Repositories []string `json:"repositories"`
 	// Dependencies are the package URLs that the build's lock files may name. An empty list allows no package.
 	Dependencies []string `json:"dependencies"`
-	// ToolInputs are the inputs in a file's proof that a build tool may write itself or fetch from its repositories:
-	// patterns of paths, digests, or both. None is allowed unless set. An entry with a digest also explains any other
-	// input that no step made.
+	// ToolInputs are the input files that a build tool may write or fetch itself, given as path patterns, digests, or both. By
+	// default none is allowed, or all if release_workflow is set. An entry with a digest also explains any other input that no step
+	// of the proof made.
 	ToolInputs []string `json:"tool_inputs"`
-	// Builders are keys, as "SHA256:…" or hex. A party counts only if it signed with one of them, and its
-	// signature is at hand.
+	// Builders are the allowed workers' key digests, as "SHA256:…" or hex. A party counts only if the evidence includes its
+	// signature with one of these keys.
 	Builders []string `json:"builders"`
-	// Clusters are keys. One of them must have signed the verification summary.
+	// Clusters are the allowed clusters' key digests. One of these keys must have signed the verification summary.
 	Clusters []string `json:"clusters"`
-	// ReleaseFarms are farms that must all have built a release (gavel verify --release), each with its own proof. They
-	// replace the commit's farm. Write "CLUSTER", or "CLUSTER/ACCOUNT" to replace the commit's account too.
+	// ReleaseFarms are farms that must all have built a release (gavel verify --release), each with its own proof. They replace the
+	// farm that the commit names. Write "CLUSTER", or "CLUSTER/ACCOUNT" to replace the account that the commit names too.
 	ReleaseFarms []string `json:"release_farms"`
 	// MaxAge is how old the build may be by the clock of the cluster's leader, such as "30d" or "12h".
 	MaxAge string `json:"max_age"`
 	// Verdicts are the allowed verdicts; "agreed" and "judged" unless set.
 	Verdicts []string `json:"verdicts"`
-	// Simulated allows farms whose machines are processes of one machine.
+	// Simulated allows simulated farms, whose workers all run on one machine.
 	Simulated bool `json:"simulated"`
 	// LogQuorum is how many coordinators must have cosigned the log's checkpoint.
 	LogQuorum int `json:"log_quorum"`
 	// Witnesses is how many witnesses must have cosigned the checkpoint.
 	Witnesses int `json:"witnesses"`
-	// Transcript demands that draw and verdict are recomputed from the transcript. The group key must be known, or come
-	// from a logged summary.
+	// Transcript demands that the draw and the verdict are recomputed from the transcript. The group key must come from the user,
+	// or from a summary that is in the log.
 	Transcript bool `json:"transcript"`
 	// Expected demands that the result matches digests that somebody else published (gavel submit --expect).
 	Expected bool `json:"expected"`
 	// Cold counts only parties that built without a warm directory, and demands at least one.
 	Cold bool `json:"cold"`
-	// ReleaseRepository is the URL of the repository whose CI job must have built a Bazel file, for gavel verify --release.
+	// ReleaseRepository is the URL of the repository whose CI job must have built the file with Bazel (gavel verify --release).
 	ReleaseRepository string `json:"release_repository"`
-	// ReleaseRef is the pattern of the tags for which that job may run, such as "refs/tags/v*".
+	// ReleaseRef is the pattern of the tags for which the release's CI job may run, such as "refs/tags/v*".
 	ReleaseRef string `json:"release_ref"`
-	// ReleaseWorkflow is the path of that job's file, such as ".github/workflows/release.yml".
+	// ReleaseWorkflow is the path of the CI job's workflow file, such as ".github/workflows/release.yml".
 	ReleaseWorkflow string `json:"release_workflow"`
 }
 
@@ -194,7 +194,7 @@ func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
 	return p, p.validate(given)
 }
 
-// keyIDs reads digests of keys: "SHA256:" and base64, or hex.
+// keyIDs parses key digests. Each is either "SHA256:" followed by base64, or plain hex.
 func keyIDs(name string, list []string) ([][32]byte, error) {
 	out := make([][32]byte, len(list))
 	for i, text := range list {

@@ -41,15 +41,15 @@ func parseInputs(list []string) (out []Input, err error) {
 	return out, nil
 }
 
-// AllowsToolInput reports whether tool_inputs allows a file that a build tool wrote itself, or fetched from a repository.
+// AllowsToolInput reports whether tool_inputs allows this file, which a build tool wrote itself or fetched from a repository.
 func (p *Policy) AllowsToolInput(path string, sha256 [32]byte) bool {
 	return slices.ContainsFunc(p.ToolInputs, func(in Input) bool {
 		return (in.SHA256 == nil || *in.SHA256 == sha256) && matches(in.Pattern, path)
 	}) && !slices.ContainsFunc(p.more, func(also Policy) bool { return !also.AllowsToolInput(path, sha256) })
 }
 
-// Pins reports whether an entry of tool_inputs has a file's digest and matches its path. byPath is true if the entry names
-// exactly that path. If policies were combined, one policy must have such an entry, and all must allow the file.
+// Pins reports whether an entry of tool_inputs pins the file: the entry has the file's digest, and its pattern matches path.
+// byPath is true if the pattern is exactly path. Among combined policies, one must pin the file, and all must allow it.
 func (p *Policy) Pins(path string, sha256 [32]byte) (pinned, byPath bool) {
 	for _, one := range p.each() {
 		for _, in := range one.ToolInputs {

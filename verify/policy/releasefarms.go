@@ -8,7 +8,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// ReleaseFarm is a farm that must have built a release. If Account is zero, the account that the commit names is used.
+// ReleaseFarm is a farm that must have built a release, for the given account. A zero Account means the account that the commit names.
 type ReleaseFarm struct{ Cluster, Account [32]byte }
 
 // parseReleaseFarms reads CLUSTER or CLUSTER/ACCOUNT.
@@ -32,8 +32,8 @@ func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
 	return farms, nil
 }
 
-// releaseFarms fails if the policy has release_farms, because one build cannot meet that rule. The check of a release
-// removes the rule from the policy, and applies the rule itself.
+// releaseFarms reports a violation if the policy has release_farms, because a single build cannot meet that rule. gavel verify
+// --release removes the rule before it calls Check, and applies the rule itself.
 func (c *checker) releaseFarms() {
 	if c.policy.ReleaseFarms != nil {
 		c.violated("release_farms", "only gavel verify --release can apply this rule, and the release's commit must have a gavel.toml")

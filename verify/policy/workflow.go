@@ -8,8 +8,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// Workflow names the CI jobs that may release a file. It is used in place of a recipe for files built by tools such as
-// Bazel.
+// Workflow names the CI jobs that may release a file. Files built by tools such as Bazel have no recipe, so a Workflow is
+// checked instead.
 type Workflow struct {
 	Repository string // the repository's URL, without .git
 	Ref        string // a tag pattern that begins with refs/tags/
@@ -33,8 +33,8 @@ func (f *written) workflow() (*Workflow, error) {
 	return w, nil
 }
 
-// workflow fails if the policy has release_workflow, because one build cannot meet that rule. The check of a release
-// removes the rule from the policy, and applies the rule to the file's CI job.
+// workflow reports a violation if the policy has release_workflow, because a single build cannot meet that rule. gavel verify
+// --release removes the rule before it calls Check, and applies the rule to the file's CI job.
 func (c *checker) workflow() {
 	if c.policy.Workflow != nil {
 		c.violated("release_workflow", "only gavel verify --release can apply this rule")
