@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The type at pairs an attempt with its index in Build.Attempts.
+// at ("attempt") pairs an attempt with its index in Build.Attempts.
 type at struct {
 	*build.Attempt
 	index int
@@ -34,19 +34,19 @@ func (a at) result() [32]byte {
 		Fixed(s.Shape).Fixed(s.Content).U64(s.ManifestBytes).U64(s.OutputBytes).Sum()
 }
 
-// limited reports whether the command hit a limit, so that the result may depend on the machine.
+// limited reports whether the command ran out of time or memory. Such a result may depend on the machine.
 func (a at) limited() bool {
 	return a.Opening.Summary.Status == build.StatusTimeout || a.Opening.Summary.Status == build.StatusOOM
 }
 
-// The type sorted groups a build's attempts by role. Each group is in the order of assignment.
+// sorted holds a build's attempts, grouped by role. Each group is in the order of assignment.
 type sorted struct {
 	builders []at // seat 0 of the first round: builders that failed, then the winner
 	seats    []at // the validators of the first round
 	rechecks []at
 	panel    []at
-	kin      []at // seats on the second panel, which asks workers of one kind (PROTOCOL 8.3)
-	late     int  // how many of the last seats were filled after the drawn list of workers ran out (since rules version 10)
+	kin      []at // the second panel, which asks other workers of a dissenting worker's kind (PROTOCOL 8.3)
+	late     int  // how many attempts at the end of seats were assigned after the drawn order of workers was used up (since rules version 10)
 	winner   *at  // the last builder, if it committed to a result or the build was cancelled while it ran
 }
 
@@ -159,8 +159,8 @@ func (j *judge) attempt(a at) {
 	}
 }
 
-// opening recomputes a commitment from the revealed values: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce).
-// Any findings, row digests, side outputs and times are hashed into the nonce.
+// opening checks that an attempt's commitment matches its revealed values: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce). The
+// optional values (findings, row digests, side outputs, work, warm flag, times) are first hashed into the nonce.
 func (j *judge) opening(a at) {
 	o := &a.Opening
 	nonce := o.Nonce

@@ -72,7 +72,7 @@ func (j *judge) allocation() {
 	}
 }
 
-// unauctioned checks that all fields of an auction are empty.
+// unauctioned checks a build that had no auction: the auction's fields must be empty, and Build.Price must equal price.
 func (j *judge) unauctioned(price escrow.Credits) {
 	b := j.b
 	j.noAuctioneer()
@@ -158,9 +158,9 @@ func (j *judge) revealed() (n int) {
 	return n
 }
 
-// auctioneer recomputes the draw of the auctioneer. The draw is uniform. If the drawn coordinator's operator has a bid, the
-// next coordinator whose operator has none replaces it. The record does not say who had bid at the time of the draw. That
-// makes no difference, because the auctioneer's operator may not bid later either.
+// auctioneer checks the draw of the auctioneer, which is uniform among the coordinators. A coordinator is passed over for the next one if a worker of
+// its operator has bid. The check uses all bids, even those placed after the draw. That is safe, because the workers of the auctioneer's operator may
+// not bid later either.
 func (j *judge) auctioneer() {
 	b := j.b
 	seed, made := j.seed(build.PurposeAuctioneer)
@@ -197,8 +197,8 @@ func (j *judge) operatorBids(operator string) bool {
 	return false
 }
 
-// splitAwards finds the awards of the last auction among the builders' attempts. Each failed award of the last auction has a
-// penalty.
+// splitAwards fills j.awards with the builders' attempts that belong to the last auction. These are the last attempts: one for each entry of
+// Build.Penalties (a builder that failed), plus the winner's.
 func (j *judge) splitAwards() {
 	builders := j.attempts.builders
 	n := len(j.b.Penalties)
@@ -236,7 +236,7 @@ type scored struct {
 	worker [32]byte
 }
 
-// ranking returns the opened bids, best first: by score, then by lowest H("tie" ‖ σ ‖ operator), then by lowest worker id.
+// ranking returns the opened bids by highest score, then lowest H("tie" ‖ Build.Sigma ‖ operator), then lowest worker id.
 func (j *judge) ranking() []scored {
 	var all []scored
 	for i := range j.b.Bids {
@@ -257,9 +257,9 @@ func (j *judge) ranking() []scored {
 	return all
 }
 
-// clear recomputes the awards in order. Bids that rank above a winner's bid were skipped, and the record marks them only for
-// the last award. The winner's pay is computed from a reference score: the best lower-ranked score of another independent
-// party, but at least 0.
+// clear recomputes the clearing of the auction, award by award. A bid that ranks above the winning bid must have been skipped. The record marks
+// skipped bids only for the last award. The winner's pay is computed from a reference score: the best score below the winner's from another
+// independent party, but at least 0.
 func (j *judge) clear() {
 	b := j.b
 	_, made := j.seed(build.PurposeAward)

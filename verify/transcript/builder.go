@@ -20,8 +20,8 @@ func (j *judge) leased() {
 	j.notChecked("that the requester had leased the worker at that time: the market's records show it")
 }
 
-// posted checks the builder of a build whose price was set without an auction. The last builder must not have failed. Each
-// earlier builder failed and sent the build back to the queue, so Build.AuctionNumber must then be above 0.
+// posted checks the builders of a build whose price was set without an auction. The last builder must not have failed. If there are several builders,
+// Build.AuctionNumber must be above 0, because it rises whenever a failed builder sends the build back to the queue.
 func (j *judge) posted() {
 	builders := j.attempts.builders
 	if j.attempts.winner == nil {
@@ -32,8 +32,7 @@ func (j *judge) posted() {
 	}
 }
 
-// drawnBuilder checks the builder of a private or lottery pool. The builder must be the first worker in the drawn
-// permutation that was idle and had not failed this build.
+// drawnBuilder checks the builder in a private or lottery pool. It must be the first idle worker in the drawn order that had not failed this build.
 func (j *judge) drawnBuilder() {
 	b := j.b
 	j.unauctioned(0)
@@ -49,7 +48,7 @@ func (j *judge) drawnBuilder() {
 		return
 	}
 	order := names(seed, b.Eligible)
-	first := 0 // index of the first builder from this draw; earlier draws chose the others
+	first := 0 // index of the first builder that the last draw chose; earlier draws chose the builders before it
 	if b.AuctionNumber > 0 {
 		first = max(0, len(builders)-1)
 		if j.attempts.winner == nil && b.NextName == 0 {
@@ -99,7 +98,7 @@ func (j *judge) drawnBuilder() {
 	j.proven("the builder matches the random draw among the eligible independent parties")
 }
 
-// stale reports whether the recorded order of workers may come from an earlier draw, whose signature the record lacks.
+// stale reports whether Build.Names, the drawn order of workers, may come from an earlier draw that the record does not keep.
 func (j *judge) stale() bool {
 	_, builder := j.seed(build.PurposeBuilder)
 	_, seats := j.seed(build.PurposeSeats)

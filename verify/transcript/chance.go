@@ -10,8 +10,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file checks RuleEqualChance, RuleNegativePrices and RuleBiddingWaits. It follows the protocol's text, and does not
-// call the state machine.
+// This file checks RuleEqualChance, RuleNegativePrices and RuleBiddingWaits. It follows PROTOCOL, and does not call the state machine.
 
 // chance returns the number of best bids among which the pool draws the builder.
 func (j *judge) chance() int {
@@ -21,9 +20,9 @@ func (j *judge) chance() int {
 	return max(1, int(j.t.Pool.Settings.Chance))
 }
 
-// drawnAward checks award n in a pool that draws the builder among the best bids, and returns the skipped bids. The slice
-// left holds, best first, the bids whose workers had not failed the build. left[at] is the winning bid. The record marks
-// skipped bids only for the last award.
+// drawnAward checks j.awards[n] in a pool that draws the builder among the best bids. left holds the bids of the workers that had not yet failed the
+// build, best first, and left[at] is the winning bid. drawnAward returns the skipped bids, or nil for an award that failed: the record marks skipped
+// bids only for the last award.
 func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	b, w := j.b, &j.awards[n]
 	if n < len(b.Penalties) {
@@ -74,8 +73,8 @@ func (j *judge) leastBid() int64 {
 // counted returns the price at which a bid is ranked: max(bid price, -reserve price).
 func (j *judge) counted(bid *build.Bid) escrow.Credits { return max(bid.Price, -j.b.Terms.Reserve) }
 
-// owedAtLimit returns, as a negative amount, the debt of an auction's winner whose price was negative. It returns 0 unless
-// the winner's run hit a limit and other workers confirmed a result.
+// owedAtLimit returns what the winner w owes if it won at a negative price, its run hit a limit, and other workers confirmed a result. The debt is a
+// negative amount. In all other cases owedAtLimit returns 0.
 func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
 	if !j.has(build.RuleNegativePrices) || j.b.Posted || !w.limited() || !confirmed {
 		return 0

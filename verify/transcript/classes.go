@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file checks classes of tools (PROTOCOL 8.6). It follows that text, and does not call the state machine.
+// This file checks the workers' classes, which name their installed tools. It follows PROTOCOL 8.6, and does not call the state machine.
 
 // toolsOf reduces a worker's class to the part that identifies its tools.
 func toolsOf(class string) string {
@@ -24,7 +24,7 @@ func toolsOf(class string) string {
 // across reports whether the build mixed workers of several classes, because no single class had enough workers.
 func (j *judge) across() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
 
-// readClasses checks the record's classes, and that every worker committed with the class recorded for it.
+// readClasses checks Build.Classes and fills j.classes. Each commitment must name the class that the record expects of its worker.
 func (j *judge) readClasses() {
 	b, k := j.b, &j.b.Classes
 	if !j.has(build.RuleOneClass) || b.Terms.Platform != "host" || len(b.Eligible) == 0 {
@@ -124,8 +124,8 @@ func (j *judge) betweenClasses(parties []at) bool {
 	return true
 }
 
-// unrefuted sets the verdict to unverified if the build mixes classes, and different tools may explain why a worker
-// disagrees with the winning result (the argument found). It reports whether it set the verdict.
+// unrefuted sets the verdict to unverified if the build mixes classes, and different tools may explain why a worker's result differs from found, the
+// winning result. It reports whether it set the verdict.
 func (j *judge) unrefuted(found [32]byte) bool {
 	votes := slices.DeleteFunc(j.opened(), func(a at) bool { return a.limited() || j.kindSeat(a) })
 	for _, odd := range votes {
@@ -145,8 +145,8 @@ func (j *judge) unrefuted(found [32]byte) bool {
 	return false
 }
 
-// withoutJudgement sets the outcome of a build whose panel chose no result. If the build mixes classes in a pool with
-// prices, and the votes come from several classes, the build is unverified and nobody is paid.
+// withoutJudgement sets the outcome of a build whose panel chose no result. Normally it sets the given verdict and delivers the builder's result. But
+// if a pool with prices mixed classes and the votes come from several of them, the build is unverified and nobody is paid.
 func (j *judge) withoutJudgement(verdict build.State) {
 	classes := map[string]bool{}
 	for _, a := range j.opened() {

@@ -68,14 +68,14 @@ func (j *judge) clock() {
 	}
 }
 
-// after reports a violation if `at` is earlier than `before`. The text `what` names the event at `before`.
+// after reports a violation in field if the time at is earlier than the time before. what names the earlier event in the message.
 func (j *judge) after(field string, at int64, what string, before int64) {
 	if at < before {
 		j.deviatef(field, fmt.Sprintf("not before %s at %d", what, before), "%d", at)
 	}
 }
 
-// awardTimes compares the award's times with those of the builders' assignments.
+// awardTimes checks Build.AwardedAt, Build.FirstAwardedAt and the times at which the builders were assigned.
 func (j *judge) awardTimes() {
 	b := j.b
 	var last int64
@@ -93,15 +93,14 @@ func (j *judge) awardTimes() {
 	}
 }
 
-// firstAward checks Build.FirstAwardedAt, the time of the first award since the last auction opened. A replacement builder's
-// lateness counts from that time. If the last auction had no award, the field keeps an earlier auction's value, or is 0
-// (unset).
+// firstAward checks Build.FirstAwardedAt, the time of the first award since the last auction opened. A replacement builder's lateness counts from
+// that time. If the last auction had no award, the field must be 0 or the time of an earlier award.
 func (j *judge) firstAward() {
 	b := j.b
 	earlier := map[int64]bool{}
 	for _, a := range j.attempts.builders {
-		// A replacement builder may have got the build and dropped it in the same millisecond in which the next auction
-		// opened.
+		// An award at exactly OpenedAt may belong to the previous auction: a replacement builder can get the build and drop it in the same
+		// millisecond, which opens the next auction.
 		ofEarlierAuction := a.AssignedAt == b.OpenedAt && j.attempts.builders[0].AssignedAt < b.OpenedAt && a.AssignedAt != b.FirstAwardedAt
 		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 && !ofEarlierAuction {
 			expect(j, "Build.FirstAwardedAt", a.AssignedAt, b.FirstAwardedAt)
@@ -145,7 +144,7 @@ func (j *judge) attemptTimes(a at) {
 	}
 	bound := builds*j.limit() + p.GraceMillis + megabytes(b.Terms.InputBytes)*p.MillisPerMB
 	if a.StartedAt != 0 || a.committed() {
-		added := int64(0) // heartbeats extend the limit if the worker also runs other builds, by less than the time from start to last heartbeat
+		added := int64(0) // extra time that heartbeats gave a worker that also ran other builds; less than the time from start to last heartbeat
 		if j.has(build.RuleSeatsBeside) {
 			added = max(0, min(a.BoundUntil-a.StartedAt-bound, a.LeaseUntil-p.LeaseMillis-a.StartedAt-1))
 		}
@@ -179,7 +178,7 @@ func (j *judge) uploadTimes(a at) {
 		before := holders[at-1]
 		j.after(a.field("BoundUntil"), asked, "the timeout of the previous upload request (the value checked is this request's time, derived from BoundUntil)", min(before.LeaseUntil, before.BoundUntil))
 	}
-	validated := !j.house && j.b.Sampling == build.SampledOut && !j.once() // validators are drawn if the unchecked builder does not deliver
+	validated := !j.house && j.b.Sampling == build.SampledOut && !j.once() // validators are drawn if an unsampled build is not delivered
 	if at == len(holders)-1 && j.has(build.RuleLastUploaderWaits) && !validated {
 		j.after(a.field("LeaseUntil"), a.LeaseUntil, "the last uploader's time limit", a.BoundUntil)
 	}

@@ -66,7 +66,7 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 
-// challenged checks that the challenge's terms, stake and result match the challenged transcript's claim.
+// challenged checks that the challenge's terms, stake and result match the header (claim) of the challenged build's transcript.
 func (j *judge) challenged() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	if j.trust.Challenged == nil {
@@ -107,8 +107,8 @@ func (j *judge) challenged() {
 	}
 }
 
-// freshPanel checks the draw of a challenge's panel, and computes the verdict from the panel's opened results. The old
-// result is upheld if two thirds have it. It is refuted if two thirds share another result that hit no limit.
+// freshPanel checks the draw of a challenge's panel, and computes the verdict. The challenged result is upheld if two thirds of the opened results
+// equal it. It is refuted if two thirds agree on another result that hit no limit.
 func (j *judge) freshPanel() {
 	b, x := j.b, j.b.Contest
 	j.ending.verdict = build.Undecided
@@ -143,8 +143,8 @@ func (j *judge) freshPanel() {
 	expect(j, "Build.Contest.Found", found, x.Found)
 }
 
-// reimbursed returns the settlement's transfers plus the treasury's refund to a successful challenger. The amount is taken
-// from the record, because it depends on the treasury's balance, which one build's record cannot show.
+// reimbursed adds to the settlement the transfer by which the treasury repays a successful challenger's panel fees. The amount is read from the
+// record and capped at those fees. It cannot be recomputed, because it depends on the treasury's balance.
 func (j *judge) reimbursed(settlement []movement) []movement {
 	b := j.b
 	if b.Contest == nil || b.Verdict != build.Refuted {

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// draws collects the signatures of the build's draws, and checks the subject and round of each. Other methods recompute the
-// draws' outcomes.
+// draws fills j.proofs with the build's draws, checks the subject and round of each, and queues its signature for verification. Other methods
+// recompute what was drawn.
 func (j *judge) draws() {
 	b := j.b
 	j.proofs = map[string]build.DrawProof{}
@@ -50,7 +50,7 @@ func (j *judge) draws() {
 	}
 }
 
-// purposes returns the draws that a lane makes for a build.
+// purposes returns the purposes that this build's draws may have. They depend on the pool's lane.
 func (j *judge) purposes() []string {
 	if j.b.Contest != nil {
 		return []string{build.PurposePanel}
@@ -79,9 +79,9 @@ func (j *judge) seed(purpose string) (seed [32]byte, ok bool) {
 	return beacon.Randomness(beacon.Signature(p.Signature)), made
 }
 
-// names returns the drawn order of workers, one for each independent party. This package calls that order the permutation
-// (PROTOCOL section 6). The parties are sorted by bytes, then shuffled by Fisher-Yates from the front. For each party in the
-// shuffled order, the same random stream then picks one of the party's workers, which are sorted by id.
+// names draws an order of workers, with one worker for each independent party. This package calls that order the permutation (PROTOCOL section 6),
+// and Build.Names records it. The parties are sorted bytewise, then shuffled by Fisher-Yates from the front. For each party in turn, the same random
+// stream then picks one of the party's workers, which are sorted by id.
 func names(seed [32]byte, eligible []build.Candidate) []build.Candidate {
 	workers := map[string][][32]byte{}
 	var domains []string
@@ -107,8 +107,8 @@ func names(seed [32]byte, eligible []build.Candidate) []build.Candidate {
 	return out
 }
 
-// sampled recomputes whether a build was sampled. It draws a number below a million from a stream seeded with H("sample" ‖
-// seed). The build is sampled if the number is below rate.
+// sampled recomputes the draw that decides whether a build gets validators. It draws a number below a million from a stream seeded with H("sample" ‖
+// seed), and reports whether the number is below rate.
 func sampled(seed [32]byte, rate uint32) bool {
 	stream := draw.NewStream(wire.NewHasher("sample").Fixed(seed).Sum())
 	return stream.Below(ppm) < uint64(rate)

@@ -35,7 +35,7 @@ type Facts struct {
 	Agreed []Agreement
 	// Domains and Operators count the distinct independent parties and operators in Agreed.
 	Domains, Operators int
-	Winner             [32]byte // the builder; zero where nobody built
+	Winner             [32]byte // the builder's id; zero if the build has no builder
 	Sampling           build.Sampling
 	SamplePPM          uint32
 	Vary               build.Dimensions // the aspects of the environment that validators varied
@@ -89,7 +89,7 @@ func (j *judge) facts() {
 	j.report.Facts = f
 }
 
-// remarks adds to the report the facts that the record of one build cannot show.
+// remarks adds notes to the report about what one build's record cannot show.
 func (j *judge) remarks() {
 	b := j.b
 	j.earlier()

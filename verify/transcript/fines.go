@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// fines checks the transfers before the settlement: fines for unopened bids, payments by builders that defaulted, and fines
-// for silent workers. Transfers from earlier auctions cannot be recomputed, because the record does not keep their bids.
+// fines checks got, the transfers made before the settlement, which begin at Build.Transfers[first]. They are fines for unopened bids and for
+// silence, and payments by builders that defaulted. Those of earlier auctions cannot be recomputed, because the record lacks their bids.
 func (j *judge) fines(first int, got []build.Transfer) {
 	want := j.demanded()
 	earlier := len(got) - len(want)
@@ -30,7 +30,7 @@ func (j *judge) fines(first int, got []build.Transfer) {
 	j.compare("Build.Transfers", first+earlier, rest, got[earlier:earlier+len(rest)])
 }
 
-// demanded returns the transfers that must follow from the last auction or draw.
+// demanded returns the fines and default payments that the rules require for the last auction or draw.
 func (j *judge) demanded() []movement {
 	b := j.b
 	var out []movement
@@ -59,8 +59,8 @@ func (j *judge) demanded() []movement {
 	return append(out, j.silences()...)
 }
 
-// silences returns the fines of workers that let an assignment expire. Before rules version 10, an auction's winner pays the
-// extra cost of its replacement instead. A private pool has no fines.
+// silences returns the fines of workers that let an assignment expire. Before rules version 10, an auction's winner gets no such fine: it pays the
+// extra cost of its replacement. A private pool has no fines.
 func (j *judge) silences() []movement {
 	if j.house {
 		return nil
@@ -93,8 +93,8 @@ func (j *judge) finedFee(a at) escrow.Credits {
 	return j.t.Params.ValidatorFee
 }
 
-// hadByAnother reports whether another worker revealed the same result as a. If so, a wrong result gets a lower fine. It is
-// always false before build.RuleFinesFollowPay.
+// hadByAnother reports whether another worker revealed the same result as attempt a. A wrong result that two workers share gets a lower fine. Before
+// build.RuleFinesFollowPay, hadByAnother is always false.
 func (j *judge) hadByAnother(a at) bool {
 	for i := range j.b.Attempts {
 		if o := (at{&j.b.Attempts[i], i}); o.opened() && o.Worker != a.Worker && o.result() == a.result() {
@@ -137,7 +137,7 @@ func (j *judge) forfeit() escrow.Credits {
 	return min(j.b.Stake, fine)
 }
 
-// riskCharge returns the extra amount that the requester pays if its value at risk has raised a worker's fine or slash.
+// riskCharge returns the surcharge that the requester pays if its value at risk raised a fine or slash. bill is what it pays anyway.
 func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Credits) escrow.Credits {
 	var lost escrow.Credits
 	if !w.limited() {
@@ -166,8 +166,8 @@ func (j *judge) takeSilences(first int, got []build.Transfer) {
 	}
 }
 
-// closestFine returns the index of the required fine that matches a transfer, or 0 if there is none. It compares amounts
-// too, because a worker that was silent twice in the first round has two fines with one id.
+// closestFine returns the index of the fine in want that best matches transfer t, or 0 if none matches. It prefers a fine with an equal amount,
+// because a worker that was silent twice in the first round has two fines with the same id.
 func (j *judge) closestFine(want []movement, t *build.Transfer) int {
 	same := func(m movement) bool { return m.from == t.From && j.transferID(m) == t.ID }
 	if at := slices.IndexFunc(want, func(m movement) bool { return same(m) && m.amount == t.Amount }); at >= 0 {

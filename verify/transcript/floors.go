@@ -34,7 +34,7 @@ func (j *judge) sampledAnyway() bool {
 	return j.priced(build.RuleLimitAlwaysValidated) && j.b.Terms.SamplePPM < ppm && !j.once() && w.opened() && (w.limited() || j.b.KeptBack)
 }
 
-// once reports whether the terms ask for no rebuild at all (PROTOCOL 7.10).
+// once reports whether the terms ask for a single run, without validators: a sampling rate of 0 (PROTOCOL 7.10).
 func (j *judge) once() bool { return j.b.Terms.SamplePPM == 0 && j.has(build.RuleTestsOnce) }
 
 // stakedRate returns the sampling rate from which the stake is computed.

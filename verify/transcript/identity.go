@@ -31,8 +31,8 @@ func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
 	}
 }
 
-// claim checks that the transcript's header, a summary called the claim, matches the transcript's body. It returns the
-// transcript's digest: H("transcript" ‖ version ‖ claim ‖ SHA-256(rest)).
+// claim checks that the transcript's header (a build.Claim, which summarises the build) matches the transcript's body. It returns the transcript's
+// digest: H("transcript" ‖ version ‖ header ‖ SHA-256(body)).
 func (j *judge) claim(raw []byte) [32]byte {
 	b := j.b
 	requester := b.Requester
@@ -56,7 +56,7 @@ func (j *judge) claim(raw []byte) [32]byte {
 		}
 	}
 	want.Took, want.Classes = set(want.Took), set(want.Classes)
-	const head = 1 + 4 // version and length of the claim, which the decoder has checked
+	const head = 1 + 4 // bytes before the claim: 1 for the version and 4 for the claim's length; the decoder has checked both
 	n := binary.BigEndian.Uint32(raw[1:])
 	claim, rest := raw[head:head+n], raw[head+n:]
 	if !bytes.Equal(claim, wire.Encode(&want)) {
@@ -95,15 +95,14 @@ func (j *judge) certificate(name [32]byte, cert build.Certificate) {
 // keyAt returns the index of the transcript's group key among the trusted ones, or −1.
 func (j *judge) keyAt() int { return slices.Index(j.trust.GroupKeys, j.t.GroupKey) }
 
-// sign queues a signature for j.signatures, which later verifies that the coordinators' group key made it.
+// sign adds a signature to Report.Signatures; it signs nothing. j.signatures later verifies that the coordinators' group key made it.
 func (j *judge) sign(field, purpose string, subject [32]byte, round uint64, signature [48]byte) {
 	msg := beacon.Message(j.t.Cluster, purpose, subject, round)
 	j.report.Signatures = append(j.report.Signatures, Signature{field, msg, signature})
 }
 
-// signatures verifies all queued signatures in one batch. If the batch fails, it verifies them one by one, with every key
-// that may have made them. A draw may be signed by the group key at the build's settlement, or by an earlier key. The
-// certificate may be signed by that key or a later one.
+// signatures verifies all queued signatures in one batch, with the transcript's group key (the key in use at the settlement). If the batch fails, it
+// verifies them one by one, and allows for a change of keys: a draw may be signed by an earlier trusted key, and the certificate by a later one.
 func (j *judge) signatures() {
 	if j.trust.Defer {
 		j.notProven("the group's %d signatures: they must be verified later, in a batch with the signatures of other builds", len(j.report.Signatures))
@@ -169,7 +168,7 @@ func (j *judge) founding() {
 	}
 }
 
-// repriced returns the pool with the prices from the build's record, if the admin had set prices.
+// repriced returns pool p with the prices of Build.Prices, which the admin set. If the admin set none, p is unchanged.
 func (j *judge) repriced(p build.Pool) build.Pool {
 	if x, s := j.b.Prices, &p.Settings; x.Set && p.Lane == build.LaneRate {
 		p.Rate.ValidatorRate = x.ValidatorRate
@@ -243,8 +242,7 @@ func (j *judge) parties() {
 	}
 }
 
-// partyKey checks a participant's key. An account's id is the SHA-256 of its first key; the log
-// has the keys that replaced it.
+// partyKey checks that a participant's key is its account's first key, whose SHA-256 is the account's id, or a replacement from the log.
 func (j *judge) partyKey(field string, p *build.Party) {
 	switch {
 	case sha256.Sum256(p.Key) == p.ID:

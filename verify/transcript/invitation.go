@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// invitation checks which workers were invited to bid (PROTOCOL 7.2). The workers' order is drawn from the beacon signature
-// that had chosen the auctioneer when the invitation was made.
+// invitation checks which workers were invited to bid (PROTOCOL 7.2). Their order is drawn from the same beacon signature as the auctioneer that was
+// in charge when the invitation was made.
 func (j *judge) invitation() {
 	b, i := j.b, j.b.Invitation
 	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
@@ -57,7 +57,7 @@ func (j *judge) invitation() {
 // drawnToBid is the maximum number of workers that the farm considers for one invitation.
 const drawnToBid = 64
 
-// invitationOrder draws workers in passes. Each pass draws one remaining worker of each independent party.
+// invitationOrder returns the order in which workers are considered for an invitation. Each pass draws one more worker of each party.
 func invitationOrder(signature [48]byte, eligible []build.Candidate) (order [][32]byte) {
 	left := eligible
 	for pass := uint64(0); len(left) > 0 && len(order) < drawnToBid; pass++ {

@@ -8,15 +8,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrUnusable is wrapped by every error of Judge: the input is not a transcript of a version that
-// this program can read, or no trusted group key was given.
+// ErrUnusable is wrapped by every error of Judge. Either the input is no transcript that this program can read, or no group key was given.
 var ErrUnusable = errors.New("not a usable transcript")
 
 // Trust holds the keys and facts that the reader trusts independently of the farm.
 type Trust struct {
-	// GroupKeys are the trusted group keys of the beacon, compressed points of G2, oldest first.
-	// There are several if the coordinators have handed over to a new key. At least one is
-	// required.
+	// GroupKeys are the beacon's trusted group keys (compressed points of G2), oldest first. At least one is required. There are several if the
+	// coordinators have changed their key.
 	GroupKeys [][96]byte
 	// Cluster is the cluster's id; zero if unknown.
 	Cluster [32]byte
@@ -25,8 +23,7 @@ type Trust struct {
 	// Keys maps an account's id to the keys (PKIX DER) that replaced its first key, according to the log. It is nil if the
 	// log's key changes are not available.
 	Keys map[[32]byte][][]byte
-	// Challenged returns the header (claim) of the challenged transcript with the given digest. The field is nil if no other
-	// transcripts are available.
+	// Challenged looks up a challenged build's transcript by digest, and returns its header. It is nil if no other transcripts are available.
 	Challenged func(transcript [32]byte) (build.Claim, bool)
 	// Defer makes Judge return the group's signatures unverified, in Report.Signatures. The caller must verify them, and can
 	// do so for many builds in one batch.
@@ -99,7 +96,7 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	return j.report, nil
 }
 
-// life checks a build or a challenge, from its submission to its settlement.
+// life checks the whole life of a build or a challenge, from submission to settlement.
 func (j *judge) life() {
 	j.readKinds()
 	j.readClasses()
@@ -135,5 +132,5 @@ func (j *judge) build() {
 // has reports whether the rule was in force when the build was submitted.
 func (j *judge) has(rule build.Rule) bool { return j.b.Rules.Has(rule) }
 
-// priced is like j.has, but is always false in a private pool.
+// priced reports whether the rule was in force and the pool has prices. It is always false in a private pool.
 func (j *judge) priced(rule build.Rule) bool { return j.has(rule) && !j.house }

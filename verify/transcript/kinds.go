@@ -44,7 +44,7 @@ func (j *judge) readKinds() {
 	}
 }
 
-// panelFee returns the fee of a panel seat, given the validator fee f. It is doubled if the environment is varied.
+// panelFee returns the fee of a panel seat: the validator fee f, or twice f if the environment is varied.
 func (j *judge) panelFee(f escrow.Credits) escrow.Credits {
 	if j.b.Terms.Vary != 0 {
 		return 2 * f
@@ -72,7 +72,7 @@ type vote struct {
 	result [32]byte
 }
 
-// poll tallies the votes of a build's attempts, in their order.
+// poll tallies a build's results by kind of machine, one attempt after another.
 type poll struct {
 	counted int // number of attempts counted so far
 	judged  int // number of runs that got the result which the panel chose, whatever their machine's kind
@@ -102,16 +102,16 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 	}
 }
 
-// open reports whether the dissenting result v needs more votes. That is so if v is neither confirmed nor refuted, or if v
-// is confirmed and has as many votes as the result that the panel chose (PROTOCOL 8.3).
+// open reports whether the dissenting result v needs more votes (PROTOCOL 8.3). It does while the workers of its kind have neither confirmed nor
+// refuted it. It also does if it is confirmed, but ties with the result that the first panel chose.
 func (j *judge) open(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes
 	return yes <= c && no <= c && no < j.fullPanel()*yes || j.has(build.RuleNeverContradicted) && yes > c && yes == p.judged
 }
 
-// hearKinds checks the second panel, and records the dissenting results that it confirms. Each seat must still be needed
-// after all earlier votes are counted, because the farm never fills more seats at once than a decision needs.
+// hearKinds checks the second panel, and records the dissenting results that it confirms. judged is the first panel's result. Each seat must be
+// needed even with all earlier votes counted, because the farm never fills more seats at once than a decision needs.
 func (j *judge) hearKinds(judged [32]byte) {
 	j.ending.confirmed = map[[32]byte]bool{}
 	if len(j.kinds) == 0 {
@@ -139,7 +139,7 @@ func (j *judge) hearKinds(judged [32]byte) {
 	}
 }
 
-// seatOfKind checks that a seat was needed and went to the next worker of its kind.
+// seatOfKind checks that a seat on the second panel was needed, and went to the next worker of the dissenting kind.
 func (j *judge) seatOfKind(p *poll, a at) {
 	kind := j.kinds[a.Worker]
 	if !slices.ContainsFunc(p.odd, func(v vote) bool { return v.kind == kind && j.open(p, v) }) {
@@ -205,8 +205,8 @@ func (j *judge) kindCosts(a at) escrow.Credits {
 	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * min(j.ending.kindFee, j.panelFee(j.finedFee(a)))
 }
 
-// excused reports whether a member of a challenge's panel is exempt from a fine. It is exempt if no member of its kind got
-// the result that the panel decided on.
+// excused reports whether a dissenting member of a challenge's panel pays no fine. That is so if the member has a kind, and no member of that kind
+// got the panel's result.
 func (j *judge) excused(a at) bool {
 	kind := j.kinds[a.Worker]
 	return j.b.Contest != nil && kind != "" && !slices.ContainsFunc(j.attempts.panel, func(o at) bool {

@@ -7,8 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file checks builds in which some first-round runs hit a limit and all others agree (build.RulesSecured, PROTOCOL 8.1,
-// point 2).
+// This file checks builds in which some first-round runs hit a limit and all others agree (build.RulesSecured, PROTOCOL 8.1, point 2).
 
 // gone reports whether another worker may take an attempt's seat. That is so if the attempt's worker went silent, or if its
 // run hit a resource limit and was discarded ("set aside").
@@ -16,8 +15,8 @@ func (a at) gone() bool {
 	return a.State == build.AttemptSilent || a.State == build.AttemptLimited
 }
 
-// aside splits the first round's attempts, builder first, into those that hit a limit and the others. The result `one` is
-// true if all attempts have revealed their results, and those that hit no limit agree.
+// aside splits the first round's attempts (builder first) into those that hit a limit and the others. one is true if every attempt has revealed its
+// result, and the others are not empty and all agree.
 func aside(holders []at) (limited, others []at, one bool) {
 	one = true
 	for _, a := range holders {
@@ -34,8 +33,8 @@ func aside(holders []at) (limited, others []at, one bool) {
 	return limited, others, one && len(others) > 0
 }
 
-// disputes reports whether the runs that hit a limit lead to a dispute. They do if one of them is a validator's run in a
-// rate pool, because a rate pool never sets such a run aside.
+// disputes reports whether the given runs, which hit a limit, count as a disagreement instead of being replaced. They do if one of them is a
+// validator's run in a rate pool, because a rate pool never replaces such a run.
 func (j *judge) disputes(limited []at) bool {
 	return j.rated() && slices.ContainsFunc(limited, func(a at) bool { return a.Seat != 0 })
 }
@@ -50,8 +49,7 @@ func (j *judge) madeUp() bool {
 	return false
 }
 
-// passes checks that a validator's seat went to another worker only when the rules require it. It returns how many runs were
-// replaced because they hit a limit.
+// passes checks that validators were replaced only as the rules require. It returns how many were replaced because they hit a limit.
 func (j *judge) passes() (passed int) {
 	seats, k := j.attempts.drawnSeats(), int(min(j.b.Terms.Validators, build.MaxSeats))
 	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < k {
@@ -83,9 +81,9 @@ func (j *judge) passes() (passed int) {
 	return passed
 }
 
-// passOn refills the seats whose runs hit a limit with the attempts in `next`, lowest seat first. It adds one seat if the
-// builder's run hit a limit. It stops at the first seat that stayed unfilled, because higher seats cannot be filled then.
-// The result `given` counts the filled seats, and `left` counts the replaced runs.
+// passOn replays one round of replacements. holders has the current attempt of each seat, builder first. Each validator that hit a limit is replaced
+// by an attempt from next, lowest seat first, and one seat is added if the builder hit a limit. Like the farm, passOn stops at the first seat that
+// was not refilled. It returns the new holders, the number of attempts taken from next, and the number of runs replaced.
 func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	if limited, _, one := aside(holders); !one {
 		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a run that hit a limit is replaced only if the runs within the limits all agree", "%d", next[0].Seat)
@@ -119,8 +117,7 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	return holders, given, left
 }
 
-// spared ends the build as judged if only the builder hit a limit, and k + 1 validators agree. It reports whether it ended
-// the build.
+// spared sets the verdict to judged, without a panel, if only the builder hit a limit and k + 1 validators agree. It reports whether it did.
 func (j *judge) spared(parties []at) bool {
 	if !j.has(build.RuleLimitedRunsSetAside) {
 		return false
@@ -151,9 +148,8 @@ func (j *judge) stuck(limited []at) {
 	}
 }
 
-// ranOut reports whether the farm used up the drawn workers while it tried to replace a run that hit a limit. If so, it adds
-// a note to the report, because the record cannot show that the skipped workers were unavailable. The argument `last` is the
-// last validator's index in the permutation.
+// ranOut reports whether the farm used up the drawn workers while it tried to replace a run that hit a limit. If so, it notes in the report that the
+// record cannot show why those workers were skipped. last is the last validator's index in the permutation.
 func (j *judge) ranOut(last int) bool {
 	b := j.b
 	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) ||
@@ -169,8 +165,8 @@ func (j *judge) ranOut(last int) bool {
 	return true
 }
 
-// leftBehind takes a run that hit a limit. It reports whether the farm, after assigning that run, refilled a lower seat
-// whose run had also hit a limit. The builder's seat counts as the highest.
+// leftBehind reports whether the farm began to replace validators that hit a limit, but did not get as far as run, which also hit one. The sign is a
+// lower seat that was refilled after run was assigned. The builder's seat counts as the highest.
 func (j *judge) leftBehind(run at) bool {
 	return slices.ContainsFunc(j.attempts.seats, func(before at) bool {
 		next := slices.IndexFunc(j.attempts.seats, func(a at) bool { return a.Seat == before.Seat && a.index > before.index })

@@ -34,7 +34,8 @@ func (j *judge) opened() (out []at) {
 	return out
 }
 
-// contradicted reports whether another result has at least two machines behind it, and at least as many as the given result.
+// contradicted reports whether some other result has at least two runs, and at least as many as the given result. An opposing run does not count if
+// it hit a limit, or if its worker's recheck differed.
 func (j *judge) contradicted(result [32]byte) bool {
 	with, against := 0, map[[32]byte]int{}
 	for _, a := range j.opened() {
@@ -52,9 +53,9 @@ func (j *judge) contradicted(result [32]byte) bool {
 	return false
 }
 
-// uncontradicted replaces a contradicted result (see j.contradicted) with the most common result. If that result is
-// contradicted too, and some worker's recheck differs from its first run, the verdict becomes non-deterministic. If no
-// replacement is allowed, the build ends as unverified.
+// uncontradicted keeps a contradicted result (see j.contradicted) from being delivered. The most common result is delivered instead. If that one is
+// contradicted too, it is delivered only if some worker's recheck differed, and the verdict becomes non-deterministic. Otherwise the build ends as
+// unverified. So does a judged build, whose result is never replaced.
 func (j *judge) uncontradicted() {
 	e := &j.ending
 	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {
@@ -81,7 +82,7 @@ func (j *judge) uncontradicted() {
 	e.verdict, e.delivers, e.result = build.Unverified, false, [32]byte{}
 }
 
-// byMajority reports whether a simple majority may decide the build when there is no panel of three.
+// byMajority reports whether a simple majority may decide the build if fewer than three panel members vote. Only private pools allow it.
 func (j *judge) byMajority() bool {
 	return j.has(build.RuleMajorityDecides) && j.house && j.b.Contest == nil
 }
@@ -107,7 +108,7 @@ func (j *judge) majority(runs []at) (result [32]byte, ok bool) {
 	return result, false
 }
 
-// tied reports whether the first round has no majority, so that a panel of one or two must break the tie.
+// tied reports whether a majority may decide the build, but the first round has none. A panel of one or two may then break the tie.
 func (j *judge) tied() bool {
 	if !j.byMajority() {
 		return false

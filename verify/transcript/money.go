@@ -52,7 +52,8 @@ func (j *judge) intoEscrow() []movement {
 	return []movement{{"escrow", j.b.Requester, j.escrow, t.Budget + t.Priority, 0}}
 }
 
-// split returns the transfers between the deposit into escrow and the settlement, and the transfers of the settlement.
+// split cuts Build.Transfers into three parts, and returns the last two: the early transfers (fines), and the settlement. first is the number of
+// deposits into escrow at the start of the list, and last is the number of settlement transfers at its end.
 func (j *judge) split(first, last int) (early, settlement []build.Transfer) {
 	all := j.b.Transfers
 	first = min(first, len(all))
@@ -90,8 +91,7 @@ func describe(m movement) string {
 	return fmt.Sprintf("%s of %v from %s to %s", m.purpose, m.amount, show(m.from)[:16], show(m.to)[:16])
 }
 
-// fee returns the fee for an attempt. If the environment is varied, validators and panel members build twice and earn
-// double.
+// fee returns the fee for an attempt. If the environment is varied, validators and panel members build twice and earn double.
 func (j *judge) fee(a at) escrow.Credits {
 	fee := j.runFee(a)
 	if j.b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
@@ -124,7 +124,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	if w := j.attempts.winner; w != nil && w.LackedBytes {
 		loses[w.Worker] = true
 	}
-	ends := j.ending.judged && !j.ending.atLimit // if true, workers that hit a limit get no fee
+	ends := j.ending.judged && !j.ending.atLimit // the verdict says that the command can end within its limits: a run that hit one earns no fee
 	for _, kind := range []struct {
 		purpose  string
 		attempts []at
@@ -158,9 +158,9 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	return dues, earners
 }
 
-// settlement returns the transfers at the end of the build, in order. Slashes pay fees first, and their remainder goes to
-// the treasury. Escrow pays the remaining fees, the builder's price and the charge for priority. A negative price is paid by
-// the builder. Any money left in escrow returns to the requester.
+// settlement returns the transfers at the end of the build, in order. Slashes and fines pay fees first, and their remainder goes to the treasury.
+// Escrow pays the remaining fees, the builder's price and the charge for priority. If the price is negative, the builder pays the requester. Any
+// money left in escrow returns to the requester.
 func (j *judge) settlement(price escrow.Credits) []movement {
 	b := j.b
 	var out []movement
@@ -271,8 +271,8 @@ func (j *judge) debt(price escrow.Credits) escrow.Credits {
 // earned returns the builder's pay for a correct result.
 func (j *judge) earned(w at) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
 
-// fullPrice returns the build's value minus the reference score, limited to plus or minus the reserve price. Without an
-// auction, it returns the price that the lane has set.
+// fullPrice returns the builder's price before j.guardedPrice adjusts it. After an auction, that is the build's value minus the reference score, kept
+// within plus or minus the reserve price. Without an auction, it is the price that the lane has set.
 func (j *judge) fullPrice(w at) escrow.Credits {
 	b := j.b
 	if price := j.lotteryPrice(); price > 0 {
@@ -295,8 +295,7 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 	return max(-r, min(r, price))
 }
 
-// offered returns the build's value at the finish time that is used to rank the bid. It also reports whether the bid
-// promises that time.
+// offered returns the build's value at the finish time by which the bid is ranked, and whether the bidder promised that time.
 func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	switch {
 	case !j.has(build.RuleSpeedPromised):

@@ -28,7 +28,7 @@ func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 	return slices.Concat(drawn, b.Names[len(drawn):])
 }
 
-// lackedWorkers reports whether the build was allowed to end before its deadline, because the pool had too few workers.
+// lackedWorkers reports whether the build expired for lack of workers. Such a build may expire before its deadline.
 func (j *judge) lackedWorkers() bool {
 	if !j.has(build.RuleBuildsAwaitWorkers) || j.b.Reason != build.ReasonNoWorkers || len(j.b.Attempts) > 0 {
 		return false

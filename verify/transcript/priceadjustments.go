@@ -15,8 +15,8 @@ func (j *judge) owesForfeit(bid *build.Bid) bool {
 	return j.priced(build.RuleBidHoldsNothing) && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
 }
 
-// ceiling checks the price ceiling, which caps bids when few workers are free. An auction may have one only if it opened
-// soon enough after the submission. The winner's bid must not exceed it.
+// ceiling checks Build.Ceiling, the cap on bids that applies when few workers are free. Only an auction that opened soon after the submission may
+// have a ceiling. The winning bid must not exceed it.
 func (j *judge) ceiling() {
 	b := j.b
 	_, auctioned := j.proofs[build.PurposeAuctioneer]
@@ -33,8 +33,7 @@ func (j *judge) ceiling() {
 	}
 }
 
-// keptBack checks Build.KeptBack, which says that the builder did not deliver. Only a build that the sampling skipped may
-// have it set.
+// keptBack checks Build.KeptBack, which says that the builder did not deliver. It may be set only if the sampling draw skipped the build.
 func (j *judge) keptBack() {
 	w := j.attempts.winner
 	if !j.b.KeptBack {
@@ -50,7 +49,7 @@ func (j *judge) keptBack() {
 	j.notChecked("that the builder missed its upload deadline, which caused validators to be drawn")
 }
 
-// validatorsFees returns the fees of all k validators. In a rate pool, it uses the builder's run time.
+// validatorsFees returns the total fee of all k validators. In a rate pool, each fee is computed for the run time that the builder is paid for.
 func (j *judge) validatorsFees() escrow.Credits {
 	fee := j.runFee(*j.attempts.winner)
 	if j.b.Terms.Vary != 0 {
@@ -71,8 +70,8 @@ func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 	return price
 }
 
-// sparedFees returns the validators' fees times the sampling rate, rounded down. A build owes this amount if it was
-// cancelled after its award.
+// sparedFees returns what a build that was cancelled after its award owes for the validators that never ran: their fees times the sampling rate,
+// rounded down.
 func (j *judge) sparedFees() escrow.Credits {
 	if !j.priced(build.RuleCancelPaysValidators) || !j.stopped() {
 		return 0
@@ -82,8 +81,8 @@ func (j *judge) sparedFees() escrow.Credits {
 	return escrow.Credits(fees.Int64())
 }
 
-// shareDispute splits the fees for the rechecks and a full panel equally among the fined workers, and raises lower fines to
-// that share. Workers without a locked stake are counted too, and owe their share as a debt.
+// shareDispute divides the cost of the rechecks and a full panel equally among the workers in losses, and raises each fine to at least that share. A
+// worker without locked stake counts in the division too, and owes its share as a debt.
 func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return

@@ -17,8 +17,7 @@ import (
 // rated reports whether the pool pays by rate and time.
 func (j *judge) rated() bool { return j.t.Pool.Lane == build.LaneRate }
 
-// ownParams checks the pool's settings and the declared size. It then replaces the parameters in j.t with those that apply
-// to this build.
+// ownParams checks the pool's settings and the declared size. It then points j.t at a copy whose Params are those that apply to this build.
 func (j *judge) ownParams() {
 	t := *j.t
 	s, p := &t.Pool.Settings, &t.Params
@@ -68,7 +67,7 @@ func (j *judge) rateRules() {
 	j.between("Pool.Rate.CoreBytes", int64(r.CoreBytes), 1<<24, 1<<44)
 }
 
-// limit returns the time after which a run is stopped.
+// limit returns a run's time limit in milliseconds. In a rate pool, the declared time can lower it below the timeout.
 func (j *judge) limit() int64 {
 	t, r := &j.b.Terms, &j.t.Pool.Rate
 	if !j.rated() {
@@ -97,8 +96,8 @@ func (j *judge) mostFee() escrow.Credits {
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.limit())
 }
 
-// paidTime returns the run time for which an attempt is paid: the lower median of the declared time and the times that other
-// workers reported.
+// paidTime returns the run time for which an attempt is paid: the lower median of the declared time and the times that other workers reported. For a
+// cancelled build, it is the time from the run's start to the cancellation, up to the time limit.
 func (j *judge) paidTime(a at) int64 {
 	b := j.b
 	if j.stopped() {
@@ -110,8 +109,8 @@ func (j *judge) paidTime(a at) int64 {
 	return lowerMedian(append(j.othersTimes(a), b.Terms.Size.Millis))
 }
 
-// othersTimes returns the run times that other workers reported in the first round and on panels. Each time is capped at the
-// run's limit. It is also capped at the assignment's duration in farm time plus 2 s, multiplied by the number of rows.
+// othersTimes returns the run times that all workers but a's reported in the first round and on panels. Each time has two caps: the run's time limit,
+// and (farm time from assignment to commitment + 2 s) × the number of rows.
 func (j *judge) othersTimes(a at) (times []int64) {
 	for _, o := range slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if reported := int64(o.Opening.Work.Millis); o.opened() && o.Worker != a.Worker && reported > 0 {
@@ -137,7 +136,7 @@ func (j *judge) runFee(a at) escrow.Credits {
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.paidTime(a))
 }
 
-// limitFines adds fines for runs that hit a limit although the build's result did not. It applies only to rate pools.
+// limitFines adds to losses the runs that hit a limit although the command can end within its limits. It applies only to rate pools.
 func (j *judge) limitFines(losses map[int]escrow.Credits) {
 	if !j.rated() {
 		return
@@ -166,7 +165,7 @@ func (j *judge) unpaidRecheck(a at) bool {
 		slices.ContainsFunc(j.firstParties(), func(p at) bool { return p.Worker == a.Worker && !p.limited() })
 }
 
-// rateAward checks that a rate pool's builder and the rate that it is paid follow from the lowest asks in the record.
+// rateAward checks the award in a rate pool: the builder and its rate must follow from the lowest asks, which Build.Bids records.
 func (j *judge) rateAward() {
 	b, w := j.b, j.attempts.winner
 	expect(j, "Build.Allotted", [32]byte{}, b.Allotted)
@@ -233,8 +232,8 @@ func (j *judge) noAuctioneer() {
 	expect(j, "Build.Reference", 0, b.Reference)
 }
 
-// leadingAsks checks that the asks come from eligible workers of different operators. They must be sorted by rate, then by
-// H("tie" ‖ σ ‖ operator).
+// leadingAsks checks the lowest asks, which Build.Bids records. They must come from eligible workers of different operators, and be sorted by rate,
+// then by H("tie" ‖ Build.Sigma ‖ operator).
 func (j *judge) leadingAsks() {
 	b := j.b
 	expect(j, "Build.Earner", [32]byte{}, b.Earner)

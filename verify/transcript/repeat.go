@@ -9,8 +9,7 @@ import (
 
 // This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1).
 
-// same reports whether two results of the first round agree. Results that hit a limit agree,
-// whichever limit it was.
+// same reports whether two first-round results agree. Two runs that hit a limit agree, even if the limits were different ones.
 func (j *judge) same(a, b at) bool {
 	if !a.opened() || !b.opened() {
 		return false
@@ -18,8 +17,7 @@ func (j *judge) same(a, b at) bool {
 	return a.result() == b.result() || j.has(build.RuleLimitsDoNotVote) && a.limited() && b.limited()
 }
 
-// differs reports whether a party's second result differs from its first. A result that hit a
-// limit does not count.
+// differs reports whether a worker's recheck (second) has another result than its first run. It is false if either run hit a limit.
 func (j *judge) differs(first, second at) bool {
 	if !first.opened() || !second.opened() || first.result() == second.result() {
 		return false
@@ -67,7 +65,7 @@ func (j *judge) decideRepeat(parties []at) {
 				known = known || a.result() == result
 			}
 		}
-		if !known && ended != 1 { // the panel may choose a new result only if exactly one first-round run gave a result within the limits
+		if !known && ended != 1 { // a result that is new on the panel can win only if exactly one first-round run ended within the limits
 			j.withoutJudgement(build.NonDeterministic)
 			return
 		}
@@ -176,8 +174,8 @@ func (j *judge) losses() map[int]escrow.Credits {
 	return out
 }
 
-// deterrent returns twice the profit that a forger could expect at this builder's pay, using the same probabilities as the
-// stake. The result `added` is the part of that amount that is due to the value at risk.
+// deterrent returns the fine that makes forging unprofitable: twice the profit that a forger could expect at this builder's pay. It uses the same
+// probabilities as the stake. added is the part of the fine that the value at risk causes.
 func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())
@@ -193,8 +191,7 @@ func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 	return all, all - plain
 }
 
-// wages returns the winner's pay. If other workers confirmed the result, the winner gets its price even if nobody could
-// store the result.
+// wages returns the winner's pay. If other workers confirmed its result, the winner is paid even if every upload failed.
 func (j *judge) wages(w at) escrow.Credits {
 	confirmed := j.ending.judged || j.ending.agreed
 	right := w.result() == j.ending.result || w.limited() && j.ending.atLimit

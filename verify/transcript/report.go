@@ -33,8 +33,8 @@ type Report struct {
 	// Signatures are the coordinators' group signatures. Judge has verified them, unless Trust.Defer is set. In that case
 	// the caller must verify them.
 	Signatures []Signature
-	// Proven lists the facts that were recomputed; it means nothing if there are violations. NotProven lists facts that need
-	// more data from the reader. NotChecked lists facts that only a replay of the log can show.
+	// Proven lists the facts that were recomputed; it means nothing if there are violations. NotProven lists facts that the transcript and the given
+	// Trust do not establish. NotChecked lists facts that only a replay of the log can show.
 	Proven, NotProven, NotChecked []string
 }
 
@@ -58,7 +58,7 @@ func (j *judge) notChecked(format string, args ...any) {
 	j.report.NotChecked = append(j.report.NotChecked, fmt.Sprintf(format, args...))
 }
 
-// expect reports a field if it does not have the required value.
+// expect reports a violation in field unless got equals want. It returns whether they are equal.
 func expect[T comparable](j *judge, field string, want, got T) bool {
 	if want == got {
 		return true

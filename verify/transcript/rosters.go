@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// roster checks that the transcript's coordinators match one of the cluster's rosters. If a roster change names the
-// transcript's group key, the coordinators must match the roster that held this key.
+// roster checks that the transcript's coordinators match one of the cluster's rosters. If the roster changes show which roster had the transcript's
+// group key, only that roster is accepted.
 func (j *judge) roster(f *Founding) {
 	first, last := 0, len(f.Rosters)
 	for i := range f.Rosters {

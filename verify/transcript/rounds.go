@@ -15,8 +15,8 @@ type ending struct {
 	delivers bool
 	result   [32]byte
 	slashed  map[int]bool // the indices of the slashed attempts
-	// The field `agreed` is true if all first-round results are equal. `judged` is true if a panel chose the result that is
-	// stored in `found`. `atLimit` is true if the panel decided that the command hits a limit.
+	// agreed is true if all first-round results are equal. judged is true if a panel, or k + 1 validators, chose a result; found holds it. atLimit is
+	// true if the panel decided that the command hits a limit.
 	agreed, judged, atLimit bool
 	found                   [32]byte
 	passed                  int            // number of validator runs that were replaced because they hit a limit
@@ -24,8 +24,7 @@ type ending struct {
 	// confirmed holds the dissenting results that workers of one kind confirmed. It is nil if no panel judged a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
-	// ranOut is true if the farm used up the drawn workers while it tried to replace a run that hit a limit. No worker is
-	// then left for a panel.
+	// ranOut is true if replacing a run that hit a limit used up the drawn workers, so that none is left for a panel.
 	ranOut bool
 	// displaced is true if the builder's result would have been delivered, but other machines contradict it.
 	displaced bool
@@ -83,8 +82,8 @@ func (j *judge) deliver(verdict build.State, result [32]byte) {
 	j.ending.verdict, j.ending.delivers, j.ending.result, j.ending.found = verdict, true, result, result
 }
 
-// deliverBuilders sets a verdict under which no result counts as verified. The builder's result is still delivered, if the
-// builder revealed one and was not slashed.
+// deliverBuilders sets the verdict, and delivers the builder's result without counting it as verified. It delivers nothing if the builder revealed no
+// result or was slashed.
 func (j *judge) deliverBuilders(verdict build.State) {
 	j.ending.verdict = verdict
 	if w := j.attempts.winner; w.opened() && !j.ending.slashed[w.index] {
@@ -214,8 +213,8 @@ func (j *judge) inOrder(a at, last int) int {
 	return here
 }
 
-// nextName checks Build.NextName, the first unused index of the permutation. If a seat could not be filled, the whole
-// permutation is used.
+// nextName checks Build.NextName, the first unused index of the permutation. last is the last validator's index. exhausted says that a seat could not
+// be filled, so the farm went through the whole permutation.
 func (j *judge) nextName(last int, exhausted bool) {
 	if len(j.attempts.panel) > 0 || j.b.Panelled {
 		return // j.seatPanel checks Build.NextName in this case
@@ -227,7 +226,7 @@ func (j *judge) nextName(last int, exhausted bool) {
 	expect(j, "Build.NextName", want, j.b.NextName)
 }
 
-// firstParties returns builder and validators in the order of their seats.
+// firstParties returns the first round's attempts in seat order, builder first. It omits validators that were silent or set aside.
 func (j *judge) firstParties() []at {
 	out := []at{*j.attempts.winner}
 	for seat := uint32(1); seat <= j.b.Terms.Validators+1; seat++ { // seat k + 1 is the extra seat for a builder that hit a limit
@@ -270,7 +269,7 @@ func (j *judge) firstRound() {
 	j.panel(parties)
 }
 
-// recheck reports whether every party's second result differs from its first.
+// recheck checks that each first-round worker that revealed a result ran the build again. It reports whether every worker's result changed.
 func (j *judge) recheck(parties []at) bool {
 	again := j.attempts.rechecks
 	changed, n := true, 0
@@ -339,8 +338,8 @@ func panelSize(k uint32, left int) int {
 	return size
 }
 
-// seatPanel checks that the panel's workers come after the index `used` in the permutation. It returns the number of seats
-// that may vote. A panel of fewer than three votes only to break a tie. A larger panel of even size loses its last seat.
+// seatPanel checks that the panel's workers come after the index used in the permutation. It returns the number of seats that may vote. A panel of
+// one or two may vote only to break a tie. In a larger panel of even size, the last seat has no vote.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {

@@ -20,15 +20,14 @@ func (j *judge) leftOut() {
 	}
 }
 
-// rowsBelied reports whether two runs with this result claim different row digests.
+// rowsBelied reports whether two runs that share the given result claim different row digests. At least one claim is then false.
 func (j *judge) rowsBelied(result [32]byte) bool {
 	with := slices.DeleteFunc(j.opened(), func(a at) bool { return a.result() != result })
 	return slices.ContainsFunc(with, func(a at) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// skimps reports whether the validators contradict the builder on some row. That needs results from at least max(k, 2)
-// validators. All of them must claim one digest for the row that differs from the builder's, and keep it in their rechecks.
-// No other machine may claim the builder's digest.
+// skimps reports whether the validators unanimously contradict the builder on some row of a shift. At least max(k, 2) validators must have a result,
+// and all must claim the same digest for that row, also in their rechecks. No other run may claim the builder's digest.
 func (j *judge) skimps(builder at) bool {
 	validators := slices.DeleteFunc(slices.Clone(j.firstParties()), func(a at) bool { return a.index == builder.index || !a.opened() || a.limited() })
 	if len(validators) < 2 || len(validators) < int(j.b.Terms.Validators) {

@@ -9,8 +9,8 @@ import (
 
 // This file checks build.RuleSaltedOutputs, by which workers prove that they had the output bytes.
 
-// salted checks which attempts are marked as LackedBytes. The mark is allowed only in a pool with prices, on an attempt that
-// opened the delivered, non-empty result. It is never allowed on a recheck or on the uploader.
+// salted checks Attempt.LackedBytes, which marks a worker that could not prove that it had the outputs. The mark is allowed only in a pool with
+// prices, on an attempt that opened the delivered, non-empty result. It is never allowed on a recheck or on the uploader.
 func (j *judge) salted() {
 	b, checked := j.b, false
 	for i := range b.Attempts {

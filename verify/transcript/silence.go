@@ -10,7 +10,7 @@ import (
 // tries is the maximum number of assignments that one build gives to a worker that stays silent (PROTOCOL 7.12).
 const tries = 3
 
-// mayRetry reports whether a worker may be tried again after the first n attempts of the build.
+// mayRetry reports whether the farm may assign the build to a worker, given the worker's conduct in Build.Attempts[:n].
 func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	had := 0
 	for _, a := range j.b.Attempts[:n] {
@@ -43,7 +43,7 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	}
 }
 
-// addedNames appends the record's extra workers to the drawn permutation, and checks the seat of each.
+// addedNames returns the drawn permutation plus the workers that Build.Names lists after it. It checks the seat of each added worker.
 func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	added, seats := len(j.b.Names)-len(drawn), j.attempts.seats
 	if !j.has(build.RuleSilentTriedAgain) {

@@ -10,7 +10,7 @@ import (
 // This file checks the draws of builds for which some workers lack the stake (PROTOCOL 7.1 and 7.6). The other rules of
 // build.RulesSecured are in limited.go and supplements.go.
 
-// colluders returns how many independent parties are assumed to collude, out of `others` parties.
+// colluders returns how many of the given number of independent parties are assumed to collude: the share Params.GammaPPM, rounded up.
 func (j *judge) colluders(others int) int {
 	return int(min(uint64(others), (uint64(j.t.Params.GammaPPM)*uint64(others)+ppm-1)/ppm))
 }
@@ -31,7 +31,7 @@ func (j *judge) present() {
 	}
 }
 
-// unstaked checks the list of seats without a stake.
+// unstaked checks Build.Unstaked, the attempts whose workers were seated while other builds had locked their stake.
 func (j *judge) unstaked() {
 	last := int64(-1)
 	for i, n := range j.b.Unstaked {

@@ -30,7 +30,7 @@ func (j *judge) leftUpload(a at) bool {
 	return here >= 0 && slices.ContainsFunc(holders[here+1:], func(h at) bool { return h.UploadTried })
 }
 
-// forfeited returns the fee that a validator lost although it ran the build. The requester pays that fee to the treasury.
+// forfeited returns the fee of a validator that ran the build but is not paid. The requester pays that fee to the treasury instead.
 func (j *judge) forfeited(a at) escrow.Credits {
 	if j.has(build.RuleRequesterAlwaysPays) && (a.opened() || a.State == build.AttemptMismatched) {
 		return j.fee(a)
@@ -73,12 +73,11 @@ func (j *judge) carriage() escrow.Credits {
 	return min(b.Stake, j.t.Params.UploadFee)
 }
 
-// term is the run time that one fee pays for, in milliseconds. A longer run earns one fee for each such period that it
-// begins.
+// term is the run time that one fee pays for, in milliseconds. A longer run earns one fee for each term that it begins.
 const term = 600_000
 
-// supplements returns the extra pay for long builds and for locked stake. The total is capped at the unspent budget, `left`.
-// The argument `earners` lists the attempts that earn a fee.
+// supplements returns the extra pay for long runs and for locked stake. It goes to the builder and to earners, the attempts that earn a fee. The
+// total is capped at left, the unspent budget.
 func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	w := j.attempts.winner
 	if !j.has(build.RuleSupplements) || j.house || w == nil {

@@ -120,8 +120,7 @@ func (j *judge) terms() {
 	}
 }
 
-// rebuilds returns how many validators' fees the budget must cover: 4k + 2, or 7k + 3 if the
-// environment is varied.
+// rebuilds returns how many validator fees the budget must cover for k validators: 4k + 2, or 7k + 3 if the environment is varied.
 func (j *judge) rebuilds() int64 {
 	k := int64(j.b.Terms.Validators)
 	if j.b.Terms.Vary != 0 {
@@ -190,7 +189,7 @@ func cleanPath(p string) bool {
 	return p != "" && utf8.ValidString(p) && !strings.ContainsRune(p, 0) && !path.IsAbs(p) && path.Clean(p) == p && p != "." && p != ".." && !strings.HasPrefix(p, "../")
 }
 
-// field checks the list of eligible workers, the number of their independent parties, and the stake.
+// field checks the field of candidates: the eligible workers, their number of independent parties, and the stake. It fills j.eligible.
 func (j *judge) field() {
 	b := j.b
 	j.eligible = map[[32]byte]string{}
@@ -224,7 +223,7 @@ func (j *judge) field() {
 	expect(j, "Build.Domains", uint32(n), b.Domains)
 	j.present()
 	switch {
-	case b.Contest != nil: // a challenge has the stake of the old build
+	case b.Contest != nil: // a challenge inherits the challenged build's stake, which j.challenged checks
 	case n == 0:
 		expect(j, "Build.Stake", 0, b.Stake)
 	default:
@@ -278,8 +277,8 @@ func (j *judge) stake(n int) {
 	expect(j, "Build.Stake", whole(s), j.b.Stake)
 }
 
-// stakeAmong checks the chance of collusion in a class of n independent parties, and returns the stake S₀ that the class
-// needs.
+// stakeAmong returns the stake that a class of n independent parties needs with k validators (S₀ in PROTOCOL 7.1). It also checks that the chance of
+// drawing only colluders is at most Params.PMaxPPM.
 func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	t := &j.b.Terms
 	others := n - 1
@@ -296,14 +295,16 @@ func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	return s, ok
 }
 
-// stakeOf returns the stake S = max(R, ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉), computed in exact
-// fractions. There are n independent parties, of which c collude. First k validators are drawn, then a panel.
+// stakeOf returns the stake S₀ = max(R, D) of PROTOCOL 7.1, where R is the reserve price and lossOf computes D. The validators are drawn from n
+// independent parties, of which c collude. stakeOf returns false if no stake makes forging unprofitable.
 func stakeOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	least, ok := lossOf(n, c, k, reserve, risk, sample)
 	return max(reserve, least), ok
 }
 
-// lossOf returns the term ⌈…⌉ of stakeOf's formula, with the builder's pay R = reserve.
+// lossOf returns the loss D at which a forger expects to lose twice what it gains. It computes in exact fractions: D = ⌈2·(G·(1 − s + s·(P_all +
+// P_flip)) + s·R·P_split) / (s·P_slash)⌉. R is reserve, G is R + risk, and s is the sampling rate. P_all is the chance that all k validators collude.
+// P_flip, P_slash and P_split are the chances that the panel convicts the honest workers, convicts the forger, or splits.
 func lossOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	if reserve+risk == 0 {
 		return 0, true

@@ -56,8 +56,8 @@ func (j *judge) decide(parties []at) {
 	j.deliverBuilders(build.EnvironmentDependent)
 }
 
-// slash marks as slashed every attempt whose result differs from the decided one, unless the attempt hit a limit. Under
-// RuleGuiltNeedsRepeat, the function slashes nobody and only records the decision.
+// slash slashes every attempt in list whose result differs from decided, unless the attempt hit a limit. Under RuleGuiltNeedsRepeat it slashes
+// nobody, and only stores the decided result in j.ending.
 func (j *judge) slash(list []at, decided [32]byte) {
 	if j.has(build.RuleGuiltNeedsRepeat) { // a slash needs a repeated wrong result, and a challenge's panel builds only once
 		j.ending.judged, j.ending.found = true, decided
@@ -115,7 +115,7 @@ func (j *judge) unbuilt() {
 	}
 }
 
-// quiet is the number of auctions without a bid after which a build ends.
+// quiet is how many auctions without a bid it takes to end a build.
 const quiet = 4
 
 // unbuiltEnds returns the verdicts that the record allows for a build that nobody built.
@@ -204,9 +204,8 @@ func (j *judge) settled() {
 	j.delivered()
 }
 
-// holders returns the attempts with the delivered result, in the order in which they are asked to upload: builder,
-// validators, panel. The first attempt moves to the end if the next two printed the same text and it printed another
-// (PROTOCOL 7.10).
+// holders returns the attempts with the delivered result, in the order in which they are asked to upload: builder, validators, panel. The first
+// holder is asked last if its stdout and stderr differ from those on which the next two agree (PROTOCOL 7.10).
 func (j *judge) holders() []at {
 	var out []at
 	add := func(a at) {
@@ -231,7 +230,7 @@ func (j *judge) holders() []at {
 	return out
 }
 
-// asked checks that workers were asked to upload in the order of j.holders, with none skipped and no others asked.
+// asked checks that the workers asked to upload are exactly the first few of j.holders. It returns the holders, and how many were asked.
 func (j *judge) asked() (holders []at, tried int) {
 	holders = j.holders()
 	asked := map[int]bool{}
