@@ -22,27 +22,27 @@ import (
 	"gavel/sandbox"
 )
 
-// assignment is one build that this worker is asked to run, decoded and checked.
-// A validator cannot tell whether it was drawn for the first check or for a panel.
+// assignment is the farm's request that this worker run one build, decoded and checked. It does not tell a validator whether it was drawn for the
+// first round or for a panel.
 type assignment struct {
 	id, build     build.ID
 	action        cas.Digest
 	platform      string
 	profile       build.Profile
 	builder       bool
-	again         bool
+	again         bool // this is a recheck: the worker must repeat its earlier run of the build
 	rules         build.Rules
 	runs          uint32 // the maximum number of runs in a recheck
 	vary          build.Dimensions
-	started       bool
+	started       bool // the farm has already recorded the command's start
 	logKey        build.ID
-	logBytes      int64     // how much of the command's output the farm keeps; 0 for the default
+	logBytes      int64     // how many bytes of the command's log the farm keeps; 0 for the default
 	sealTo        *build.ID // the key that encrypts stdout and stderr; nil in a private pool
 	timeoutMillis int64
 	leftMillis    int64 // time from when the worker received the assignment until it expires
 	account       string
 	isolated      bool   // the result must not be offered for another build
-	roster        uint64 // the number of the coordinators' roster when the build began
+	roster        uint64 // the version of the coordinators' roster when the build began
 	early         bool   // deliver the result right after the commitment
 	answered      bool   // this worker has already run the shift's rows, to give Bazel provisional (direct) answers
 	salts         bool   // the revealed result must include a salted digest of the outputs
@@ -50,10 +50,9 @@ type assignment struct {
 	allowance     allowance
 	warm          warmDirs
 	bidMillis     int64 // the build's declared run time; set only if this worker won the auction
-	// The context `due` is cancelled when the farm wants a deferred assignment to run now, instead of waiting until the
-	// worker is idle. The field is nil if the assignment is not deferred.
+	// due is nil unless the assignment is deferred, which lets it wait for idle time. due is cancelled when the farm wants it to run now.
 	due context.Context
-	// start tells the farm once, in the background, that the command is starting. workshop.serve sets it.
+	// start tells the farm, in the background, that the command is starting. Only the first call has an effect. workshop.serve sets it.
 	start func()
 }
 
@@ -95,8 +94,7 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	return l, l.action.Validate()
 }
 
-// workshop carries out assignments: it waits for a slot, builds, keeps the result and
-// commits to it.
+// workshop carries out assignments: it waits for a slot, runs the build, stores the result and commits to it.
 type workshop struct {
 	id, farm   build.ID
 	cluster    Farm
@@ -153,16 +151,15 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	if err = w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
 		return w.abandon(ctx, l, err)
 	}
-	// Deliver also if w.commit failed because the assignment was withdrawn. The farm withdraws an assignment once it has the
-	// commitment, and that may cancel ctx before the farm's reply arrives.
+	// A commit that failed with errNotAsked may have succeeded, so deliver then too. The farm withdraws an assignment as soon as it has the
+	// commitment, and the withdrawal may cancel ctx before the reply arrives.
 	if l.early && (err == nil || errors.Is(context.Cause(ctx), errNotAsked)) {
 		w.deliverEarly(ctx, l, &r)
 	}
 	return err
 }
 
-// fulfil produces the result to commit to. It runs the build, unless this worker won the auction by offering a
-// result that it already had.
+// fulfil fills r with the result to commit to. It runs the build, unless this worker won the auction with a result that it already had.
 func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
 	if err := w.stoppedFor(l); err != nil {
 		return err
@@ -179,9 +176,8 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 	return w.produce(ctx, l, r)
 }
 
-// produce runs the build in a slot, in an extra slot or in idle time. It saves the data for the
-// commitment in r and in the state database. An error that wraps errUnfit means that another worker
-// should try.
+// produce runs the build in idle time, in an extra slot or in a regular slot. It saves the data for the commitment in r and in the state database. An
+// error that wraps errUnfit means that another worker should try.
 func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
@@ -220,7 +216,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	}
 	w.noteOverrun(l, p)
 	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
-		return nil // the duration is no basis for estimates: the job may have run repeatedly, began outside a regular slot, or was a shift
+		return nil // do not learn from this duration: the job may have run several times, began outside a regular slot, or was a shift
 	}
 	if err := w.estimates.learn(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
 		w.log.Warn("the build's duration could not be saved", "why", err)
@@ -228,7 +224,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	return nil
 }
 
-// inSlot builds in a slot and sends the log to the farm.
+// inSlot runs the job in a regular slot. If this is the builder's first run, it also streams the command's log to the farm.
 func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	end := func(context.Context, bool) {}
 	if l.builder && !l.again {
@@ -301,9 +297,8 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 	}
 }
 
-// openLog opens the assignment's log. If the farm or this machine has an earlier part of the log, new text is appended to
-// that part. After the last write, the caller must call the returned function `end`, and tell it whether the build has a
-// result. That call does not block: the rest of the log is sent in the background.
+// openLog opens the assignment's log, and appends to any earlier part that the farm or this machine has. After the last write, the caller must call
+// end, with built true if the build has a result. end does not block: the rest of the log is sent in the background.
 func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
@@ -359,8 +354,8 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	return w.kept.keep(j.Lease, p.parcel(j), r)
 }
 
-// commit sends the commitment until the farm accepts or refuses it, without waiting for the reply to the Start command. If
-// Start has not arrived or was lost in a crash, the farm refuses the commitment. Both are then sent again, in order.
+// commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command, so the farm may refuse the
+// commitment because Start is late or was lost in a crash. In that case commit sends Start and then the commitment again.
 func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
 	err := w.classes.asClass(ctx, r.Class, func() error {
@@ -380,8 +375,7 @@ func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) e
 	return nil
 }
 
-// abandon returns the assignment to the farm, so that the farm need not wait for the assignment to
-// expire.
+// abandon gives the assignment back, so that the farm need not wait for it to expire.
 func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
@@ -392,7 +386,7 @@ func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l
 	return w.passRefusal(w.send(ctx, kind, m, l), kind, l)
 }
 
-// passRefusal logs a refusal and returns nil, because the worker cannot act on it. Any other error is returned.
+// passRefusal logs err and returns nil if err is a refusal by the farm, which the worker cannot act on. It returns any other err.
 func (w *workshop) passRefusal(err error, kind build.Type, l assignment) error {
 	if !refused(err) {
 		return err

@@ -14,9 +14,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// bidder places sealed bids and opens them. It writes a bid to the state database before it sends
-// the commitment, and never changes the record afterwards. The worker would be fined if it
-// sent two commitments to one auction, or could not open its commitment.
+// bidder places sealed bids and opens them. It saves each bid in the state database before it sends the commitment, and never changes a saved bid.
+// The worker would be fined if it sent two commitments to one auction, or could not open its commitment.
 type bidder struct {
 	id        build.ID
 	farm      build.ID // the cluster's id
@@ -33,7 +32,7 @@ type bidder struct {
 	offered   func() []string // returns the offered platforms
 	class     func() string   // returns the worker's current class
 	log       *slog.Logger
-	unasked   sync.Map // the rate pools that give this worker no work, and for which the reason has been logged
+	unasked   sync.Map // names of the rate pools seen so far; the warning "gets no work" is logged only when a pool is first seen
 }
 
 // call is a call for bids: one open auction, decoded and checked.
@@ -142,9 +141,9 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	return "", nil
 }
 
-// priceAndTime returns the price of a bid, and the time that the worker expects to need from winning to
-// committing. That time may be estimated from earlier builds. The price never depends on such an estimate,
-// because this build may take far longer than the earlier ones.
+// priceAndTime returns a bid's price, and the time that the worker expects to need from winning to committing. sells means that the bid offers a
+// result that the worker already has. The time may be estimated from earlier builds, but the price never uses that estimate, because this build may
+// take far longer.
 func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis int64, err error) {
 	if sells {
 		return *b.finished, finishMillis, nil

@@ -18,17 +18,16 @@ import (
 	"gavel/worker/internal/warm"
 )
 
-// errUnfit is wrapped by errors that a retry on this worker cannot fix. The worker then abandons
-// the assignment.
+// errUnfit is wrapped by errors that a retry on this worker cannot fix. The worker then abandons the assignment.
 var errUnfit = engine.ErrUnfit
 
 // blobs reads the blobs that an assignment lets this worker see, and uploads outputs.
 type blobs interface {
 	// Read returns a small blob after verifying its digest.
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
-	// Tree returns a read-only directory with the tree under root. The directory stays until release is called. The files
-	// have the owner that the sandbox needs, and their times are set to `epoch`, in seconds since 1970. If the sandbox
-	// profile p has only one user, Tree writes the files as an unprivileged worker would.
+	// Tree returns a read-only directory that holds the tree under root, and exists until release is called. The files have the owner that the
+	// sandbox needs, and the time epoch (Unix seconds). If profile p gives the sandbox only one user, Tree writes the files as an unprivileged worker
+	// would.
 	Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
@@ -50,11 +49,11 @@ type Job struct {
 	Account string
 	// Dir is used by this job alone. Outputs go to Dir/outputs.
 	Dir string
-	// Log receives the command's output.
+	// Log receives the text that the command prints.
 	Log      io.Writer
 	logBytes int64 // how many bytes of the log are kept; 0 for the default
-	// Begin tells the farm that the command is starting. Neither Begin nor the function that it returns blocks. The worker
-	// makes sure that this message reaches the farm before the commitment does.
+	// Begin tells the farm, in the background, that the command is starting. The returned function wait does not block either, because the worker
+	// itself makes sure that the farm learns of the start before the commitment.
 	Begin func(ctx context.Context) (wait func() error)
 
 	// Direct is true if the job computes a direct answer, a provisional result for Bazel. The farm has no build for such a
@@ -65,8 +64,7 @@ type Job struct {
 	beside bool      // the job begins in an extra slot, beyond the worker's regular slots
 	idle   *idleTurn // nil unless the job begins in idle time
 	from   blobs     // the source of the job's inputs; nil for the usual source
-	// answered finds the rows of a shift that already have a direct answer, and moves their
-	// outputs into the job's directory. The field may be nil.
+	// answered finds the shift's rows that this worker has already run for direct answers, and moves their outputs into dir. It may be nil.
 	answered  func(rows []*action.Action, dir string) (answeredRows, error)
 	rows      rowSelection // set only for a shift
 	allowance allowance
@@ -93,8 +91,7 @@ type Product struct {
 	Annex *annex.Annex
 	// Started and Finished are the wall-clock times before and after the command.
 	Started, Finished time.Time
-	// Findings are the results of rebuilding in varied environments. Varying is how long
-	// those builds took.
+	// Findings are the results of rebuilding in varied environments. Varying is how long those builds took.
 	Findings build.Findings
 	Varying  time.Duration
 	// Fetching is how long the download of the image took. It does not count towards the build's usual
@@ -102,9 +99,9 @@ type Product struct {
 	Fetching time.Duration
 	// Lost is an upper bound on how long the command was delayed by other builds that ran in extra slots.
 	Lost time.Duration
-	// Salted is the salted digest of the outputs. If an executor leaves it zero, the worker hashes the job's Outputs.
+	// Salted is the salted digest that proves that the worker has the outputs. If an Executor leaves it zero, the worker hashes Job.Outputs.
 	Salted build.ID
-	// Warm says that the command had warm directories.
+	// Warm is true if the command ran with directories that were kept from earlier builds.
 	Warm bool
 
 	ran   time.Duration // the command's run time without sandbox setup; for a shift, the sum over all rows
@@ -129,7 +126,7 @@ type sandboxExecutor struct {
 	memory      *memory
 	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
 	otherBuilds int // how many other builds may run at the same time, including extra slots
-	// inlines is true if small outputs may stay in memory. It is false if another Executor may expect all outputs on disk.
+	// inlines lets small outputs stay in memory. It is false if the worker has a custom Executor, which may expect all outputs on disk.
 	inlines bool
 }
 

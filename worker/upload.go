@@ -56,7 +56,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 			defer heartbeat{diskBound{d.cluster, d.disk}, d.log}.start(ctx, u.build, u.assignment, r.LeaseMillis, true)()
 		}
 	}
-	if over, runs := d.kept.early.Load(u.assignment); runs { // an upload that began before the verdict is still running; wait, so that no large output is sent twice
+	if over, runs := d.kept.early.Load(u.assignment); runs { // wait for an upload that began before the verdict, so that no large output is sent twice
 		select {
 		case <-over.(chan struct{}):
 		case <-ctx.Done():
@@ -85,8 +85,8 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	return nil
 }
 
-// deliver sends a result in one call, and then uploads the outputs that did not fit into the call. If the call fails, all
-// outputs are uploaded separately. That always happens with an older coordinator that does not support the call.
+// deliver first sends the result with its small blobs in one call (sendInline), and then uploads any outputs that did not fit. If that call fails, as
+// it always does with an older coordinator, deliver uploads everything separately.
 func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 	stored, err := d.sendInline(ctx, u, p)
 	switch {
@@ -108,7 +108,7 @@ func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
 	return err
 }
 
-// inlineTaker is a Farm that accepts a result's blobs inside the Deliver call.
+// inlineTaker is an optional interface of a Farm, for sending a result's blobs inside the Deliver call.
 type inlineTaker interface {
 	// DeliverInline returns false and no error if the farm has stored the manifest and the list of side outputs, but still
 	// lacks some output files.
@@ -134,8 +134,7 @@ func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored 
 	return to.DeliverInline(ctx, in)
 }
 
-// send uploads a result. The manifest and the list of side outputs go first, because the farm's store accepts only the blobs
-// that these two name.
+// send uploads a result. The manifest and the list of side outputs go first, because the farm's store accepts only blobs that they list.
 func (d *deliverer) send(ctx context.Context, p parcel) error {
 	var lists []cas.Blob
 	for _, raw := range [][]byte{p.manifest.Bytes(), p.encodedAnnex()} {

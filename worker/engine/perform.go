@@ -20,7 +20,7 @@ type Performed struct {
 	// Notes are gavel's remarks about the run.
 	Notes []string
 	Took  time.Duration
-	// Run holds the side outputs. It is the zero value if Perform got no spool.
+	// Run holds the side outputs. It is the zero value if Perform was called without a spool.
 	Run annex.Run
 }
 
@@ -76,8 +76,8 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 	return spool.TakeFiles(spec.OutputDir, p.Run.Files)
 }
 
-// reports returns the output files that workers do not compare. It skips each declared output that cannot be stored, so a
-// test keeps its test.xml even if another of its outputs is refused. The result `note` gives the reason for a refusal.
+// reports returns the output files that workers do not compare. It skips each declared output that cannot be stored, so a test keeps its test.xml
+// even if another of its outputs is refused. note says why an output was refused.
 func reports(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	if files, note, err = annexFiles(ctx, dir, declared); err != nil || note == "" {
 		return files, note, err
@@ -94,7 +94,7 @@ func reports(ctx context.Context, dir string, declared []string) (files []build.
 	return files, note, err
 }
 
-// annexFiles is like Files, for side outputs. It also refuses a symlink that leads through an input.
+// annexFiles is like Files, for side outputs. It also applies annex.CheckFiles, which refuses symlinks that could lead out of the build.
 func annexFiles(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	if files, note, err = Files(ctx, dir, declared); err != nil {
 		return nil, "", err
