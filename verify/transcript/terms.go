@@ -302,8 +302,9 @@ func stakeOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Cr
 	return max(reserve, least), ok
 }
 
-// lossOf returns the loss D at which a forger expects to lose twice what it gains. It computes in exact fractions: D = ⌈2·(G·(1 − s + s·(P_all +
-// P_flip)) + s·R·P_split) / (s·P_slash)⌉. R is reserve, G is R + risk, and s is the sampling rate. P_all is the chance that all k validators collude.
+// lossOf returns the loss D at which a forger expects to lose twice what it gains. It computes in exact fractions:
+// D = ⌈2·(G·(1 − s + s·(P_all + P_flip)) + s·R·P_split) / (s·P_slash)⌉. R is reserve, G is R + risk, and s is the sampling rate.
+// P_all is the chance that all k validators collude.
 // P_flip, P_slash and P_split are the chances that the panel convicts the honest workers, convicts the forger, or splits.
 func lossOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	if reserve+risk == 0 {
