@@ -99,7 +99,7 @@ func (b *bidder) rateIn(d *gavelv1.AskDuty) (escrow.Credits, bool) {
 	case *rate > escrow.Credits(d.Reserve):
 		why = fmt.Sprintf("its rate of %s credits a core-second is above the validators' rate of %s", *rate, escrow.Credits(d.Reserve))
 	}
-	if _, said := b.unasked.LoadOrStore(d.Pool, true); why != "" && !said {
+	if last, _ := b.unasked.Swap(d.Pool, why); why != "" && last != why {
 		b.log.Warn("gets no work in this pool", "pool", d.Pool, "why", why)
 	}
 	if rate == nil {

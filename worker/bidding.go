@@ -32,7 +32,7 @@ type bidder struct {
 	offered   func() []string // returns the offered platforms
 	class     func() string   // returns the worker's current class
 	log       *slog.Logger
-	unasked   sync.Map // names of the rate pools seen so far; the warning "gets no work" is logged only when a pool is first seen
+	unasked   sync.Map // name of a rate pool → why the worker gets no work there, or ""; a warning is logged when the reason changes
 }
 
 // call is a call for bids: one open auction, decoded and checked.

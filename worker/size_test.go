@@ -167,3 +167,19 @@ func TestStandingRateIsReplacedWhenItDiffers(t *testing.T) {
 		}
 	}
 }
+
+// The admin lowers the validators' rate below the rate of a worker that has been in the pool for a while.
+func TestAWorkerWarnsWhenThePoolBecomesTooCheapForIt(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Rate = new(Amount(13_000)) })
+	for epoch, c := range []struct {
+		reserve int64
+		warns   int
+	}{{20_000, 0}, {12_000, 1}, {12_000, 1}, {20_000, 1}, {12_000, 2}} {
+		if err := b.w.bidder.seal(t.Context(), &gavelv1.AskDuty{Pool: "rate", Epoch: uint64(epoch + 1), Reserve: c.reserve, Metered: true, Rate: true}, 0); err != nil {
+			t.Fatal(err)
+		}
+		if n := strings.Count(b.log.String(), "gets no work in this pool"); n != c.warns {
+			t.Errorf("epoch %d: %d warnings, want %d", epoch+1, n, c.warns)
+		}
+	}
+}
