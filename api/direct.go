@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// DirectAnswerBytes returns the message that a worker signs for a direct answer, which is a result that a client gets before the verdict.
+// DirectAnswerBytes returns the message that a worker signs for a direct answer, a result that a client gets before the farm builds the action.
 // The message is the 32-byte hash H("direct answer" ‖ cluster ‖ worker ‖ action ‖ manifest), where action and manifest are SHA-256 digests.
 func DirectAnswerBytes(cluster, worker, action, manifest [32]byte) []byte {
 	return (&build.RefuteAnswer{Worker: worker, Action: action, Signed: manifest}).AnswerBytes(cluster)

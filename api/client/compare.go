@@ -24,7 +24,7 @@ type DiffAnswer struct {
 	// Build is the build's id in hex. It is empty if gavel diff compared two local paths.
 	Build string `json:"build,omitempty"`
 	Same  bool   `json:"same"`
-	// Comparisons holds one report for each result that differs from the delivered one, or a single report for two local paths.
+	// Comparisons holds one report for each uploaded result that differs from the delivered one, or a single report for two local paths.
 	Comparisons []*diff.Report `json:"comparisons"`
 	// Missing lists the workers whose results differ but were not uploaded, and so cannot be compared.
 	Missing []string `json:"missing,omitempty"`

@@ -32,7 +32,7 @@ type Confirmed struct {
 	Unchecked int `json:"unchecked,omitempty"`
 	// NotReproducible lists the actions that Unchecked counts.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
-	// NotRebuilt lists the results that lack a check: no second machine built them, or every run was warm (used
+	// NotRebuilt lists the results that lack a check: no second machine built them, or every run that got them was warm (used
 	// directories kept from earlier builds), or one of their inputs came from an older, unconfirmed step.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
 	// Uploads lists the results that clients put into the action cache and that the account then used. No verified build has confirmed them.
@@ -74,7 +74,7 @@ type Fallen struct {
 	// Upload is set if a client uploaded the result. Build is then the verified build that contradicts the upload,
 	// and Command and Outputs may be truncated.
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
-	// Warm is true if every run used directories that its worker had kept from earlier builds.
+	// Warm is true if every run that got this result used directories that its worker had kept from earlier builds.
 	Warm bool `json:"warm,omitempty"`
 	// Target is the Bazel target of the action. Only ConfirmInvocation sets it, and only if the farm recorded the target.
 	Target string `json:"target,omitempty"`

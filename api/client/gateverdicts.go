@@ -32,7 +32,7 @@ type answer struct {
 	view    *gavelv1.Build // the step's build; not fetched (nil) if the command succeeded and all its runs agreed
 	guilty  bool           // the worker that gave the answer was slashed in the answer's original build
 	differs bool           // the result that Bazel got differs from the one that the step delivered
-	files   []lineage.Sum  // output digests, set only if no second machine built them or every run was warm; a later run may refute them
+	files   []lineage.Sum  // output digests, set only if no second machine built them or only warm runs did; a later run may refute them
 	unknown error          // why the answer has no verdict
 }
 

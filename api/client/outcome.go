@@ -7,7 +7,7 @@ import (
 // These are the exit statuses of gavel. Report.ExitStatus returns them too, so that a
 // program that uses this package can exit like gavel submit.
 const (
-	ExitDone       = 0 // the build's command succeeded and its result is verified, or a subcommand that builds nothing succeeded
+	ExitDone       = 0 // the build's command succeeded and its result is verified, or another subcommand succeeded
 	ExitFailed     = 1 // the build's command failed, or its result depends on the environment, or the subcommand failed
 	ExitUsage      = 2 // bad usage, or refused before anything ran
 	ExitUnverified = 3 // a build without a verified result

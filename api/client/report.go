@@ -76,8 +76,8 @@ type Report struct {
 	GuessableRows []uint32 `json:"guessable_rows,omitempty"`
 	// DeadLinks lists the symbolic links among the outputs whose target is not an output.
 	DeadLinks []DeadLink `json:"dead_links,omitempty"`
-	// LogError holds a failed command's error message and the log lines around it. It is empty unless the message came
-	// earlier in the log than the lines in LogEnd.
+	// LogError holds a failed command's error message and the log lines around it. It is set only if the log is longer
+	// than LogEnd and the message is not among the last five lines. The message may also be in LogEnd.
 	LogError []string `json:"log_error,omitempty"`
 	// LogEnd has the last lines that a failed command printed.
 	LogEnd       []string `json:"log_end,omitempty"`
