@@ -27,7 +27,7 @@ type Options struct {
 	Policy      *policy.Policy
 	Now         time.Time // the time against which a policy's max_age is measured
 	Checkout    *Checkout
-	// Known lists the farms that the reader uses. Each counts as named by the reader. Unlike Cluster, Known rejects no proof from another farm.
+	// Known lists the farms that the reader uses. They count as named (Farm.Named), but not for a policy. Known rejects no other farm.
 	Known []build.ID
 	// Strict fails the check if Report.Lacks is not empty, or if the reader has not said which farm to trust.
 	Strict bool

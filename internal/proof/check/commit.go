@@ -126,7 +126,7 @@ func (s *step) commit() string {
 	return commit
 }
 
-// checkLeftOut lists the commit's files that no step had as input. It adds a failure if an upload of a whole directory lacks a committed file.
+// checkLeftOut lists the commit's files that no step had as input. It adds a failure if a whole-directory upload lacks one that belongs in it.
 func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r, c := q.report, q.Checkout
 	if c == nil {

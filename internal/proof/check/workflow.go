@@ -39,7 +39,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 		r.Release.CIJob, q.answered = job.String(), true
 	}
 	for _, s := range steps {
-		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports unconfirmed steps
+		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports the steps that fail Meets
 			r.fail("step %s was reproduced by only one other machine, but a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
 			break
 		}

@@ -190,7 +190,7 @@ func (f *folder) checkSums(name string, d fs.DirEntry) error {
 }
 
 // checkProof checks a proof file in the folder. A file that is among f.proofs has been verified already, and passes. Any
-// other proof of the same commit passes too, but with a note that it was not checked.
+// other release proof of the same commit passes too, but with a note that it was not checked.
 func (f *folder) checkProof(c *Checked, name string, d fs.DirEntry) error {
 	info, err := d.Info()
 	if err != nil {
