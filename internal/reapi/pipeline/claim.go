@@ -173,8 +173,8 @@ func (c *claim) end(finished bool) {
 	}
 }
 
-// outlast runs execute, and returns when execute returns or ctx ends. If the client has cancelled, execute continues in the
-// background for as long as another request waits for the same build.
+// outlast runs execute, and stops it when ctx ends. There is one exception: the client has cancelled, and another request waits for
+// the same build. outlast then returns, and execute continues in the background for as long as such a request waits.
 func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answer, error)) (Answer, error) {
 	work, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	var answer Answer

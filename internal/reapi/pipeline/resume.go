@@ -127,7 +127,7 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 		}
 	case a.Resumed:
 		own = true
-	default: // a running build counts as the client's own, but not for a test, a forced check or a direct answer: those need a new run
+	default: // a running build counts as the client's own, but not for a test, a forced check or a direct answer: with Fresh, those run again
 		own = running && !a.Action.Test && !a.verified && a.builder == build.ID{}
 	}
 	if a.Fresh && !own {
