@@ -39,7 +39,7 @@ func (m *Mirror) shares(err error) bool {
 	return status.Code(err) == codes.Unimplemented && m.shared() != nil
 }
 
-// Unmirrored names the other members that have never answered a check from this mirror. They may still use the shared directory.
+// Unmirrored names the other members whose Mirror service has not yet answered a check. They may still use the shared directory.
 func (m *Mirror) Unmirrored() (names []string) {
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) {

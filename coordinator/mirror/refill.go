@@ -13,7 +13,7 @@ import (
 	"gavel/coordinator/members"
 )
 
-// The values of Mirror.loss. `whole` means that the store has lost nothing. `emptied` means that it has lost items and is not refilled yet.
+// The values of Mirror.loss. A `whole` store has lost nothing, or is fully refilled. An `emptied` store has lost items and is not refilled yet.
 const (
 	whole = iota
 	// partial means that a damaged store has been refilled from a majority, but may still lack items. An item that this node

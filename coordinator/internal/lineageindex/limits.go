@@ -7,7 +7,7 @@ const (
 	maxProducers = 32
 	maxOfOwner   = 16
 	// maxOwners limits the other accounts searched for one file. Only a very common file, such as the empty one, is made by more accounts.
-	// maxCandidates limits the runs compared for one file or action. For a file, the caller's team and all other accounts each have this limit.
+	// maxCandidates limits the runs compared for one file or action. For a file, it applies once to the caller's team and once to the rest.
 	maxOwners     = 4096
 	maxCandidates = 256
 	// maxRecalled limits the steps that one recall visits, because the recall keeps them in memory.
