@@ -62,7 +62,7 @@ func (r *Receipt) signed(cluster raftfsm.ID) []byte {
 	return h[:]
 }
 
-// pendingReceipts holds the receipts that the audit has yet to check.
+// pendingReceipts holds the receipts that the audit has yet to check. The field `open` is sorted by entry index.
 type pendingReceipts struct {
 	open  []*Receipt
 	later []*Receipt // receipts whose signature is checked last, because the genesis does not list their coordinator

@@ -77,7 +77,7 @@ type auditor struct {
 
 	epochs    uint64 // number of replayed epochs
 	index     uint64 // index of the last Raft entry read
-	lastEpoch uint64 // number of the last epoch whose leaf was read
+	lastEpoch uint64 // number of the last epoch whose leaf was checked
 	lastChain raftfsm.ID
 	lastRead  struct {
 		number  uint64

@@ -58,7 +58,7 @@ func (a *auditor) loadStatus(ctx context.Context) (size uint64, ok bool, err err
 	return 0, false, err
 }
 
-// checkStatus checks the status list's signatures, and that the list has exactly the log's events, such as key changes and withdrawals.
+// checkStatus checks the status list's signatures. The list and the log must have the same events in the leaves that both cover.
 func (a *auditor) checkStatus() {
 	if a.status == nil {
 		return

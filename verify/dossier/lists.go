@@ -34,7 +34,7 @@ func continues(later, earlier []evidence.Event) bool {
 	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
 }
 
-// newest returns the newest of the status lists. With only one list or no genesis, it returns the first list unverified.
+// newest returns the newest of the status lists. With only one list or no genesis, it returns the first list, and leaves its verification to Check.
 func newest(t *Trust, lists [][]byte) ([]byte, error) {
 	if len(lists) == 1 || t.Genesis == nil {
 		return lists[0], nil

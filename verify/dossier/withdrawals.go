@@ -12,8 +12,8 @@ import (
 	"gavel/verify/internal/failure"
 )
 
-// stoodBy adds a failure if the summary was made after Trust.AsOf, or says FAILED. For a whole build, and for a shift that did not reproduce, FAILED
-// is judged later, because a single row may still pass.
+// stoodBy adds a failure if the summary was made after Trust.AsOf, or says FAILED. FAILED is judged later for a whole build, and for a
+// shift that did not reproduce and has no expected digests. A single row may then still pass.
 func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("the summary did not exist yet on %s: it says that it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))

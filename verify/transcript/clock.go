@@ -68,7 +68,7 @@ func (j *judge) clock() {
 	}
 }
 
-// after reports a violation in field if the time at is earlier than the time before. what names the earlier event in the message.
+// after reports a violation in field if the time `at` is earlier than the time `before`. `what` names the event at `before`.
 func (j *judge) after(field string, at int64, what string, before int64) {
 	if at < before {
 		j.deviatef(field, fmt.Sprintf("not before %s at %d", what, before), "%d", at)

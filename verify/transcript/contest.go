@@ -108,7 +108,7 @@ func (j *judge) challenged() {
 }
 
 // freshPanel checks the draw of a challenge's panel, and computes the verdict. The challenged result is upheld if two thirds of the opened results
-// equal it. It is refuted if two thirds agree on another result that hit no limit.
+// equal it. It is refuted if two thirds agree on another result that hit no limit. Both verdicts need at least three opened results.
 func (j *judge) freshPanel() {
 	b, x := j.b, j.b.Contest
 	j.ending.verdict = build.Undecided

@@ -81,8 +81,8 @@ func (j *judge) sparedFees() escrow.Credits {
 	return escrow.Credits(fees.Int64())
 }
 
-// shareDispute divides the cost of the rechecks and a full panel equally among the workers in losses, and raises each fine to at least that share. A
-// worker without locked stake counts in the division too, and owes its share as a debt.
+// shareDispute divides the cost of the rechecks and a full panel equally among the workers in losses. It raises a lower fine to that share, up to the
+// stake, unless another worker had the same result. A worker without locked stake counts in the division too, and owes its share as a debt.
 func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return

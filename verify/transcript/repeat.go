@@ -9,7 +9,7 @@ import (
 
 // This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1).
 
-// same reports whether two first-round results agree. Two runs that hit a limit agree, even if the limits were different ones.
+// same reports whether two first-round results agree. Under RuleLimitsDoNotVote, two runs that hit a limit agree, even if the limits differ.
 func (j *judge) same(a, b at) bool {
 	if !a.opened() || !b.opened() {
 		return false
@@ -17,7 +17,7 @@ func (j *judge) same(a, b at) bool {
 	return a.result() == b.result() || j.has(build.RuleLimitsDoNotVote) && a.limited() && b.limited()
 }
 
-// differs reports whether a worker's recheck (second) has another result than its first run. It is false if either run hit a limit.
+// differs reports whether a worker's recheck (second) has another result than its first run. Under RuleLimitsDoNotVote, neither may have hit a limit.
 func (j *judge) differs(first, second at) bool {
 	if !first.opened() || !second.opened() || first.result() == second.result() {
 		return false

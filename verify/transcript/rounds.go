@@ -338,7 +338,7 @@ func panelSize(k uint32, left int) int {
 	return size
 }
 
-// seatPanel checks that the panel's workers come after the index used in the permutation. It returns the number of seats that may vote. A panel of
+// seatPanel checks that the panel's workers come after the index `used` in the permutation. It returns the number of seats that may vote. A panel of
 // one or two may vote only to break a tie. In a larger panel of even size, the last seat has no vote.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false

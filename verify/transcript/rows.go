@@ -27,7 +27,8 @@ func (j *judge) rowsBelied(result [32]byte) bool {
 }
 
 // skimps reports whether the validators unanimously contradict the builder on some row of a shift. At least max(k, 2) validators must have a result,
-// and all must claim the same digest for that row, also in their rechecks. No other run may claim the builder's digest.
+// and all must claim the same digest for that row, also in their rechecks. No other worker may claim the builder's digest.
+// Runs that hit a limit do not count.
 func (j *judge) skimps(builder at) bool {
 	validators := slices.DeleteFunc(slices.Clone(j.firstParties()), func(a at) bool { return a.index == builder.index || !a.opened() || a.limited() })
 	if len(validators) < 2 || len(validators) < int(j.b.Terms.Validators) {

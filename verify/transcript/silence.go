@@ -10,7 +10,7 @@ import (
 // tries is the maximum number of assignments that one build gives to a worker that stays silent (PROTOCOL 7.12).
 const tries = 3
 
-// mayRetry reports whether the farm may assign the build to a worker, given the worker's conduct in Build.Attempts[:n].
+// mayRetry reports whether the farm may assign the build to a worker again, given the worker's conduct in Build.Attempts[:n].
 func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	had := 0
 	for _, a := range j.b.Attempts[:n] {
