@@ -151,7 +151,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 	if err = w.commit(ctx, l, &r); errors.Is(err, errUnfit) {
 		return w.abandon(ctx, l, err)
 	}
-	// A commit that failed with errNotAsked may have succeeded, so deliver then too. The farm withdraws an assignment as soon as it has the
+	// Deliver also if the assignment was withdrawn, because the commit may have succeeded. The farm withdraws an assignment as soon as it has the
 	// commitment, and the withdrawal may cancel ctx before the reply arrives.
 	if l.early && (err == nil || errors.Is(context.Cause(ctx), errNotAsked)) {
 		w.deliverEarly(ctx, l, &r)
