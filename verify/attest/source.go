@@ -66,7 +66,7 @@ type dependencyDigest struct {
 
 // hostURI begins the URI of the root file system of a build without an image. That file system has no digest, so the rest of
 // the URI is the worker's class, as the worker reported it. The class contains a digest of the distribution, libc and toolchain.
-// It may also contain a stamp that changes whenever the machine's tools change.
+// It may also contain a stamp of the machine's tools, computed from the metadata of their files.
 const hostURI = "gavel:host/"
 
 // dependencies lists the build's inputs: the REAPI messages, the input tree, the source commit, the root file system and the
