@@ -226,9 +226,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			tried[at] = true
 			roundEnds = len(tried) >= f.known()
 		}
-		// Choose the error to report if the call finally fails. A coordinator's own error says more than f.pick's, which only
-		// means that nobody answered. Also keep the earlier error if the deadline shortened this try (`hurried`), because the
-		// try may have failed only for lack of time.
+		// Choose the error to report if the call finally fails. An error from a picked coordinator always replaces `last`.
+		// An error from f.pick only means that nobody answered, so it does not replace a coordinator's error. Nor does it
+		// replace an earlier error if the deadline cut f.pick short (`hurried`).
 		hurried := last != nil && limit < infoTimeout && !time.Now().Before(deadline)
 		if picked || len(tried) == 0 && !cas.StoreFailed(last) && !isUnfit(last) && !hurried {
 			last = err

@@ -210,9 +210,9 @@ func (f *failover) replace(old *link) {
 	}
 }
 
-// allFailedError returns the error of a race in which every attempt failed. `others` is true if the race skipped endpoints
-// that the call had already tried. The error is retryable, except in two cases: the farm went through a disaster recovery
-// that the caller has not accepted; or `others` is false and every attempt failed permanently, as with "wrong cluster".
+// allFailedError returns the error of a race in which every attempt failed. The error is normally retryable. It is final if
+// the caller has not accepted a disaster recovery of the farm. It is also final if the race included all endpoints and each
+// failed permanently, as with "wrong cluster". `others` is true if the race skipped endpoints that the call had already tried.
 func (f *failover) allFailedError(lost []entrant, others bool) error {
 	slices.SortFunc(lost, func(a, b entrant) int { return a.at - b.at })
 	f.mu.Lock()

@@ -74,7 +74,8 @@ func (r *run) refutable() bool {
 	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
 }
 
-// canRefute reports whether the reproduced run r is cold, and had an image or the same tools as `other`. Old indexes list warm runs too.
+// canRefute reports whether the reproduced run r may refute `other`. r must have used an image or the same tools as `other`.
+// It must also be cold, which not every run in an old index is.
 func (r *run) canRefute(other *run) bool {
 	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

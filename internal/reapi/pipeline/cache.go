@@ -18,9 +18,9 @@ type Cache interface {
 	Keep(ctx context.Context, a Action, r *repb.ActionResult) error
 }
 
-// Unkept is a special exit code that tells Cache.Keep not to cache a result, for example because the command failed. Keep still
-// looks up the build that the result names. It compares that build's result with any results that clients have uploaded for the
-// same action.
+// Unkept is an exit code that makes Cache.Keep compare without caching. Keep finds the build that the metadata names, and checks
+// clients' uploads for the same action against that build's result. Use it when a result must not be cached, for example
+// because the command failed.
 const Unkept = -1
 
 // An action is uploaded during its cache lookup only while at most maxAhead actions are running. When more are running, they will

@@ -16,6 +16,7 @@ import (
 const Validators = 2
 
 // checkTerms refuses a build whose terms let the requester choose the builder, or weaken the verification.
+// It also refuses a result that is disputed, or was not verified well enough.
 func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format string, args ...any)) {
 	order := assurance.Strict()
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
