@@ -11,7 +11,7 @@ import (
 
 // ErrForked says that a server's rosters contradict those that the client knows. Either removed
 // coordinators pose as the farm, or the farm was restored from an older copy of its directories.
-var ErrForked = errors.New("the server's membership changes contradict those that this client knows")
+var ErrForked = errors.New("the server's history of the farm's coordinators contradicts the history that this client knows")
 
 // Rosters returns the farm's membership changes that the client knows of. Their signatures have been verified only if
 // Options.CoordinatorKeys or Options.ReadGenesis was set. The caller must not modify the result.

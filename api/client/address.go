@@ -38,8 +38,8 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 		return nil, refusal.Because(at.LoginErr)
 	}
 	if cluster == [32]byte{} {
-		return nil, refusal.Because(fmt.Errorf("the key in %s has no farm id, so the identity of the server at %s cannot be checked. Nothing was sent. Run `gavel "+
-			"login %s --key %s --cluster ID`; `gavel cluster status` prints the ID on the farm's machine", key.File, at, at, key.File))
+		return nil, refusal.Because(fmt.Errorf("the key in %s has no farm id, so gavel cannot check the identity of the server at %s. Nothing was sent. Run `gavel "+
+			"login %s --key %s --cluster ID`. To find the ID, run `gavel cluster status` on the farm's machine", key.File, at, at, key.File))
 	}
 	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis, NoProxy: at.NoProxy}
 	kept := access.Keep(cluster)

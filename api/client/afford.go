@@ -37,7 +37,7 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	if fitted.rules.Lane == build.LaneRate {
 		told = "pool " + t.Pool + " runs the build, with a time limit of " + words.LastingMillis(fitted.rules.LimitMillis(t))
 	}
-	f.Tell("a balance of %s credits does not cover the %s that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
+	f.Tell("a balance of %s credits does not cover the %s credits that pool %s would hold in escrow for this build, so %s", balance, d.terms.Budget, d.pool.Name, told)
 	t.LogKey, t.ActionDigest, t.ActionBytes, t.InputBytes = d.terms.LogKey, d.terms.ActionDigest, d.terms.ActionBytes, d.terms.InputBytes
 	*d, d.terms = fitted, t
 	return true

@@ -60,7 +60,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 		return err
 	}
 	if r.Demands != (build.CIDemands{}) && !build.Rules(info.Rules).Has(build.RuleJobsProven) {
-		return refusal.Because(fmt.Errorf("--environment, --workflow, --protected and --unprotected-tags need market rules %d, but the farm uses rules %d: the admin can switch with `gavel cluster rules newest`", build.RuleJobsProven.Since(), info.Rules))
+		return refusal.Because(fmt.Errorf("--environment, --workflow, --protected and --unprotected-tags need version %d of the farm's rules, but the farm uses version %d. The admin upgrades the rules with `gavel cluster rules newest`", build.RuleJobsProven.Since(), info.Rules))
 	}
 	payer, err := accountNamed(accounts, o.Payer)
 	if err != nil {

@@ -80,7 +80,7 @@ func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff
 func CompareResults(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options, wait time.Duration) (*DiffAnswer, error) {
 	a, others := sides(b)
 	if a == nil {
-		return nil, fmt.Errorf("build %x is %s and has no results to compare yet: `gavel status` shows its progress", b.Id[:6], b.State)
+		return nil, fmt.Errorf("build %x is %s and has no results to compare yet. To see its progress, run `gavel status`", b.Id[:6], b.State)
 	}
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	patience, cancel := context.WithTimeout(ctx, wait)

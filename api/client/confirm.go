@@ -158,7 +158,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		err = c.follow(f.survey(ctx), given, hits)
 	}
 	if err == nil && list.Some && !list.AllHits {
-		err = errors.New("a coordinator cannot list the results that came from its cache, because it runs an earlier release or ran one during the checked period. Upgrade all coordinators, and build again")
+		err = errors.New("a coordinator cannot list the results that came from its cache, because that coordinator runs an earlier release, or did so during the checked period. Upgrade all coordinators, and build again")
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -62,7 +62,7 @@ func resolveSymlinks(links map[string]string, p string) string {
 // DeadLinkLines returns messages that tell the user which --output flag would add each link's target. Only the first few links are named.
 func DeadLinkLines(dead []DeadLink) (lines []string) {
 	for _, l := range dead[:min(len(dead), words.ShownPaths)] {
-		lines = append(lines, fmt.Sprintf("the link %s leads to nothing in the result, because its target is not an --output. If the command makes the target, add --output %s", diff.QuoteWhole(l.Path), diff.QuoteWhole(l.Target)))
+		lines = append(lines, fmt.Sprintf("the link %s leads to nothing in the result, because its target is not an --output. If the command creates that target, add --output %s", diff.QuoteWhole(l.Path), diff.QuoteWhole(l.Target)))
 	}
 	if more := len(dead) - len(lines); more > 0 {
 		lines = append(lines, "the result also lacks the target of "+words.Count(more, "more link"))

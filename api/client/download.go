@@ -45,7 +45,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	switch {
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
-		return fmt.Errorf("build %x is %s, so there is nothing to download yet. `gavel status` shows its progress", id[:6], b.State)
+		return fmt.Errorf("build %x is %s, so there is nothing to download yet. To see its progress, run `gavel status`", id[:6], b.State)
 	case !b.Delivered:
 		return fmt.Errorf("build %x ended with the verdict %s and delivered nothing: %s", id[:6], b.Verdict, b.Reason)
 	}

@@ -77,7 +77,7 @@ func logAdvice(code uint32) string {
 	if code == notExecutable || code == notFound {
 		return ". Run gavel logs to see which program"
 	}
-	return "; gavel logs shows what it printed"
+	return ". To see what the command printed, run gavel logs"
 }
 
 // ReasonBesideLog returns Reason without the advice to read the log, for a reader who already sees the log.
@@ -102,7 +102,7 @@ func (r *Report) unmade() string {
 	text := "the command exited but did not make an --output"
 	switch n := len(r.MissingOutputs); n {
 	case 0:
-		return text + ": check in gavel logs which paths the command wrote"
+		return text + ". To see which paths the command wrote, run gavel logs"
 	case 1:
 	default:
 		text = fmt.Sprintf("the command exited but did not make %d outputs", n)
@@ -110,7 +110,7 @@ func (r *Report) unmade() string {
 	text += ": " + words.Paths(r.MissingOutputs)
 	for _, p := range r.MissingOutputs {
 		if other := r.similarOutput(p); other != "" {
-			text += fmt.Sprintf(". There is %s: did you mean --output %s?", diff.QuoteWhole(other), diff.QuoteWhole(other))
+			text += fmt.Sprintf(". A similar path, %s, exists: did you mean --output %s?", diff.QuoteWhole(other), diff.QuoteWhole(other))
 			break
 		}
 	}

@@ -38,7 +38,7 @@ type Reuse struct {
 func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, error) {
 	info, accounts, err := f.administered(ctx, what)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleAttendance) {
-		err = refusal.Because(fmt.Errorf("%s need market rules %d, but the farm uses rules %d: the admin can switch with `gavel cluster rules newest`", what, build.RuleAttendance.Since(), info.Rules))
+		err = refusal.Because(fmt.Errorf("%s need version %d of the farm's rules, but the farm uses version %d. The admin upgrades the rules with `gavel cluster rules newest`", what, build.RuleAttendance.Since(), info.Rules))
 	}
 	return accounts, err
 }
@@ -83,7 +83,7 @@ func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err erro
 	}
 	a, err := accountNamed(accounts, name)
 	if err == nil && a.Role != escrow.Worker.String() {
-		err = refusal.Because(errors.New(name + " is not a worker: gavel worker list shows the workers"))
+		err = refusal.Because(errors.New(name + " is not a worker. To see the workers, run gavel worker list"))
 	}
 	copy(id[:], a.GetId())
 	return id, err

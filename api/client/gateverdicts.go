@@ -70,7 +70,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	}
 	if len(a.Manifest) > 0 && !b.decides(a.step.Row) {
 		if b, a.unknown = v.repeat(ctx, a, b); a.unknown != nil {
-			a.unknown = fmt.Errorf("a provisional answer to Bazel has no verdict, and rebuilding its action failed: %w", a.unknown)
+			a.unknown = fmt.Errorf("a provisional answer to Bazel has no verdict, and the action could not be built again: %w", a.unknown)
 			return ctx.Err()
 		}
 		a.step = lineage.Step{Build: build.ID(b.Id), Row: lineage.Alone}

@@ -76,7 +76,7 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	}
 	f.TellDetail("wrote %s of inputs, %s and %s to %s", words.Count(files, "file"), root, words.Count(len(saved.bundles), "attestation"), dir)
 	if len(saved.bundles) > 0 {
-		f.Tell("with these files anybody can repeat the build, without the farm: gavel rebuild %s", saved.bundles[0])
+		f.Tell("anybody who has these files can repeat the build without the farm: gavel rebuild %s", saved.bundles[0])
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
 func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
 	info, err := f.Info(ctx)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleNewcomers) {
-		return nil, refusal.Because(fmt.Errorf("%s need market rules %d, but the farm uses rules %d: the admin can switch with `gavel cluster rules newest`", what, build.RuleNewcomers.Since(), max(1, info.Rules)))
+		return nil, refusal.Because(fmt.Errorf("%s need version %d of the farm's rules, but the farm uses version %d. The admin upgrades the rules with `gavel cluster rules newest`", what, build.RuleNewcomers.Since(), max(1, info.Rules)))
 	}
 	return info, refusal.Plain(err)
 }
@@ -128,7 +128,7 @@ func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResp
 func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
 	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, sizing.WorkersPool(pools)) })
 	if i < 0 {
-		return refusal.Because(fmt.Errorf("there is no pool %q: `gavel pool list` shows the pools", o.Pool))
+		return refusal.Because(fmt.Errorf("there is no pool %q. To see the pools, run `gavel pool list`", o.Pool))
 	}
 	o.Pool, v.Pool = pools[i].Name, pools[i].Name
 	if pools[i].Lane == build.LaneHouse.String() {

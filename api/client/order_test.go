@@ -42,8 +42,8 @@ func TestBatchPrice(t *testing.T) {
 		{metered: true, reserve: 2 * escrow.One, timeout: 3000, want: 6 * escrow.One},
 		{metered: true, reserve: 2 * escrow.One, timeout: 3000, given: 7 * escrow.One, want: 7 * escrow.One},
 		{metered: true, reserve: 2 * escrow.One, timeout: 3000, given: 3 * escrow.One,
-			says: "--max-price 3 is below 6, the most that a build can cost in pool p (the reserve price of 2 per core-second for the full --timeout of 3s). Give --max-price 6, or a shorter --timeout"},
-		{reserve: 2 * escrow.One, timeout: 3000, given: escrow.One, says: "--max-price 1 is below 2, the reserve price of pool p. Give --max-price 2"},
+			says: "--max-price 3 is below 6, which is the most that a build can cost in pool p (the reserve price of 2 per core-second for the full --timeout of 3s). Give --max-price 6, or a shorter --timeout"},
+		{reserve: 2 * escrow.One, timeout: 3000, given: escrow.One, says: "--max-price 1 is below 2, which is the reserve price of pool p. Give --max-price 2"},
 		{reserve: 2 * escrow.One, timeout: 3000, want: 2 * escrow.One},
 		{metered: true, reserve: 1 << 48, timeout: build.MaxTimeoutMillis, says: "give a shorter --timeout"},
 	} {

@@ -62,9 +62,9 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 	}
 	if found && len(locks)+len(toolchain) > 0 {
 		if where := o.namesWorkRoot(); where != "" && o.NeedPackages {
-			return nil, refusal.Unsubmitted(fmt.Errorf("%s names a path in %s, but adding the packages from %s moves the sources to %[2]s/%[4]s. Change the path and give the lock file with --lock, or build without packages with --lock %[5]s", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
+			return nil, refusal.Unsubmitted(fmt.Errorf("%s names a path in %s, but adding the packages from %s moves the sources to %[2]s/%[4]s. Change that path to point into the new directory, and give the lock file with --lock. Or, to fetch no packages, give --lock %[5]s", where, sandbox.WorkRoot, named, attest.SourceDir, deps.None))
 		} else if where != "" {
-			f.Tell("%s names a path in %s, so the build gets no packages, because adding them would move the sources. To add them anyway, give --lock %s: the sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
+			f.Tell("%s names a path in %s, so the build gets no packages: adding packages would move the sources. To add the packages anyway, give --lock %s. The sources are then in %s/%s", where, sandbox.WorkRoot, named, sandbox.WorkRoot, attest.SourceDir)
 			locks, toolchain = nil, ""
 		} else if len(locks) > 0 {
 			f.TellDetail("the build gets the packages listed in %s, because the command runs a tool that uses this kind of lock file (--lock %s turns this off)", words.Paths(locks), deps.None)
@@ -80,7 +80,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 		if refused, ok := errors.AsType[*refusal.Error](err); ok {
 			err = refused.Err
 		}
-		f.Tell("the build gets no packages, because %v. It runs with only the files of %s and the image. Give --lock %s to make missing packages an error", err, o.Dir, named)
+		f.Tell("the build gets no packages, because %v. It runs with only the files of %s and the image. To stop with an error when packages are missing, give --lock %s", err, o.Dir, named)
 		out.set, err = &deps.Set{}, nil
 	}
 	if err != nil {
@@ -131,7 +131,7 @@ func (o *Order) statable(rules build.Rules) error {
 	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
 	}
-	return refusal.Unsubmitted(fmt.Errorf("this farm uses rules %d, but building a commit with packages needs rules %d: switch the farm with gavel cluster rules newest, or leave --source out", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
+	return refusal.Unsubmitted(fmt.Errorf("this farm uses version %d of the rules, but building a commit with packages needs version %d. Leave --source out, or ask the admin to run: gavel cluster rules newest", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
 }
 
 // place uploads the packages and returns their total size. It gives the action a new input root with two subdirectories: the sources, which
@@ -168,7 +168,7 @@ func (f *Farm) place(ctx context.Context, a *reapi.Action, b *extraInputs, given
 	a.InputRoot, a.WorkDir = cas.Of(raw), path.Join(attest.SourceDir, a.WorkDir)
 	b.set.Apply(a, given)
 	if !rules.Has(build.RulePackagesListed) {
-		f.Tell("this farm has older rules, so attestations do not list the packages: switch the farm with gavel cluster rules newest")
+		f.Tell("this farm uses an older version of the rules, so attestations do not list the packages. The admin upgrades the rules with: gavel cluster rules newest")
 		return totals.Bytes, nil
 	}
 	a.DependencyRoot, a.Dependencies = root, slices.Clone(b.set.Packages)

@@ -44,7 +44,7 @@ func TestCommitsUnderOlderRules(t *testing.T) {
 	}{
 		{"sha256:" + strings.Repeat("a", 64), build.RulesStated, nil, 0, ""},
 		{"sha256:" + strings.Repeat("a", 64), build.RulesDependencies, nil, 1, ""},
-		{"sha256:" + strings.Repeat("a", 64), build.RulesStated, []string{"go.sum"}, 0, "this farm uses rules 3"},
+		{"sha256:" + strings.Repeat("a", 64), build.RulesStated, []string{"go.sum"}, 0, "this farm uses version 3 of the rules"},
 		{sandbox.HostRoot, build.RulesStated, nil, 0, ""},
 	} {
 		o, err := NewOrder(dir, []string{"go", "build", "-o", "app"}, "app")

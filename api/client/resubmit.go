@@ -40,7 +40,7 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 		refused, ok := errors.AsType[*api.RefusedError](err)
 		switch {
 		case ok && t.Cached && resultEvicted(refused):
-			f.Tell("the cached result of this build was removed from the farm's store or was found wrong, so the build runs again")
+			f.Tell("the cached result of this build was removed from the farm's store or turned out to be wrong, so the build runs again")
 			t.Cached = false
 			continue
 		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:

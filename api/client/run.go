@@ -21,7 +21,7 @@ import (
 func (r *Report) Stopped() bool { return r.Status == sizing.Stopped }
 
 func stopReason(b *gavelv1.Build) string {
-	return fmt.Sprintf("pool %s stopped the command after %s, because it was expected to take %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
+	return fmt.Sprintf("pool %s stopped the command after %s, because the command was expected to take only %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
 }
 
 // Watch holds the progress callbacks of Run. Each may be nil.
@@ -67,7 +67,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			f.Tell("%s got different results with and without the warm cache, so the build is submitted again without --warm", strings.Join(r.Poisoned, ", "))
 			t.order.Warm, poisoned = nil, r.Poisoned
 		case againContradicted:
-			f.Tell("more machines contradict the result that %s built than confirm it, so the build is submitted again", r.Winner)
+			f.Tell("%s built a result that more machines contradict than confirm, so the build is submitted again", r.Winner)
 			t.order.Cached = false
 		default:
 			return r, nil

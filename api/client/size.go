@@ -84,7 +84,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 		return nil, err
 	}
 	if d.terms, err = o.terms(d.info, d.pool, d.estimate); errors.As(err, new(tooLow)) {
-		err = refusal.Because(fmt.Errorf("%w. Raise that amount, omit its flag, or give a shorter --expect-time or --timeout", err))
+		err = refusal.Because(fmt.Errorf("%w. Raise that amount or leave the flag out. You can also give a shorter --expect-time or --timeout", err))
 	}
 	return d, err
 }
@@ -144,7 +144,7 @@ func (d *draft) guessed() string {
 		return text + ". The command runs only once, so you pay for all of that time"
 	}
 	if sample := d.order.SamplePPM; sample != 0 && sample != d.terms.SamplePPM {
-		text += ". This build is verified by a rebuild whatever --verify says, so that you pay for the measured run time and not for the expected time"
+		text += ". This build ignores --verify and is always verified by a rebuild. You then pay for the measured run time, not for the expected time"
 	}
 	return text
 }

@@ -15,7 +15,7 @@ func (f *Farm) Reinstate(ctx context.Context, name string) error {
 		return refusal.Plain(err)
 	}
 	if !build.Rules(info.Rules).Has(build.RuleSuspension) {
-		return refusal.Because(fmt.Errorf("there is no suspension to end: workers are suspended only since rules version %d, and this farm uses version %d", build.RuleSuspension.Since(), max(1, info.Rules)))
+		return refusal.Because(fmt.Errorf("there is no suspension to end: suspensions need version %d of the farm's rules, and this farm uses version %d", build.RuleSuspension.Since(), max(1, info.Rules)))
 	}
 	ids, err := f.workerIDs(ctx, name)
 	if err != nil {

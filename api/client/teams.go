@@ -97,7 +97,7 @@ func (f *Farm) changeTeam(ctx context.Context, needs build.Rule, what string, ki
 		return refusal.Plain(err)
 	}
 	if !build.Rules(info.Rules).Has(needs) {
-		return refusal.Because(fmt.Errorf("%s need rules %d: switch the farm with gavel cluster rules newest", what, needs.Since()))
+		return refusal.Because(fmt.Errorf("%s need version %d of the farm's rules. The admin turns it on with: gavel cluster rules newest", what, needs.Since()))
 	}
 	_, err = f.Do(ctx, kind, m)
 	return err

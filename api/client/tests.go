@@ -113,7 +113,7 @@ func (o *Order) declare(rules build.Rules) error {
 	a := &o.Action
 	if !rules.Has(build.RuleAnnex) {
 		a.OnDisk = false
-		unsupported := refusal.Because(errors.New("this farm does not support --report, --warm or --verify never: " + reapi.NeedsRules9))
+		unsupported := refusal.Because(errors.New("this farm does not support --report, --warm or --verify=never: " + reapi.NeedsRules9))
 		switch {
 		case len(o.Reports) > 0:
 			return refusal.OfOption("report", unsupported)
@@ -140,9 +140,9 @@ func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	case !o.Once:
 		return nil
 	case o.Vary != 0 || o.ValueAtRisk != nil:
-		return refusal.Malformed("--verify never cannot be combined with --vary or --value-at-risk, which need rebuilds")
+		return refusal.Malformed("--verify=never cannot be combined with --vary or --value-at-risk, which need rebuilds")
 	case !o.Action.Test && !private:
-		return refusal.Malformed("pool %s is not private, so it allows --verify never only for a test (a command without --output). To verify only a sample of your builds, give a share such as --verify 5%%", t.Pool)
+		return refusal.Malformed("pool %s is not private, so it allows --verify=never only for a test (a command without --output). To verify only a sample of your builds, give a share such as --verify 5%%", t.Pool)
 	}
 	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // a pool with prices keeps t.Validators, which sizes the stake and a challenge's panel
 		t.Validators = 1

@@ -87,7 +87,7 @@ func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) 
 		case err == nil && c.Leader != "":
 			since = time.Now()
 		case time.Since(since) > majorityPatience:
-			lost(fmt.Errorf("%w: less than a majority of the coordinators has been running for %v", api.ErrNoCluster, majorityPatience))
+			lost(fmt.Errorf("%w: half or more of the coordinators have not been running for %v", api.ErrNoCluster, majorityPatience))
 			return
 		}
 		retry.Pause(ctx, majorityInterval)

@@ -75,7 +75,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 		}
 	}
 	if free > 0 && b.Lane == build.LaneBatch.String() {
-		return []string{fmt.Sprintf("the build waits until a worker asks for at most the reserve price of pool %s: see gavel pool show %s", b.Pool, b.Pool)}
+		return []string{fmt.Sprintf("the build waits until a worker's ask is at or below the reserve price of pool %s. To see that price, run gavel pool show %s", b.Pool, b.Pool)}
 	}
 	if free > 0 {
 		before := 0
@@ -108,7 +108,7 @@ const (
 	isSuspended = "suspended for wrong results (gavel worker list)"
 	isYours     = "owned by the requester's own operator"
 	hasNoImage  = "without the image that the build runs in"
-	isRareKind  = "of a kind of machine that is too rare for staked work (gavel worker list)"
+	isRareKind  = "on a kind of machine that too few workers have, so not allowed to take staked work (gavel worker list)"
 )
 
 var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isSuspended, isYours, hasNoImage, isRareKind}

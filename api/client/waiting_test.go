@@ -36,7 +36,7 @@ func TestWhyABuildWaits(t *testing.T) {
 		want    []string
 		lane    func(*gavelv1.Build) *gavelv1.Build
 	}{
-		"a batch pool without a cheap ask": {workers: []*gavelv1.Worker{worker(1, nil)}, lane: batch, want: []string{"the build waits until a worker asks for at most the reserve price of pool default: see gavel pool show default"}},
+		"a batch pool without a cheap ask": {workers: []*gavelv1.Worker{worker(1, nil)}, lane: batch, want: []string{"the build waits until a worker's ask is at or below the reserve price of pool default. To see that price, run gavel pool show default"}},
 		"no worker":                        {want: []string{"pool default has no worker"}},
 		"each for its own reason": {
 			workers: []*gavelv1.Worker{

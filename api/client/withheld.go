@@ -43,5 +43,5 @@ func (f *Farm) keepWithheld(o *Order, id [32]byte) {
 		f.Tell("the build was accepted, but the file that shows its withheld command could not be written: %v", err)
 		return
 	}
-	f.Tell("the attestations do not show the command and its environment. Keep the file %s: it reveals both, and lets anybody who has it check them against the attestations", path)
+	f.Tell("the attestations do not show the command and its environment. Keep the file %s, which reveals both. Anybody who has this file can check the command and the environment against the attestations", path)
 }

@@ -167,7 +167,7 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 			return w, nil
 		}
 	}
-	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. Run the command on the machine of %s, with --farm set to the worker's directory. If that machine is lost, the admin runs `gavel worker remove %[1]s` (since rules 9) or `gavel keys revoke %[1]s`", name))
+	return nil, refusal.Because(fmt.Errorf("the farm has no worker with this key: nothing was done. Run the command on the machine of %s, with --farm set to the worker's directory. If that machine is lost, the admin runs `gavel worker remove %[1]s` (needs version 9 of the farm's rules) or `gavel keys revoke %[1]s`", name))
 }
 
 // Drain stops w from taking new work, or lets w take work again if drain is false. f must sign with w's key; see Itself.
