@@ -112,10 +112,10 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags.StringArray("lock", nil, "give the build the packages listed in the lock file at `PATH` (relative to DIR), such as go.sum; repeat it for more; --lock none fetches no packages (default: the lock file of COMMAND's tool)")
 	flags.StringArray("fetch", nil, "download a file on this machine and add it to the build's inputs, given as `URL=sha256:HEX[=PATH]`; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "compare outputs with published checksums, given as `PATH=sha256:HEX` or as a file such as SHA256SUMS; repeat it for more")
-	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore; every clone uploads them in the same form")
+	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore; the upload has the same form in every clone")
 	flags.StringVar(&f.source, "source", "", "state that DIR is a clean checkout of `git+URL@COMMIT`; COMMIT is the full id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
-	flags.Bool("cache", false, "if an equal build of yours was verified before, reuse its result and pay nothing")
+	flags.Bool("cache", false, "if an identical build of yours was verified before, reuse its result and pay nothing")
 	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run")
 	return c
 }
@@ -136,17 +136,17 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.Var(&f.worth, "worth-per-minute", "pay for speed: your offer starts at --max-price, and falls by this many credits each minute")
 	flags.Var(new(cli.Credits), "budget", "the most that you pay in total, in credits (default: --max-price and all fees)")
 	flags.String("pool", "", "the pool that runs the build (default: the farm's default pool; gavel pool list shows all)")
-	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; the charge is the highest --priority among the builds behind yours")
+	flags.Var(&f.priority, "priority", "the most that you pay to move up in the queue, in credits; you pay the highest --priority of the builds behind yours")
 	cli.KeyFlag(c, &f.Key)
 	flags.BoolVar(&f.detach, "detach", false, "do not wait for the result: print the build's id and exit")
 	flags.Var(&f.valueAtRisk, "value-at-risk", "the most that a forger could gain from a wrong result, in credits; a higher value means higher stakes for the workers")
 	flags.Uint32("validators", client.DefaultValidators, "how many other machines repeat the build to check it")
 	flags.String("verify", "100%", "the chance that other machines repeat the build, such as 5%, or never")
-	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`: gavel audit --receipt checks that the log has the build")
+	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`; to check later that the build is in the log, run gavel audit --receipt")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable for the command, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
-	flags.Duration("expect-time", 0, "how long the command will run; bids and a rate pool's price depend on it (default: the time of your earlier builds)")
+	flags.Duration("expect-time", 0, "how long you expect the command to run; this time affects the bids, and the price in a rate pool (default: the time of your earlier builds)")
 	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
 }
 
@@ -213,7 +213,7 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 			f.announce(ctx, term, farm, placed)
 			output := stream
 			if placed.Reused {
-				term.Detail("an equal build of yours was verified before. Its result is used again, and you pay nothing. The history of that build follows:")
+				term.Detail("an identical build of yours was verified before. Its result is used again, and you pay nothing. The history of that build follows:")
 				if stream != nil && stream.OnlyNew {
 					output = nil
 				}
@@ -267,7 +267,7 @@ func RefusedAs(what string, err error) error {
 	case errors.As(err, &e), errors.As(err, &r):
 		return err
 	case cli.Interrupted(err) && errors.Is(err, api.ErrOutcomeUnknown):
-		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted before the farm answered, so it is unknown whether it accepted the build. If `gavel status` lists the build, it was accepted and continues")}
+		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted before the farm answered, so it is unknown whether the farm accepted the build. Run `gavel status`: if the build is listed, it was accepted and continues")}
 	case cli.Interrupted(err):
 		return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted: %s", what)}
 	case cas.StoreFailed(err):
@@ -282,7 +282,7 @@ func RefusedAs(what string, err error) error {
 
 // Undecided converts an error from waiting for an accepted build into a message and an exit status. `text` is the build's id in hex.
 func Undecided(ctx context.Context, f *client.Farm, text string, err error) error {
-	next := fmt.Sprintf("The build goes on: `gavel wait %s%s` waits for it again, `gavel status` shows it, and `gavel cancel` cancels it", client.ShortID(text), f.Again())
+	next := fmt.Sprintf("The build goes on. To wait for it again, run `gavel wait %s%s`. To see it, run `gavel status`. To cancel it, run `gavel cancel`", client.ShortID(text), f.Again())
 	var told *cli.Exit
 	var r *refusal.Error
 	switch {
