@@ -110,7 +110,7 @@ func (r *round[T]) await(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return unavailable(fmt.Sprintf("it needs %d coordinators for a majority, but the call succeeded on only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
+	return unavailable(fmt.Sprintf("a majority needs %d coordinators, but the call succeeded on only %d", r.majority, r.count), slices.Sorted(slices.Values(r.reasons)))
 }
 
 // linger waits up to minorityGrace for the open calls to peers that passed their last check. The wait is needed because only

@@ -47,7 +47,7 @@ func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 		return false, err
 	}
 	if m.loss.Load() != whole {
-		return false, errors.New("another coordinator's store could not be copied, and may have the only copy of a blob: start that coordinator, or remove it from the farm")
+		return false, errors.New("another coordinator's store could not be copied. That store may hold the only copy of a blob: start that coordinator, or remove it from the farm")
 	}
 	for _, of := range m.config.Members.Others() {
 		m.peer(of.ID, func(p *peerState) { failed = failed || weight(of.Member) > 0 && !p.answers })

@@ -22,7 +22,7 @@ func (p *Publisher) signCheckpoints(ctx context.Context) {
 		err := p.checkpoint(ctx)
 		wait := checkpointPause
 		if err != nil && ctx.Err() == nil {
-			p.config.Log.Warn("the checkpoint is not published yet, and will be tried again", "error", err)
+			p.config.Log.Warn("the checkpoint is not published yet; the coordinator will try again", "error", err)
 			p.reopen(err)
 			wait = retryPause
 		}

@@ -139,7 +139,7 @@ func (q *question) delivered(s lineage.Step) (*run, error) {
 	if err == nil { // an expired run proves nothing even if it is still indexed, because the steps that made its inputs are gone
 		var expired bool
 		if expired, err = q.Index.expired(s.Build); expired {
-			return nil, status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it is older than the farm's --retain-proofs. Build the file again without the cache", named(s))
+			return nil, status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because that build is older than the farm's --retain-proofs period. Build the file again without the cache", named(s))
 		}
 	}
 	if r == nil && err == nil {
@@ -227,14 +227,14 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		return err // not a shift: an output with the name of the exit statuses' file is an ordinary output, and must not be sent
 	}
 	out.Ends, err = endsOf(g.ctx, g.Store, m)
-	return g.lacks(err, "the exit statuses of its rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
+	return g.lacks(err, "the exit statuses of the build's rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
 }
 
 // sendRecipes sends the actions, commands and directories of some steps of a build, and nothing of its other steps.
 func (g *gathering) sendRecipes(b *build.Build, steps []lineage.Step) error {
 	all, err := readRecipes(g.ctx, g.Store, &b.Terms)
 	if err != nil {
-		return g.lacks(err, "its action and command", steps[0])
+		return g.lacks(err, "the step's action and command", steps[0])
 	}
 	out := &gavelv1.EvidenceResponse{}
 	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests, a reader can check a row only against the list of all rows
@@ -265,7 +265,7 @@ func (g *gathering) sendDirectory(d cas.Digest, path []string, of lineage.Step) 
 	g.sent[d] = true
 	raw, err := readBlob(g.ctx, g.Store, d)
 	if err != nil {
-		return g.lacks(err, fmt.Sprintf("the list of its inputs in %q", "/"+strings.Join(path, "/")), of)
+		return g.lacks(err, fmt.Sprintf("the list of the step's inputs in %q", "/"+strings.Join(path, "/")), of)
 	}
 	dir, err := tree.ParseDirectory(raw)
 	if err == nil {
@@ -286,5 +286,5 @@ func (g *gathering) lacks(err error, what string, of lineage.Step) error {
 	if retain := g.Retain(); retain > 0 {
 		kept = fmt.Sprintf("for %.4g days", retain.Hours()/24)
 	}
-	return status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because it lacks %s: %v. The farm keeps evidence %s. Build the file again without the cache", named(of), what, err, kept)
+	return status.Errorf(codes.FailedPrecondition, "the farm cannot prove %s, because the store lacks %s: %v. The farm keeps evidence %s. Build the file again without the cache", named(of), what, err, kept)
 }

@@ -119,7 +119,7 @@ func (s *Server) Run(ctx context.Context) {
 			forgot, err = time.Now(), s.forgetHits()
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Farm.Log.Warn("the file index could not be updated, and will be tried again", "error", err)
+			s.Farm.Log.Warn("the file index could not be updated; the coordinator will try again", "error", err)
 			retry.Pause(ctx, time.Second) // pause even if queries are waiting for the index
 		}
 		if retry.PauseOr(ctx, batchPause, s.wanted); ctx.Err() != nil {

@@ -69,7 +69,7 @@ func (x *Index) worker(text string, accounts []known) (build.ID, error) {
 	case err != nil:
 		return build.ID{}, err
 	case len(all) == 0:
-		return build.ID{}, status.Errorf(codes.NotFound, "this farm has no worker %.80q, and no earlier worker with that name has built here: gavel worker list shows the current workers", text)
+		return build.ID{}, status.Errorf(codes.NotFound, "this farm has no worker %.80q, and no earlier worker with that name has built here. To see the current workers, run gavel worker list", text)
 	case len(all) == 1:
 		return all[0].id, nil
 	}
