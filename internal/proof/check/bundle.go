@@ -11,7 +11,7 @@ import (
 	"gavel/verify/evidence"
 )
 
-const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. gavel download saves it if other builds made some of the inputs"
+const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. If other builds made some of the inputs, get this file with gavel download"
 
 // Bundle is the result of two checks: of a file against one build's attestations, and of the steps that made that build's inputs.
 type Bundle struct {

@@ -126,8 +126,8 @@ func TestTheModeOfASourceIsCompared(t *testing.T) {
 		out, fault string
 	}{
 		{files{"hook": "h", "run*": "r", "link*": "r"}, "app", ""},
-		{files{"hook*": "h", "run*": "r"}, "app", "is executable, and in the commit 111111111111 it is not"},
-		{files{"hook": "h", "run": "r"}, "app", "is not executable, and in the commit 111111111111 it is"},
+		{files{"hook*": "h", "run*": "r"}, "app", "is executable, but is not executable in the commit 111111111111"},
+		{files{"hook": "h", "run": "r"}, "app", "is not executable, but is executable in the commit 111111111111"},
 		{files{"hook*": "h", "run*": "r"}, "bazel-out/app", ""},
 		{files{"hook*": "h", "run": "r"}, "bazel-out/app", "is not executable"},
 	} {
@@ -415,7 +415,7 @@ func TestTheProvenanceNamesTheJob(t *testing.T) {
 	o := f.under(fmt.Sprintf(`"repositories": [%q]`, job.RepositoryURL()))
 	fails(t, p, o, "repositories") // a job's commit says nothing about the files
 	o.Checkout = checkoutOf(sources)
-	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "according to the cluster's key alone")
+	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "but only the cluster's signature says so, not the log")
 	p.Commit = strings.Repeat("2", 40)
 	says(t, passes(t, p, Options{}).Brief("a.o"), "ANOTHER commit")
 	sign(lineage.Step{Build: last.Build, Row: 1})

@@ -94,7 +94,7 @@ func (g *graph) place(c *Checkout) (err error) {
 
 // refuseGit adds a failure for the files in a .git that do not match the clone.
 func (q *inquiry) refuseGit(files []*input) {
-	first, why := files[0], "The build's inputs include a full .git: build again with gavel run or gavel submit --git, which replace it with a minimal .git"
+	first, why := files[0], "The build's inputs include a full .git. Build again with gavel run or gavel submit --git: both upload a minimal .git instead"
 	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") })
 	if head := slices.IndexFunc(files, func(in *input) bool { return path.Base(in.path) == "HEAD" }); small && head >= 0 {
 		first, why = files[head], "The build had another commit checked out"
@@ -151,7 +151,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 		}
 		r.otherHistory = r.otherHistory || t.git.otherHistory
 		if lacking := c.lacking(t); len(lacking) > 0 {
-			r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. It was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
+			r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
 				s.name(), count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
 		}
 	}

@@ -97,13 +97,13 @@ func (q *inquiry) fault(in *input) string {
 	case in.class == classFaulty:
 		return cameFrom(in.made)
 	case in.class == classDiffers && in.otherMode && in.executable:
-		return fmt.Sprintf("is executable, and in the commit %.12s it is not", q.Checkout.Commit)
+		return fmt.Sprintf("is executable, but is not executable in the commit %.12s", q.Checkout.Commit)
 	case in.class == classDiffers && in.otherMode:
-		return fmt.Sprintf("is not executable, and in the commit %.12s it is", q.Checkout.Commit)
+		return fmt.Sprintf("is not executable, but is executable in the commit %.12s", q.Checkout.Commit)
 	case in.class == classDiffers:
 		return fmt.Sprintf("differs from the commit %.12s: the build's input has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:
-		return fmt.Sprintf("is unexplained: only a cycle of steps made it, and those steps need it as an input. %s", in.pin())
+		return fmt.Sprintf("is unexplained: it was made only by steps that themselves need it as an input (a cycle). %s", in.pin())
 	case q.Checkout != nil && in.tree.packages[in.sum]:
 		return fmt.Sprintf("is unexplained: the build fetched it, and no %s of the commit names its digest. %s", jobsName, in.pin())
 	case q.Checkout != nil:

@@ -211,7 +211,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	weakest := slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Compare(strength(a.Assurance), strength(b.Assurance)) })
 	r.Weakest, r.last = &weakest, &r.Steps[slices.Index(steps, last)]
 	if err := weakest.Assurance.Meets(assurance.Strict()); err != nil {
-		r.lack(weakest.checked(), fmt.Sprintf("step %s: %v. gavel confirm FILE rebuilds such steps", weakest.name, err))
+		r.lack(weakest.checked(), fmt.Sprintf("step %s: %v. To rebuild such steps, run gavel confirm FILE", weakest.name, err))
 	}
 }
 
@@ -250,13 +250,13 @@ func (q *inquiry) remark() {
 			r.NotProven = append(r.NotProven, sentence)
 		}
 	}
-	say(r.byRecipe(), "that your clone and its tag are the project's: clone from an address that you trust")
+	say(r.byRecipe(), "that your clone and its tag really come from the project: clone from an address that you trust")
 	say(q.answered, "that the workflow is trustworthy: its CI job chose the commands, and wrote or fetched the build tool's inputs")
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can itself write any bytes to the output")
 	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
-	say(len(r.Git) > 0, "that your clone's tags are the project's: a build can take its version from them")
+	say(len(r.Git) > 0, "that your clone's tags really come from the project: a build can take its version from them")
 	say(len(r.GitLacks) > 0, "that git describe gave the same version in the build as in your clone: the build's .git lacks your clone's tags "+few(r.GitLacks, ", "))
-	say(r.otherHistory, "that git describe counted the same commits in the build as in your clone: the build's .git has another part of the history")
+	say(r.otherHistory, "that git describe counted the same commits in the build as in your clone: the build's .git and your clone have different parts of the history")
 	say(len(r.Pinned) > 0, "the contents of the inputs that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
 	say(len(r.ToolInputs) > 0, "the contents of inputs that the build tool wrote or fetched itself: a policy can pin them by digest")
