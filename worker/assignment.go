@@ -134,7 +134,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 		return err
 	}
 	if found {
-		w.log.Info("committing to a result that was finished earlier", "build", full(l.build), "lease", short(l.id))
+		w.log.Info("committing to the saved result of an earlier run", "build", full(l.build), "lease", short(l.id))
 	} else if err := w.fulfil(ctx, l, &r); err != nil {
 		if ctx.Err() != nil {
 			w.log.Info("assignment ended", "build", full(l.build), "lease", short(l.id), "why", context.Cause(ctx))

@@ -72,7 +72,7 @@ func (a *auditor) checkSums(ctx context.Context, all []string) error {
 	}
 	raw, err := a.o.Sums()
 	if errors.Is(err, fs.ErrNotExist) {
-		a.report.warn("the copy has no %s, so it is unknown whether files at the log's end were removed", sumsName)
+		a.report.warn("the copy has no %s, so the audit cannot tell whether files at the log's end were removed", sumsName)
 		return nil
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (a *auditor) checkSums(ctx context.Context, all []string) error {
 		switch got, read := a.digests[path]; {
 		case path == sumsName, strings.HasSuffix(path, "/"):
 		case !ok:
-			a.report.deviateOutsideLeaves(path, "no such file: "+sumsName+" does not list it", "a file")
+			a.report.deviateOutsideLeaves(path, "no such file ("+sumsName+" does not list it)", "a file")
 		case !clean:
 		case !read:
 			raw, err := a.src.Read(ctx, path, tlog.MaxFileBytes)

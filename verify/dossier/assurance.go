@@ -99,9 +99,9 @@ func (q *inquiry) assure() {
 		out.Lacks = q.missingPart()
 	}
 	if out.OwnTools {
-		q.report.notProven("which tools built it: the build had no image and used the workers' own tools, which no digest covers")
+		q.report.notProven("which tools built the file: the build had no image and used the workers' own tools, which no digest covers")
 	} else if a.Image != "" {
-		q.report.claimed("it was built in the image %.80q", a.Image)
+		q.report.claimed("the file was built in the image %.80q", a.Image)
 	}
 	q.report.Assurance = out
 }
@@ -109,12 +109,12 @@ func (q *inquiry) assure() {
 // missingPart says which part of a dossier is missing, and how to get it. It returns "" for a complete dossier. A
 // missing part matters, because the sender could have left out the part that contradicts the summary.
 func (q *inquiry) missingPart() string {
-	const get = ". Put it beside the bundle: gavel download BUILD --inputs DIR saves all parts in DIR/attestations"
+	const get = ". Put the missing file beside the bundle. To save all such files in DIR/attestations, run gavel download BUILD --inputs DIR"
 	switch {
 	case q.trust.Genesis == nil:
-		return "the farm's genesis is missing, so withdrawals cannot be checked" + get + ". Do not give --alone"
+		return "the farm's genesis is missing, so withdrawals cannot be checked" + get + ". Then verify without --alone"
 	case q.status == nil:
-		return "the status list, " + FileStatus + ", is missing, so withdrawals cannot be checked" + get + ". Or name one with --status FILE"
+		return "the status list, " + FileStatus + ", is missing, so withdrawals cannot be checked" + get + ". Or name a status list with --status FILE"
 	case len(q.files.Transcript) == 0:
 		return "without the file " + FileTranscript + " the verdict cannot be checked" + get
 	case len(q.files.Manifest) == 0:
@@ -139,7 +139,7 @@ func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) 
 	case errors.Is(err, assurance.ErrNotRebuilt):
 		return "not built again", err.Error()
 	case errors.Is(err, assurance.ErrWarm):
-		return "only built warm", err.Error() + ": gavel confirm FILE builds it cold"
+		return "only built warm", err.Error() + ". To build the file cold, run gavel confirm FILE"
 	}
 	return "not confirmed", err.Error()
 }

@@ -135,7 +135,7 @@ func (q *inquiry) openStatus() {
 	}
 	q.members, q.cluster = members, clusterKeys(g, q.status)
 	if r := members.Rosters().LastRecovery(); r != nil {
-		q.report.notProven("that the farm lost no record after %s, such as a withdrawal: you accept recovery %x, which may have dropped later records", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
+		q.report.notProven("that the farm lost no record (such as a withdrawal) after %s: you accept recovery %x, which may have dropped later records", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
 	} else if n := len(members.Rosters()); n > 0 {
 		q.report.proven("roster %d of the coordinators is authentic: from the genesis on, a majority of each roster signed the next roster", n)
 	}
@@ -262,7 +262,7 @@ func (q *inquiry) openSummary() {
 		if err != nil || !contains(s.Inputs, sha256.Sum256(envelope)) {
 			q.report.fail("the summary does not list this provenance among its inputs")
 		} else {
-			q.report.proven("the summary counts this provenance among its inputs")
+			q.report.proven("the summary lists this provenance among its inputs")
 		}
 	}
 }
@@ -323,10 +323,10 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 	if v := q.members.Version(e.Size); v < uint64(len(q.members.Rosters())) {
 		q.report.notProven("that the present coordinators have %s in their log: roster %d signed its checkpoint, and the members have changed since", what, v)
 	} else if g := q.trust.Genesis; v == 0 && len(g.Coordinators) == 1 && !g.Simulated {
-		q.report.notProven("that no coordinator had joined the farm when %s was logged: the genesis lists only one. Name a recent status list with --status", what)
+		q.report.notProven("that no coordinator had joined the farm when %s was logged: the genesis lists only one coordinator. Name a recent status list with --status", what)
 	}
 	if len(q.trust.Witnesses) > 0 && len(opened.Witnesses) == 0 {
-		q.report.notProven("that any witness saw the log with %s: none of the %d named witnesses cosigned its checkpoint, and no witness was required", what, len(q.trust.Witnesses))
+		q.report.notProven("that any witness saw %s in the log: none of the %d named witnesses cosigned its checkpoint, and no witness was required", what, len(q.trust.Witnesses))
 	}
 	if as := q.trust.AsOf; !as.IsZero() && at.CosignedUnix > as.Unix() {
 		q.report.notProven("that %s was in the log on %s: its checkpoint was signed on %s", what, date(as.Unix()), date(at.CosignedUnix))
@@ -354,7 +354,7 @@ func date(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC33
 // judge recomputes the build's draw and verdict from its transcript, and compares the summary with the transcript.
 func (q *inquiry) judge() {
 	if q.summary == nil {
-		q.report.notProven("that anyone else built it and got the same file: the cluster's summary is missing")
+		q.report.notProven("that anyone else ran the build and got the same file: the cluster's summary is missing")
 		return
 	}
 	s := q.summary.Summary
@@ -474,7 +474,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 		q.report.proven("the file is in the result %x that was agreed on", s.Result[:8])
 	}
 	if len(q.trust.GroupKeys) == 0 {
-		q.report.notProven("that the group key %x… belongs to the coordinators: it was taken from the summary. gavel audit checks the group keys from genesis on", s.GroupKey[:8])
+		q.report.notProven("that the group key %x… belongs to the coordinators: the key was taken from the summary. To check all group keys since the genesis, run gavel audit", s.GroupKey[:8])
 	}
 }
 
@@ -489,6 +489,6 @@ func (q *inquiry) remarks() {
 	if q.bundle != nil && q.bundle.Predicate == attest.PredicateSLSA {
 		q.report.notProven("that the provenance's claims about command, inputs and machine are true: run gavel rebuild to check them")
 	}
-	q.report.notProven("that the parties are independent of each other: only the farm says who owns them")
+	q.report.notProven("that the parties are independent of each other: only the farm says who owns the workers")
 	q.report.notProven("that the file is harmless: a build that others reproduced can still contain harmful code")
 }

@@ -62,7 +62,7 @@ func (g *Given) Check() (_ *Report, err error) {
 		report.fail("the dossier is not for build %x: its summary names build %q", g.Build[:], report.Build)
 	}
 	if g.File == nil {
-		report.notProven("that your own file is the attested one: no file was given, so the bundle's first subject was checked. Compare your file's SHA-256 with %x", files.Artifact)
+		report.notProven("that your own file is the attested one: no file was given, so the bundle's first listed file was checked. Compare your file's SHA-256 with %x", files.Artifact)
 	}
 	return report, nil
 }

@@ -22,7 +22,7 @@ func TestGivenFiles(t *testing.T) {
 		says     string
 	}{
 		{func(*dossier.Given) {}, true, "no file was given, so the bundle's first"},
-		{func(g *dossier.Given) { g.Bundle = "a.sigstore.json" }, true, "counts this provenance"},
+		{func(g *dossier.Given) { g.Bundle = "a.sigstore.json" }, true, "lists this provenance"},
 		{func(g *dossier.Given) { g.Cluster = nil }, true, "that the genesis belongs to the farm you mean"},
 		{func(g *dossier.Given) { g.Cluster = &dossier.ID{1} }, false, "belongs to another farm"},
 		{func(g *dossier.Given) { g.Build = &dossier.ID{1} }, false, "not for build 01"},

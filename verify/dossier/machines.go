@@ -20,10 +20,10 @@ func (q *inquiry) machines() int {
 	}
 	switch shared := slices.ContainsFunc(groups, func(g []attest.Agreement) bool { return len(g) > 1 }); {
 	case shared:
-		q.report.notProven("that the workers are independent of each other: some share one machine, and a fault of that machine misleads all of them")
+		q.report.notProven("that the workers are independent of each other: some share one machine, so one fault of that machine can give them all the same wrong result")
 	case len(agreed) < 2:
 	case unnamed > 0:
-		q.report.notProven("that the workers ran on different machines: %d of %d did not say where they ran, so they may share one machine. Workers report their machine since rules version 9", unnamed, len(agreed))
+		q.report.notProven("that the workers ran on different machines: %d of %d did not say where they ran, so they may share one machine. Workers report their machine only since version 9 of the farm's rules", unnamed, len(agreed))
 	default:
 		q.report.notProven("that the workers ran on different machines: each worker names a different machine, but nobody can check that")
 	}

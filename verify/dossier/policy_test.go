@@ -39,7 +39,7 @@ func TestPolicyNamesWhatIsWanting(t *testing.T) {
 		wants, spares string
 	}{
 		{`"transcript":true`, dossier.Request{Genesis: genesis}, "give --with DIR", "--cluster"},
-		{`"log_quorum":2`, dossier.Request{Key: key}, "give --with DIR, where gavel submit saved the build's summary.sigstore.json, transcript and the rest, and --cluster ID or --genesis FILE", "--alone"},
+		{`"log_quorum":2`, dossier.Request{Key: key}, "give --with DIR, the directory in which gavel submit saved the build's summary.sigstore.json, transcript and the rest, and --cluster ID or --genesis FILE", "--alone"},
 		{`"min_validators":1`, dossier.Request{Key: key, Alone: true}, "give BUNDLE without --alone", "--genesis FILE"},
 		{`"max_age":"1h"`, dossier.Request{Key: key}, "max_age", "--with"},
 	} {

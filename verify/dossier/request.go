@@ -133,7 +133,7 @@ func (r *Request) check() (*Report, error) {
 			return nil, err
 		}
 		if t.Genesis == nil {
-			return nil, unreadable("there is no genesis beside the bundle: name it with --genesis FILE")
+			return nil, unreadable("there is no genesis beside the bundle: name the genesis with --genesis FILE")
 		}
 		if failed := t.pin(r.Cluster); failed != nil {
 			return failed, nil
@@ -298,7 +298,7 @@ func (r *Request) named() (*Trust, error) {
 	if r.GroupKey != "" {
 		raw, err := hex.DecodeString(r.GroupKey)
 		if err != nil || len(raw) != 96 {
-			return nil, malformed("--group-key wants 192 hex digits, as shown by gavel cluster status")
+			return nil, malformed("--group-key needs 192 hex digits, as shown by gavel cluster status")
 		}
 		t.GroupKeys = [][96]byte{[96]byte(raw)}
 	}
@@ -374,7 +374,7 @@ func (r *Request) lacking(report *Report, files *Files) (give []string) {
 	case r.Alone:
 		give = append(give, "BUNDLE without --alone, in the directory with the other files that gavel submit saved")
 	default:
-		give = append(give, "--with DIR, where gavel submit saved the build's "+FileSummary+", "+FileTranscript+" and the rest")
+		give = append(give, "--with DIR, the directory in which gavel submit saved the build's "+FileSummary+", "+FileTranscript+" and the rest")
 	}
 	if logged && r.Cluster == "" && r.Genesis == "" {
 		give = append(give, "--cluster ID or --genesis FILE from a source that you trust")

@@ -45,7 +45,7 @@ func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report
 }
 
 var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
-	" says which command. Put that file beside the bundle, as gavel download BUILD --inputs DIR does")
+	" says which command. Put that output beside the bundle. To get it, run gavel download BUILD --inputs DIR")
 
 // rowFault returns an error if the checked file comes from a shift, unless a successful row is known to have made it. files
 // lists all files of the result, and names holds the checked file's names in that list.
@@ -86,8 +86,8 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 		}
 		of := b.RowAssurance(row)
 		a.Verdict, a.Confirmations, a.Contradictions = of.Verdict, of.Confirmations, of.Contradictions
-		q.report.proven("the summary says FAILED because workers got different results for other rows of the shift: the digest of row %d was %s", row, assurance.ReproducedBy(of.Confirmations))
-		q.report.notProven("that this digest matches the row's files: only the coordinators compared them, when they stored the result")
+		q.report.proven("the summary says FAILED because workers got different results for other rows of the shift. But the digest of row %d was %s", row, assurance.ReproducedBy(of.Confirmations))
+		q.report.notProven("that the row's digest matches the row's files: only the coordinators compared them, when they stored the result")
 		return true
 	}
 	return false
@@ -100,13 +100,13 @@ func (q *inquiry) guessed() {
 	}
 	if why := q.summary.Summary.Guessed(q.summary.Subjects); why != "" {
 		q.report.Guessable = true
-		q.report.notProven("that anybody built it again: %s", why)
+		q.report.notProven("that anybody built the file again: %s", why)
 	}
 }
 
 // tests adds a warning that test reports were not compared. It does so only if the build is a test, or a shift with a test.
 func (q *inquiry) tests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
-		q.report.notProven("anything about the reports of a test in this build: only its exit status was compared")
+		q.report.notProven("that the reports of a test in this build are right: only its exit status was compared")
 	}
 }

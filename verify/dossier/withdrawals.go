@@ -16,7 +16,7 @@ import (
 // shift that did not reproduce and has no expected digests. A single row may then still pass.
 func (q *inquiry) stoodBy(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
-		q.report.fail("the summary did not exist yet on %s: it says that it was made on %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
+		q.report.fail("the summary did not exist yet on %s: its own date is %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
 	}
 	if q.whole {
 		return
@@ -59,7 +59,7 @@ func (q *inquiry) standing() {
 		w, leaf, ok := q.status.Withdrawn(id)
 		switch {
 		case ok && stands(w.WallMillis):
-			q.withdrawal = fmt.Sprintf("was withdrawn on %s (leaf %d of the log): challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
+			q.withdrawal = fmt.Sprintf("was withdrawn on %s (leaf %d of the log), because challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
 			if !q.whole {
 				q.report.failAs(failure.Disowned, "the result %s", q.withdrawal)
 			}

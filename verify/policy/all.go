@@ -26,7 +26,7 @@ func All(policies ...*Policy) (*Policy, error) {
 		if all.Workflow == nil {
 			all.Workflow = p.Workflow
 		} else if p.Workflow != nil && *p.Workflow != *all.Workflow {
-			return nil, errors.New("the policies differ in release_repository, release_ref or release_workflow: keep these rules in one of them")
+			return nil, errors.New("the policies differ in release_repository, release_ref or release_workflow: keep these rules in only one policy")
 		}
 		for _, one := range p.each() {
 			one.ReleaseFarms, one.Workflow, one.more = nil, nil, nil

@@ -119,7 +119,7 @@ func (c *checker) cold() {
 	}
 	all := len(c.parties)
 	if c.parties = slices.DeleteFunc(slices.Clone(c.parties), func(p Party) bool { return c.evidence.Warm[p] }); len(c.parties) == 0 {
-		c.violated("cold", "the policy requires a cold build, but none of the %d workers that got this result built cold", all)
+		c.violated("cold", "the policy requires a cold build, but none of the %d workers that got this result ran a cold build", all)
 	}
 }
 
@@ -162,7 +162,7 @@ func (c *checker) agreement() {
 		// Only the number of confirmations is checked here, so use a verdict that passes. The "verdicts" rule checks the real verdict.
 		counted := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: max(0, len(domains)-1)}
 		if !e.Summarised {
-			c.violated("min_validators", "the policy requires %d independent rebuilds, but only the cluster's verification summary can show them, and it is missing", p.MinValidators)
+			c.violated("min_validators", "the policy requires %d independent rebuilds, but the cluster's verification summary is missing. Only that summary can show rebuilds", p.MinValidators)
 		} else if counted.Meets(assurance.Order{Confirmations: p.MinValidators}) != nil {
 			c.violated("min_validators", "the policy requires %d independent rebuilds with this result, but there are %d%s%s", p.MinValidators, counted.Confirmations, named(domains), once)
 		}
@@ -259,11 +259,11 @@ func (c *checker) age() {
 	old := e.NowMillis - e.WallMillis
 	switch {
 	case e.WallMillis == 0:
-		c.violated("max_age", "the build may be at most %s old, but its date is unknown", days(p.MaxAgeMillis))
+		c.violated("max_age", "the policy requires a build that is at most %s old, but this build's date is unknown", days(p.MaxAgeMillis))
 	case old < -clockSkewMillis:
 		c.violated("max_age", "the build is dated %s, which is in the future, so its age is unknown", stamp(e.WallMillis))
 	case old > p.MaxAgeMillis:
-		c.violated("max_age", "the build may be at most %s old, but it ran at %s, %s ago", days(p.MaxAgeMillis), stamp(e.WallMillis), days(old))
+		c.violated("max_age", "the policy requires a build that is at most %s old, but this build ran at %s, %s ago", days(p.MaxAgeMillis), stamp(e.WallMillis), days(old))
 	}
 }
 

@@ -232,7 +232,7 @@ func (p *Policy) validate(given func(key string) bool) error {
 		"images": len(p.Images), "repositories": len(p.Repositories), "builders": len(p.Builders), "clusters": len(p.Clusters), "verdicts": len(p.Verdicts),
 	} {
 		if given(name) && (n == 0 || n > maxListed) {
-			return typed.At(name, "lists %d entries, want 1 to %d: an empty list would allow nothing; leave it out to allow all", n, maxListed)
+			return typed.At(name, "lists %d entries, want 1 to %d: an empty list would allow nothing. To allow everything, omit the key", n, maxListed)
 		}
 	}
 	if given("domain_kind") && p.DomainKind != "operator" && p.DomainKind != "machine" {
@@ -240,7 +240,7 @@ func (p *Policy) validate(given func(key string) bool) error {
 	}
 	for _, v := range p.Verdicts {
 		if !slices.Contains(knownVerdicts, v) {
-			return typed.At("verdicts", "has %q, which delivers no result or is not a verdict; choose from %s%s", v, strings.Join(knownVerdicts, ", "), typed.Meant(v, knownVerdicts))
+			return typed.At("verdicts", "has %q, which is not a verdict that delivers a result; choose from %s%s", v, strings.Join(knownVerdicts, ", "), typed.Meant(v, knownVerdicts))
 		}
 	}
 	for i, image := range p.Images {

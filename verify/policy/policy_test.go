@@ -81,7 +81,7 @@ func TestEachRuleBothWays(t *testing.T) {
 		{`"max_age":"3d"`, nothing, func(e *Evidence) { e.WallMillis = now - 4*day }, "max_age", "4 days ago"},
 		{`"max_age":"49h30m"`, nothing, func(e *Evidence) { e.WallMillis = now - 50*day/24 }, "max_age", "50h0m0s ago"},
 		{`"max_age":"3d"`, func(e *Evidence) { e.WallMillis = now + 60_000 }, func(e *Evidence) { e.WallMillis = now + day }, "max_age", "is in the future"},
-		{`"max_age":"3d"`, nothing, func(e *Evidence) { e.WallMillis = 0 }, "max_age", "its date is unknown"},
+		{`"max_age":"3d"`, nothing, func(e *Evidence) { e.WallMillis = 0 }, "max_age", "this build's date is unknown"},
 		{``, nothing, func(e *Evidence) { e.Verdict = "unsampled" }, "verdicts", `"unsampled", but the policy allows only agreed, judged`},
 		{``, func(e *Evidence) { e.Verdict = "judged" }, func(e *Evidence) { e.Verdict = "environment-dependent" }, "verdicts", "environment-dependent"},
 		{``, noSummary, func(e *Evidence) { e.Verdict = "" }, "verdicts", "unknown"},
@@ -191,7 +191,7 @@ func TestPolicyAsPeopleSaveIt(t *testing.T) {
 	for from, c := range map[string]struct{ to, says string }{
 		"min_validators": {"min_validater", `line 3: it has a key "min_validater", which is unknown to this version; did you mean min_validators?`},
 		"30d":            {"soon", `line 5: "max_age" is "soon"`},
-		"agreed":         {"agred", `line 6: "verdicts" has "agred", which delivers no result`},
+		"agreed":         {"agred", `line 6: "verdicts" has "agred", which is not a verdict that delivers a result`},
 	} {
 		if _, err := Parse([]byte(strings.Replace(good, from, c.to, 1))); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v, want %q in it", c.to, err, c.says)

@@ -109,7 +109,7 @@ func (j *judge) chronological(before, a at) {
 		return 2 * int(a.Round)
 	}
 	if stage(before) > stage(a) {
-		j.deviate(a.field("Round"), "a round no earlier than "+before.Round.String()+": attempts are in the order of their assignment", a.Round.String())
+		j.deviate(a.field("Round"), "a round no earlier than "+before.Round.String()+" (attempts are listed in the order of their assignment)", a.Round.String())
 	}
 	j.after(a.field("AssignedAt"), a.AssignedAt, "the previous attempt", before.AssignedAt)
 }
@@ -127,7 +127,7 @@ func (j *judge) attempt(a at) {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent, build.AttemptReleased:
 	case build.AttemptLimited:
 		if !j.has(build.RuleLimitedRunsSetAside) || a.Round != build.RoundFirst || a.Seat == 0 || !a.limited() {
-			j.deviate(a.field("State"), "another state, because the state limited is only for a validator whose run hit a limit (since rules version 6)", stateName(a.State))
+			j.deviate(a.field("State"), "another state, because only a validator whose run hit a limit can have the state \"limited\" (since rules version 6)", stateName(a.State))
 		}
 	default:
 		j.deviate(a.field("State"), "a final state, because the build has settled", stateName(a.State))
@@ -199,7 +199,7 @@ func (j *judge) opening(a at) {
 	want := wire.NewHasher("commit").Fixed(j.t.Cluster).Fixed(a.result()).Fixed(a.Worker).Fixed(j.b.ID).Fixed(nonce).Sum()
 	expect(j, a.field("Commitment"), want, a.Commitment)
 	if len(o.Signature) == 0 {
-		j.notProven("that %s attested its result: it revealed the result without a signature", j.who(a.Worker))
+		j.notProven("that %s attested its result: the worker revealed the result without a signature", j.who(a.Worker))
 	}
 }
 

@@ -63,7 +63,7 @@ func (j *judge) allocation() {
 		j.deviate("Build.Slot", "the number of the slot that a lottery ticket won", "0")
 	}
 	if b.Slot > 0 {
-		j.notChecked("that a lottery ticket of the requester won slot %d: the ticket draws in the farm's log show it", b.Slot)
+		j.notChecked("that a lottery ticket of the requester won slot %d: only an audit of the log can check the ticket draws", b.Slot)
 	}
 	if w := j.attempts.winner; w != nil {
 		if domain, ok := j.eligible[w.Worker]; !ok || domain != w.Domain {
@@ -267,7 +267,7 @@ func (j *judge) clear() {
 		expect(j, "Build.Sigma", p.Signature, b.Sigma)
 	}
 	if made && (!b.RevealsDone || j.revealed() == 0) {
-		j.deviate("Build.RevealsDone", "true, with at least one opened bid, because the record has the draw that follows the opening of bids", fmt.Sprint(b.RevealsDone))
+		j.deviate("Build.RevealsDone", "true and at least one opened bid (the record has a draw that is made only after bids are opened)", fmt.Sprint(b.RevealsDone))
 	}
 	if len(j.awards) > 0 && !made {
 		j.deviate("Build.Draws", "the draw that breaks ties between bids", "none")
@@ -340,7 +340,7 @@ func (j *judge) winning() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
 	if j.chance() == 1 {
-		j.proven("the auction: the winner has the best score (value at its finish time minus price), and its pay is computed from the best score of another independent party")
+		j.proven("the auction's winner has the best score (value at its finish time minus price), and its pay is computed from the best score of another independent party")
 	}
 }
 
@@ -357,6 +357,6 @@ func (j *judge) earner() {
 	case !slices.ContainsFunc(j.t.Coordinators, func(m build.Coordinator) bool { return m.ID == b.Earner }):
 		j.deviate("Build.Earner", "the id of a coordinator", show(b.Earner))
 	default:
-		j.notChecked("that %s ran the first auction that had a winner: the record no longer has that auction", show(b.Earner)[:16])
+		j.notChecked("that %s ran the first auction that had a winner: the record does not keep that auction", show(b.Earner)[:16])
 	}
 }

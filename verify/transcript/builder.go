@@ -17,7 +17,7 @@ func (j *judge) leased() {
 			j.deviate("Build.Draws", "no draw for an auction, because the build went to a leased worker", show(purpose))
 		}
 	}
-	j.notChecked("that the requester had leased the worker at that time: the market's records show it")
+	j.notChecked("that the requester had leased the worker at that time: only the market's records can show this")
 }
 
 // posted checks the builders of a build whose price was set without an auction. The last builder must not have failed. If there are several builders,
@@ -25,7 +25,7 @@ func (j *judge) leased() {
 func (j *judge) posted() {
 	builders := j.attempts.builders
 	if j.attempts.winner == nil {
-		j.deviate("Build.Posted", "false, because no worker has the build", "true")
+		j.deviate("Build.Posted", "false, because the build is not assigned to any worker", "true")
 	}
 	if len(builders) > 1 && j.b.AuctionNumber == 0 {
 		j.deviatef("Build.AuctionNumber", "more than 0, because the number rises each time a builder fails", "%d, although the build had %d builders", j.b.AuctionNumber, len(builders))
@@ -95,7 +95,7 @@ func (j *judge) drawnBuilder() {
 			}
 		}
 	}
-	j.proven("the builder matches the random draw among the eligible independent parties")
+	j.proven("the choice of the builder matches the random draw among the eligible independent parties")
 }
 
 // stale reports whether Build.Names, the drawn order of workers, may come from an earlier draw that the record does not keep.
@@ -147,7 +147,7 @@ func (j *judge) allotted() {
 // earlier adds a note that previous auctions and draws were not checked, because the record no longer has their details.
 func (j *judge) earlier() {
 	if n := j.b.AuctionNumber; n > 0 {
-		j.notChecked("the %d auctions or draws before the last one: the record has only their transfers, not their bids", n)
+		j.notChecked("that the %d auctions or draws before the last one were right: the record has only their transfers, not their bids", n)
 	}
 }
 

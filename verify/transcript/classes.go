@@ -33,7 +33,7 @@ func (j *judge) readClasses() {
 		return
 	}
 	if len(k.Of) != 1 && (len(k.Of) != len(b.Eligible) || len(slices.Compact(slices.Clone(k.Of))) < 2) {
-		j.deviatef("Build.Classes.Of", "one class for all eligible workers, or one for each worker if their classes differ", "%d classes", len(k.Of))
+		j.deviatef("Build.Classes.Of", "one class for all eligible workers (or one class per worker, if the classes differ)", "%d classes", len(k.Of))
 		return
 	}
 	j.classes = map[[32]byte]string{}
@@ -49,7 +49,7 @@ func (j *judge) readClasses() {
 		j.deviate("Build.Classes.Of", "a single class with enough workers, because the build has a value at risk", "workers of all classes")
 	}
 	if k.Domains > 0 || j.across() {
-		j.notChecked("which classes of tools had enough workers, and the class of each worker that sent no commitment: the farm's log shows both")
+		j.notChecked("which classes of tools had enough workers, and the class of each worker that sent no commitment: only an audit of the log can check this")
 	}
 	var builders string
 	for i := range b.Attempts {

@@ -71,7 +71,7 @@ func (j *judge) clock() {
 // after reports a violation in field if the time `at` is earlier than the time `before`. `what` names the event at `before`.
 func (j *judge) after(field string, at int64, what string, before int64) {
 	if at < before {
-		j.deviatef(field, fmt.Sprintf("not before %s at %d", what, before), "%d", at)
+		j.deviatef(field, fmt.Sprintf("a time no earlier than %s (time %d)", what, before), "%d", at)
 	}
 }
 

@@ -46,7 +46,7 @@ func (j *judge) draws() {
 		j.sign(field+".Signature", p.Purpose, p.Subject, p.Round, p.Signature)
 	}
 	if n := len(b.Draws); n > 0 {
-		j.proven("%d draws: each signed message names this build or its pool, and each outcome was recomputed", n)
+		j.proven("the %d random draws were made for this build or its pool, and each outcome was recomputed from the draw's signature", n)
 	}
 }
 

@@ -94,9 +94,9 @@ func (j *judge) remarks() {
 	b := j.b
 	j.earlier()
 	if len(b.Bids)+len(b.Attempts) > 0 {
-		j.notChecked("that the recorded bids and commitments are the ones that the workers sent, and that none was left out: the log has the signed commands")
+		j.notChecked("that the recorded bids and commitments are the ones that the workers sent, and that none was left out: only an audit of the log can check this")
 	}
-	j.notChecked("that the record lists as eligible every worker that was registered, online and had enough stake at that time")
+	j.notChecked("that the list of eligible workers is complete: it must have every worker that was registered, was online and had enough stake at that time")
 	if b.Operator != "" || j.operators[b.Requester] != "" {
 		j.notChecked("that the requester belonged to operator %q when it submitted the build", b.Operator)
 	}

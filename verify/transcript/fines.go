@@ -187,12 +187,12 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	case "forfeit":
 	case "default":
 		if m.to = j.b.Requester; j.has(build.RuleFinesFollowPay) {
-			j.deviate(field+".Purpose", "the purpose forfeit or silence, because this build's rules fine a builder that defaults like a silent worker", show(t.Purpose))
+			j.deviate(field+".Purpose", "the purpose \"forfeit\" or \"silence\" (under this build's rules, a builder that defaults is fined like a silent worker)", show(t.Purpose))
 		}
 	case "silence":
 		m.amount = min(t.Amount, j.mostFee())
 	default:
-		j.deviate(field+".Purpose", "the purpose forfeit, default or silence", show(t.Purpose))
+		j.deviate(field+".Purpose", "the purpose \"forfeit\", \"default\" or \"silence\"", show(t.Purpose))
 		return
 	}
 	if t.Amount > escrow.MaxCredits {

@@ -24,7 +24,7 @@ func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
 	if j.trust.Cluster != ([32]byte{}) {
 		expect(j, "Cluster", j.trust.Cluster, j.t.Cluster)
 	} else {
-		j.notProven("which cluster ran the build: no cluster id was given, so only the group key identifies it")
+		j.notProven("which cluster ran the build: no cluster id was given, so only the group key identifies the cluster")
 	}
 	if j.keyAt() < 0 {
 		j.deviate("GroupKey", "one of the trusted group keys", show(j.t.GroupKey))
@@ -187,9 +187,9 @@ func (j *judge) prices() {
 	want := j.repriced(j.t.Pool)
 	fits := lane == build.LaneRate && x.AuctioneerFee|x.ValidatorFee|x.UploadFee == 0 || (lane == build.LaneSpot || lane == build.LaneBatch) && x.ValidatorRate == 0
 	if !fits || want.Settings != j.t.Pool.Settings || want.Rate != j.t.Pool.Rate {
-		j.deviatef("Build.Prices", "prices that match the pool's settings and lane; only spot, batch and rate pools can have them", "%+v", x)
+		j.deviatef("Build.Prices", "prices that match the pool's settings and lane (only spot, batch and rate pools can have these prices)", "%+v", x)
 	}
-	j.notChecked("that the admin had set these prices for pool %q: the farm's log shows it", j.t.Pool.Name)
+	j.notChecked("that the admin had set these prices for pool %q: only an audit of the log can check this", j.t.Pool.Name)
 }
 
 func (j *judge) foundingPool(f *Founding) {

@@ -124,7 +124,7 @@ func (j *judge) build() {
 	j.allocation()
 	j.validation()
 	if j.ending.confirmed == nil {
-		j.noMore(j.attempts.kin, "a second panel sits only after a first panel has judged a result")
+		j.noMore(j.attempts.kin, "a second panel is seated only after a first panel has judged a result")
 	}
 	j.ending.kindFee = j.kindFee()
 }

@@ -29,17 +29,17 @@ func (j *judge) readKinds() {
 			j.deviate("Build.Kinds.Of", "an empty list, unless the build has a stake and a worker has a kind", "a list")
 		}
 		j.between("Build.Kinds.Colluders", int64(k.Colluders), int64(j.colluders(int(b.Domains))), build.MaxWorkers)
-		j.notChecked("that the kinds of %d workers are right, and that %d independent parties of the pool are assumed to collude: the log has the admin's commands", len(j.kinds), k.Colluders)
+		j.notChecked("that the kinds of %d workers are right, and that %d independent parties of the pool are assumed to collude: only an audit of the log can check the admin's commands", len(j.kinds), k.Colluders)
 	}
 	if asked := b.Terms.Kind; asked != "" {
 		if slices.ContainsFunc(k.Of, func(kind string) bool { return kind != asked }) || b.Stake > 0 && len(k.Of) != len(b.Eligible) {
 			j.deviate("Build.Kinds.Of", "only the kind "+show(asked)+", which the build asks for", "another kind, or none")
 		}
-		j.notChecked("that all eligible workers are of the kind %s: the log has the admin's commands", show(asked))
+		j.notChecked("that all eligible workers are of the kind %s: only an audit of the log can check the admin's commands", show(asked))
 	}
 	for i, kind := range k.LeftOut {
 		if kind == "" || b.Stake == 0 || slices.Contains(k.Of, kind) || i > 0 && k.LeftOut[i-1] >= kind {
-			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "a sorted list of kinds that no eligible worker has; the list must be empty in a build without a stake", show(kind))
+			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "a sorted list of kinds that no eligible worker has (an empty list in a build without a stake)", show(kind))
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (j *judge) seatOfKind(p *poll, a at) {
 		j.notChecked("that the %d workers of kind %q drawn before %s were offline or short of stake at their turn", skipped, kind, j.who(a.Worker))
 	}
 	if !a.opened() && a.State != build.AttemptMismatched && a.State != build.AttemptSilent {
-		j.deviate(a.field("State"), "one of the states opened, mismatched or silent", stateName(a.State))
+		j.deviate(a.field("State"), "the state \"opened\", \"mismatched\" or \"silent\"", stateName(a.State))
 	}
 }
 

@@ -86,7 +86,7 @@ func (j *judge) passes() (passed int) {
 // was not refilled. It returns the new holders, the number of attempts taken from next, and the number of runs replaced.
 func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	if limited, _, one := aside(holders); !one {
-		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a run that hit a limit is replaced only if the runs within the limits all agree", "%d", next[0].Seat)
+		j.deviatef(next[0].field("Seat"), "the seat of a silent worker (a run that hit a limit is replaced only if all runs within the limits agree)", "%d", next[0].Seat)
 	} else if j.disputes(limited) {
 		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a rate pool does not replace a validator that hit a limit", "%d", next[0].Seat)
 	}

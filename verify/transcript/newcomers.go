@@ -24,7 +24,7 @@ func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 			j.deviate(fmt.Sprintf("Build.Names[%d]", len(drawn)+i), "a validator that joined during the build, from an independent party with no other role in the build", show(c.Worker))
 		}
 	}
-	j.notChecked("the draw of %d validators that joined while the build ran: the farm's log shows which workers were online", len(b.Names)-len(drawn))
+	j.notChecked("that %d validators that joined while the build ran were rightly drawn: only the farm's log shows which workers were online", len(b.Names)-len(drawn))
 	return slices.Concat(drawn, b.Names[len(drawn):])
 }
 
@@ -33,6 +33,6 @@ func (j *judge) lackedWorkers() bool {
 	if !j.has(build.RuleBuildsAwaitWorkers) || j.b.Reason != build.ReasonNoWorkers || len(j.b.Attempts) > 0 {
 		return false
 	}
-	j.notChecked("that the pool had too few workers until the build ended: the farm's log shows it")
+	j.notChecked("that the pool had too few workers until the build ended: only an audit of the log can check this")
 	return true
 }

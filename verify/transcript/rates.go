@@ -30,7 +30,7 @@ func (j *judge) ownParams() {
 	p.BiddingMillis = cmp.Or(s.BiddingMillis, p.BiddingMillis)
 	if lease := j.b.LeaseMillis; lease != 0 && j.between("Build.LeaseMillis", lease, 2_000, 600_000) {
 		p.LeaseMillis = lease
-		j.notChecked("that the admin had set the worker timeout to %d ms: the farm's log shows it", lease)
+		j.notChecked("that the admin had set the worker timeout to %d ms: only an audit of the log can check this", lease)
 	}
 	j.t = &t
 	j.size()
@@ -213,8 +213,8 @@ func (j *judge) rateAward() {
 	expect(j, w.field("Worker"), among[winner].Worker, w.Worker)
 	expect(j, "Build.Price", among[winner].Price, b.Price)
 	expect(j, "Build.Share", rate, b.Share)
-	j.proven("the award: the builder's ask is among the lowest recorded asks, and the builder is paid the highest recorded ask (or the validators' rate, if only one ask is recorded)")
-	j.notChecked("that the recorded asks were the lowest of all free workers after epoch %d: the log has the asks", b.Epoch)
+	j.proven("the builder's ask is among the lowest recorded asks, and the builder is paid the highest recorded ask (or the validators' rate, if only one ask is recorded)")
+	j.notChecked("that no free worker had a lower ask than the recorded ones after epoch %d. Only an audit of the log can check this", b.Epoch)
 	j.notProven("that the run times are true: the builder and the validators reported them, and nobody else can check them")
 }
 

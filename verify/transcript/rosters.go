@@ -63,5 +63,5 @@ func (j *judge) stranded() {
 		}
 	}
 	j.proven("the build has no result, and its requester has paid nothing")
-	j.notChecked("that the build's original coordinators stopped answering, and that the build's history and fines until then are right: gavel audit replays them from the log")
+	j.notChecked("that the build's original coordinators stopped answering, and that the build's history and fines until then are right. To check this against the log, run gavel audit")
 }

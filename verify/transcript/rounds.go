@@ -93,7 +93,7 @@ func (j *judge) deliverBuilders(verdict build.State) {
 
 func (j *judge) noMore(list []at, why string) {
 	for _, a := range list {
-		j.deviate(a.field("Round"), "no such attempt: "+why, a.Round.String())
+		j.deviate(a.field("Round"), "no such attempt ("+why+")", a.Round.String())
 	}
 }
 
@@ -112,7 +112,7 @@ func (j *judge) mismatches() {
 				break
 			}
 		}
-		j.notProven("that the result which %s revealed did not match its commitment: enough coordinators signed this, and the log has their signatures", j.who(m.Worker))
+		j.notProven("that the result which %s revealed did not match its commitment: enough coordinators signed this, but their signatures are only in the log", j.who(m.Worker))
 	}
 }
 
@@ -176,7 +176,7 @@ func (j *judge) seats() bool {
 	}
 	j.ending.passed = j.passes()
 	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
-		j.deviatef("Build.Attempts", "no second empty seat if a silent worker left one empty, because the build ends as soon as a seat cannot be filled", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
+		j.deviatef("Build.Attempts", "no other empty seat after a silent worker left one empty (the build ends as soon as one seat cannot be filled)", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
 	}
 	full := missing == 0 && empty == 0
 	_, extra := holders[k+1] // the extra seat for a builder that hit a limit is filled after the results are opened
@@ -187,11 +187,11 @@ func (j *judge) seats() bool {
 		switch {
 		case a.gone() && a.index != w.index:
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
-			j.deviate(a.field("State"), "one of the states opened or mismatched", stateName(a.State))
+			j.deviate(a.field("State"), "the state \"opened\" or \"mismatched\"", stateName(a.State))
 		case !full && a.opened() && (setAside || extra):
 		case !full && a.index == w.index && j.sampledAnyway():
 		case !full && a.State != build.AttemptCommitted && a.State != build.AttemptReleased:
-			j.deviate(a.field("State"), "one of the states committed or released, because results are not opened while a seat is empty", stateName(a.State))
+			j.deviate(a.field("State"), "the state \"committed\" or \"released\", because results are not opened while a seat is empty", stateName(a.State))
 		}
 	}
 	if skipped := last + 1 - len(j.attempts.seats); skipped > 0 {
@@ -290,7 +290,7 @@ func (j *judge) recheck(parties []at) bool {
 		switch r.State {
 		case build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent:
 		default:
-			j.deviate(r.field("State"), "one of the states opened, mismatched or silent", stateName(r.State))
+			j.deviate(r.field("State"), "the state \"opened\", \"mismatched\" or \"silent\"", stateName(r.State))
 		}
 		changed = changed && j.differs(a, r)
 	}
@@ -377,14 +377,14 @@ func (j *judge) seatPanel(used, size int) int {
 		switch a.State {
 		case build.AttemptReleased:
 			if int64(a.Seat) <= int64(counts) {
-				j.deviate(a.field("State"), "one of the states opened, mismatched or silent", stateName(a.State))
+				j.deviate(a.field("State"), "the state \"opened\", \"mismatched\" or \"silent\"", stateName(a.State))
 			}
 		case build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent:
 			if int64(a.Seat) > int64(counts) {
-				j.deviate(a.field("State"), "the state released, because the panel does not need this seat", stateName(a.State))
+				j.deviate(a.field("State"), "the state \"released\", because the panel does not need this seat", stateName(a.State))
 			}
 		default:
-			j.deviate(a.field("State"), "one of the states opened, mismatched, silent or released", stateName(a.State))
+			j.deviate(a.field("State"), "the state \"opened\", \"mismatched\", \"silent\" or \"released\"", stateName(a.State))
 		}
 	}
 	if counts > 0 {

@@ -21,7 +21,7 @@ func (j *judge) salted() {
 		}
 	}
 	if checked {
-		j.notChecked("which workers proved by a salted digest that they had the outputs: enough coordinators signed this, and the log has their signatures")
+		j.notChecked("which workers proved by a salted digest that they had the outputs: enough coordinators signed this, but their signatures are only in the log")
 	}
 }
 

@@ -33,7 +33,7 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	newcomer := j.house && !eligible && (b.Operator == "" || j.operators[c.Worker] != b.Operator)
 	taken := slices.ContainsFunc(b.Attempts[:a.index], func(x build.Attempt) bool { return x.Domain == c.Domain && x.State != build.AttemptSilent })
 	if taken || !j.mayRetry(c.Worker, a.index) || !newcomer && !slices.Contains(drawn, c) {
-		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a worker that has newly joined, or a drawn worker that is allowed a retry; its independent party must have no other role in the build", show(c.Worker))
+		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newly joined worker or a drawn worker that may try again, from an independent party with no other role in the build", show(c.Worker))
 	}
 	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > b.Terms.Validators }
 	seed, _ := j.seed(build.PurposeSample)
@@ -56,7 +56,7 @@ func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	for i, a := range seats[len(seats)-added:] {
 		j.lateSeat(a, len(drawn)+i, drawn)
 	}
-	j.notChecked("the choice of %d validators after the drawn workers had run out: the farm's log shows which workers were online", added)
+	j.notChecked("that %d validators were rightly chosen when no drawn worker was left: only the farm's log shows which workers were online", added)
 	return slices.Concat(drawn, j.b.Names[len(drawn):])
 }
 

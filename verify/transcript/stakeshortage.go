@@ -25,7 +25,7 @@ func (j *judge) present() {
 	case b.Contest != nil || b.Terms.ValueAtRisk == 0 || len(b.Eligible) == 0:
 		expect(j, "Build.Present", 0, b.Present)
 	case b.Present < domains || int64(b.Present-domains)*ppm > int64(j.t.Params.GammaPPM)*int64(b.Present):
-		j.deviatef("Build.Present", fmt.Sprintf("at least the %d eligible independent parties; any further parties may make up at most Params.GammaPPM of the total", domains), "%d", b.Present)
+		j.deviatef("Build.Present", fmt.Sprintf("at least the %d eligible independent parties (the share of other parties in the total must not exceed Params.GammaPPM)", domains), "%d", b.Present)
 	default:
 		j.notChecked("that %d independent parties were available for the build, counting those with too little stake", b.Present)
 	}

@@ -73,7 +73,7 @@ func (j *judge) terms() {
 	id := wire.NewHasher("build").Fixed(j.t.Cluster).Fixed(j.b.Requester).Var(j.b.Request[:]).Var(wire.Encode(t)).Sum()
 	expect(j, "Build.ID", id, j.b.ID)
 	if j.b.Order != ([32]byte{}) {
-		j.notChecked("that the requester's standing order %x allowed a coordinator to sign these terms for the requester: an audit of the log shows it", j.b.Order[:6])
+		j.notChecked("that the requester's standing order %x allowed a coordinator to sign these terms for the requester: only an audit of the log can check this", j.b.Order[:6])
 	}
 	j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day)
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)

@@ -268,7 +268,7 @@ func (j *judge) delivered() {
 			expect(j, a.field("Stored"), i == int(b.Uploader), a.Stored)
 		}
 	}
-	j.notProven("that the outputs are stored: enough coordinators confirmed it, and the log has their signatures")
+	j.notProven("that the outputs are stored: enough coordinators confirmed it, but their signatures are only in the log")
 }
 
 // undelivered checks a build that failed because no worker with the result uploaded it.

@@ -17,7 +17,7 @@ func (j *judge) warmTerms() {
 	}
 	sampled := t.SamplePPM > 0 && t.SamplePPM < ppm
 	if !j.has(build.RuleWarmBuilds) || t.ValueAtRisk != 0 || t.Vary != 0 || t.Provisional || sampled && !j.house {
-		j.deviate("Build.Terms.Warm", "none", "warm directories. They need rules version 9. They exclude a value at risk, a varied environment, provisional answers, and sampling in a pool with prices")
+		j.deviate("Build.Terms.Warm", "none", "warm directories. They need version 9 of the farm's rules. They cannot be combined with a value at risk, a varied environment, provisional answers, or sampling in a pool with prices")
 	}
 	for i, dir := range t.Warm {
 		covers := func(earlier string) bool { return earlier >= dir || strings.HasPrefix(dir, earlier+"/") }

@@ -67,7 +67,7 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 		return nil
 	}
 	if p.Run.Stdout.Cut || p.Run.Stderr.Cut {
-		p.Notes = append(p.Notes, fmt.Sprintf("the command reached the limit of %d MiB for stdout or stderr; this limit is fixed, so write to an output file", annex.MaxStreamBytes>>20))
+		p.Notes = append(p.Notes, fmt.Sprintf("the command reached the limit of %d MiB for stdout or stderr. This limit cannot be raised: make the command write to an output file", annex.MaxStreamBytes>>20))
 	}
 	p.Run.TookMillis = uint64(max(1, p.Took.Milliseconds()))
 	if p.Run.Remarks, err = spool.Put(p.Remarks()); err != nil {
