@@ -171,7 +171,7 @@ func checkWithdrawalAudited(t *testing.T, f *farmtest.Farm) {
 	if r.Withdrawn != 1 || r.Undelivered != 2 || len(r.Deviations) > 0 || r.Stopped != "" {
 		t.Errorf("the audit says %+v", r)
 	}
-	if said := f.Cli(client.ExitDone, "audit", "--fresh"); !strings.Contains(said, "withdrawn since: the results of 1") || !strings.Contains(said, "no violation found") {
+	if said := f.Cli(client.ExitDone, "audit", "--fresh"); !strings.Contains(said, "withdrawn later: the results of 1") || !strings.Contains(said, "no violation found") {
 		t.Errorf("the audit prints %s", said)
 	}
 }

@@ -43,7 +43,7 @@ func TestReleasedFolders(t *testing.T) {
 				t.Fatal(err)
 			}
 			gavel(t, "verify", "own/other", "own", client.ExitFailed, "no released job of own made the file")
-			gavel(t, "verify", "own", "own", client.ExitFailed, `"other" is no part of the release`)
+			gavel(t, "verify", "own", "own", client.ExitFailed, `"other" is not part of the release`)
 			t.Run("rebuild", func(t *testing.T) {
 				needs.Namespaces(t)
 				gavel(t, "rebuild", "own/hello", "own", client.ExitDone, "this machine built the same bytes")

@@ -33,7 +33,7 @@ func landlockVersion() (int, error) {
 	case unix.EOPNOTSUPP:
 		return 0, errors.New("this kernel has Landlock switched off: add landlock to the kernel's boot parameter lsm=")
 	}
-	return 0, fmt.Errorf("this kernel or container has no Landlock, which came with Linux 5.13 and Docker 20.10.18: %w", errno)
+	return 0, fmt.Errorf("this kernel or container has no Landlock (Landlock needs at least Linux 5.13, and in Docker at least version 20.10.18): %w", errno)
 }
 
 // restrict confines this thread and the programs that it runs. They may only read the paths in `readable`, and read and write those in `writable`.

@@ -34,7 +34,7 @@ func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 // Guessed returns a warning if a validator could have guessed the named subjects without building them (see
 // Guessable). Otherwise it returns "".
 func (s *Summary) Guessed(names []string) string {
-	const because = "left no output, or only empty files, so rebuilds prove little: a validator could guess the result without building"
+	const because = "left no output, or only empty files, so rebuilds prove little. A validator could guess the result without building"
 	switch {
 	case len(s.Guessable) == 0:
 		return ""

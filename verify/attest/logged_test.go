@@ -93,7 +93,7 @@ func TestLeafIsWhatCosignAccepted(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		if r.Log == nil || r.LogEntries != 1 || r.Log.Index != 1 || r.Log.Size != 2 || !strings.Contains(r.String(), "(leaf 1) is about this statement, but neither") {
+		if r.Log == nil || r.LogEntries != 1 || r.Log.Index != 1 || r.Log.Size != 2 || !strings.Contains(r.String(), "(leaf 1) is about this statement, but the entry's proof and checkpoint were not checked") {
 			t.Errorf("%s: %+v\n%s", name, r.Log, r)
 			continue
 		}

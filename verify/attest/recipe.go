@@ -203,7 +203,7 @@ func (r *Recipe) readSource(x *sourceOf) error {
 			return err
 		}
 	} else if beside || !isGitTreeRule(x.Rule) {
-		return fmt.Errorf("its source commit is converted to inputs by the rule %s, but this version supports only %s", printable(x.Rule), FormStated.GitTreeRule())
+		return fmt.Errorf("it uses the rule %s to convert its source commit to inputs, but this version of gavel supports only %s", printable(x.Rule), FormStated.GitTreeRule())
 	}
 	r.Source = x.URI
 	_, _, err := ParseSource(x.URI)

@@ -191,7 +191,7 @@ func (r *Report) listNotProven() {
 	log := "the bundle carries no log entry"
 	switch {
 	case r.Log != nil:
-		log = fmt.Sprintf("the log entry that the bundle carries (leaf %d) is about this statement, but neither its proof nor its checkpoint was checked", r.Log.Index)
+		log = fmt.Sprintf("the bundle's log entry (leaf %d) is about this statement, but the entry's proof and checkpoint were not checked", r.Log.Index)
 	case r.LogEntries > 0:
 		log = fmt.Sprintf("the log entries that the bundle carries (%d) were not checked", r.LogEntries)
 	}

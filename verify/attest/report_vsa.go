@@ -43,7 +43,7 @@ func (r *Report) claimSummary(s *Summary) {
 	kind := s.DomainKind.String()
 	switch s.Verdict {
 	case build.Agreed, build.Judged:
-		claim("the verdict was %v: %d parties, counted by %s name, got this result: %s", s.Verdict, len(domains), kind, strings.Join(domains, ", "))
+		claim("the verdict was %v: %d parties (one for each %s name) got this result: %s", s.Verdict, len(domains), kind, strings.Join(domains, ", "))
 	case build.Unsampled:
 		claim("nobody built it again, because the build was not drawn for verification (%v)", s.Verdict)
 	default:
@@ -58,7 +58,7 @@ func (r *Report) claimSummary(s *Summary) {
 			claim("%d of the %d workers that got this result share one machine: %s", len(g), len(s.Agreed), strings.Join(names, ", "))
 		}
 	}
-	claim("%d validators were asked for, to be drawn among %d eligible operators or machines", s.Validators, s.Domains)
+	claim("the build asked for %d validators, to be drawn from %d eligible operators or machines", s.Validators, s.Domains)
 	if s.Status != build.StatusExited || s.ExitCode != 0 {
 		claim("the command did not succeed: %v, exit code %d, signal %d", s.Status, s.ExitCode, s.Signal)
 	}
@@ -78,7 +78,7 @@ func (r *Report) claimSummary(s *Summary) {
 func (r *Report) doubtVerification() []string {
 	if r.Summary == nil {
 		return []string{
-			"that the verifier checked anything: only the verifier says so",
+			"that the verifier checked anything: the only evidence is the verifier's own statement",
 			"that the input attestations agree with the summary: they were not checked",
 		}
 	}

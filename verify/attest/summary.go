@@ -218,7 +218,7 @@ func (s *Summary) validate() error {
 		}
 	}
 	if !slices.IsSortedFunc(s.Agreed, compareAgreements) {
-		return errors.New("the parties that agreed are not sorted by party and worker")
+		return errors.New("the list of agreeing workers is not sorted by party and then by worker")
 	}
 	for i := range s.Expected {
 		if i > 0 && s.Expected[i-1].Path >= s.Expected[i].Path {

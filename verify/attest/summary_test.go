@@ -301,7 +301,7 @@ func TestReportOnASummary(t *testing.T) {
 	}
 	for _, says := range []string{
 		"signed this verification summary", "subject bin/app (subjects in total: 2)", "PASSED, with the level GAVEL_REPRODUCED_2", "SIMULATED",
-		"agreed: 3 parties, counted by operator name, got this result: ada, bob, cyd", "2 validators were asked for, to be drawn among 7",
+		"agreed: 3 parties (one for each operator name) got this result: ada, bob, cyd", "the build asked for 2 validators, to be drawn from 7",
 		"is left out: its signature does not verify", "bin/app matches a digest that somebody else published", "log does NOT match the digest that somebody else published",
 		"not proven:", "the draw's signatures (2) were not checked", "their 2 provenance statements were not checked", "no log entry", "is harmless",
 	} {
@@ -325,7 +325,7 @@ func TestReportOnASummary(t *testing.T) {
 	}
 	// Another verifier's may extend it as it likes, within SLSA's rules.
 	foreign := bytes.Replace(odd, []byte(attest.VerifierIDPrefix), []byte("https://other.example/"), 1)
-	if r, err := attest.VerifyBundle(bundleOf(t, foreign, pub, signer), artifact, pub); err != nil || r.Summary != nil || !strings.Contains(r.String(), "only the verifier says so") {
+	if r, err := attest.VerifyBundle(bundleOf(t, foreign, pub, signer), artifact, pub); err != nil || r.Summary != nil || !strings.Contains(r.String(), "the only evidence is the verifier's own statement") {
 		t.Errorf("another verifier's: %v", err)
 	}
 	for from, says := range map[string]string{`"PASSED"`: "the verification result is", `"resourceUri":"g`: "must name a verifier"} {

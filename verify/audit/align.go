@@ -256,9 +256,9 @@ func (l *aligner) extra(j int) {
 	switch {
 	case x.raw == nil: // tlog.Walk reports unreadable leaves
 	case l.repeats(j):
-		l.a.report.deviate(x.index, "leaf", "no leaf here: this leaf repeats another", l.a.describe(x))
+		l.a.report.deviate(x.index, "leaf", "no leaf here (this leaf repeats another)", l.a.describe(x))
 	default:
-		l.a.report.deviate(x.index, "leaf", "no leaf here: the replay does not produce this leaf", l.a.describe(x))
+		l.a.report.deviate(x.index, "leaf", "no leaf here (the replay does not produce this leaf)", l.a.describe(x))
 	}
 }
 

@@ -167,7 +167,7 @@ func (c *certifiedBuild) checkSummary() {
 	of.Ends = c.summary.Ends // safe to copy, because package evidence checks Ends against the digest in the manifest
 	logged := c.loggedAttempts()
 	if got := len(c.summary.Inputs); got != len(logged) {
-		c.fault("predicate.inputAttestations", fmt.Sprintf("%d, one for each provenance", len(logged)), fmt.Sprint(got))
+		c.fault("predicate.inputAttestations", fmt.Sprintf("%d (one for each provenance)", len(logged)), fmt.Sprint(got))
 	}
 	c.leftOut(len(logged))
 	// The log cannot confirm two parts of the summary: the digests of unpublished statements, and the

@@ -71,7 +71,7 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		}
 		ends := slices.ContainsFunc(left, func(x raftfsm.Item) bool { return x.Epoch != nil })
 		if last := i == len(entries)-1; ends != last {
-			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("the last entry, and no other, to end the epoch (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
+			a.report.deviate(at, evidence.EpochPath(number)+" entries", fmt.Sprintf("the epoch to end exactly at its last entry (see entry %d)", entries[i].Index), fmt.Sprintf("%d entries, ending with entry %d", len(entries), entries[len(entries)-1].Index))
 			a.stop("at entry %d of epoch %d", entries[i].Index, number)
 			return items, nil
 		}

@@ -140,11 +140,11 @@ func (a *auditor) reportStrayFiles(ctx context.Context) error {
 		switch {
 		case leftover:
 		case strings.HasSuffix(path, "/"):
-			a.report.deviateOutsideLeaves(path, "no such directory: the log does not need it", "an empty directory")
+			a.report.deviateOutsideLeaves(path, "no such directory (the log does not need it)", "an empty directory")
 		case strings.HasPrefix(path, "tile/"):
-			a.report.deviateOutsideLeaves(path, fmt.Sprintf("no such file: the checkpoint covers %d leaves, and a log of that size does not have this file", a.checkpoint.Size), "a file")
+			a.report.deviateOutsideLeaves(path, fmt.Sprintf("no such file (the checkpoint covers %d leaves, and a log of that size does not have this file)", a.checkpoint.Size), "a file")
 		default:
-			a.report.deviateOutsideLeaves(path, "no such file: the log does not need it", "a file")
+			a.report.deviateOutsideLeaves(path, "no such file (the log does not need it)", "a file")
 		}
 	}
 	return nil

@@ -100,7 +100,7 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 // publishes epochs in order, so the earlier files should exist.
 func (a *auditor) publishedAfter() {
 	for _, w := range a.withheld {
-		a.report.deviate(w.at, evidence.EpochPath(w.number), "a file with the epoch's entries, because later epochs are published", "no such file")
+		a.report.deviate(w.at, evidence.EpochPath(w.number), "a file with the epoch's entries (later epochs are already published)", "no such file")
 		a.report.Stopped = fmt.Sprintf("at epoch %d, whose entries are missing", w.number)
 		a.ledgerSpoiled = true
 	}

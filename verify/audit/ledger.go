@@ -66,14 +66,14 @@ func (l *ledger) record(e *raftfsm.Entry, fault func(field, want, got string)) {
 		case free != p.Free || x.Held != p.Held:
 			fault(l.field(e, x.Account), fmt.Sprintf("%v free and %v held, according to the movements", p.Free, p.Held), fmt.Sprintf("%v free, %v held", free, x.Held))
 		case x.Gone && p != balance{}:
-			fault(l.field(e, x.Account), "an empty account, because it is closed", fmt.Sprintf("%v free, %v held", p.Free, p.Held))
+			fault(l.field(e, x.Account), "an empty account (the account is closed)", fmt.Sprintf("%v free, %v held", p.Free, p.Held))
 		}
 		if x.Gone {
 			delete(l.balances, x.Account)
 		}
 	}
 	for id := range moved { // any iteration order will do, because reporting one fault is enough
-		fault(l.field(e, id), "the account's balance, because a movement changed it", "absent")
+		fault(l.field(e, id), "a record of the account's balance (a movement changed the balance)", "absent")
 		return
 	}
 }
@@ -150,7 +150,7 @@ func (l *ledger) post(m *escrow.Movement, moved map[raftfsm.ID]bool) string {
 func (l *ledger) release(m *escrow.Movement, last bool) string {
 	held, ok := l.pending[m.ID]
 	if !ok {
-		return "a release for a transfer that has no credits on hold"
+		return "a release of credits for a transfer that has none on hold"
 	}
 	held -= m.Amount
 	switch {

@@ -58,7 +58,7 @@ func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error)
 	}
 	r, err := reportOf(run(ctx, src, o, periodMemory{whole: true}))
 	if err == nil && r.Clean() {
-		r.warn("the audit of the month alone failed, so the log was audited from its beginning")
+		r.warn("auditing only that month failed, so the log was audited from its beginning")
 	}
 	return r, err
 }

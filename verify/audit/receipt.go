@@ -101,7 +101,7 @@ func (a *auditor) newReceipts(all []*Receipt) error {
 			return err
 		}
 		if r.Index == 0 {
-			a.report.warn("receipt %s says that its command was refused before it was logged, so the audit cannot check the command", r.Name)
+			a.report.warn("receipt %s says that the command was refused and never logged, so the audit cannot check the command", r.Name)
 			continue
 		}
 		a.receipts.open = append(a.receipts.open, r)
@@ -153,6 +153,6 @@ func (s *pendingReceipts) checkAgainstEntry(a *auditor, at uint64, e *raftfsm.En
 // warnUnpublished adds a warning for each receipt whose entry is not published yet.
 func (s *pendingReceipts) warnUnpublished(a *auditor) {
 	for _, r := range s.open {
-		a.report.warn("receipt %s is for index %d, beyond the last entry that is published (%d): audit again later", r.Name, r.Index, a.index)
+		a.report.warn("receipt %s is for index %d, but the published entries end at index %d: audit again later", r.Name, r.Index, a.index)
 	}
 }

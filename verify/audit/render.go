@@ -30,7 +30,7 @@ func (r *Report) String() string {
 		if r.Rosters > 0 && len(r.Recoveries) > 0 {
 			say("roster %d of the coordinators is in force; the admin signed each recovery, and a majority of the previous roster signed every other change", r.Rosters)
 		} else if r.Rosters > 0 {
-			say("roster %d of the coordinators is in force; a majority of each roster signed the next", r.Rosters)
+			say("roster %d of the coordinators is in force; each new roster was signed by a majority of the previous roster", r.Rosters)
 		}
 	}
 	if r.Resumed > 0 {
@@ -43,7 +43,7 @@ func (r *Report) String() string {
 		say("money: %v", r.Books)
 	}
 	if r.Withdrawn > 0 {
-		say("withdrawn since: the results of %d builds", r.Withdrawn)
+		say("withdrawn later: the results of %d builds", r.Withdrawn)
 	}
 	for _, o := range r.Outvoted {
 		say("outvoted: worker %s gave direct answers that were contradicted in %d of the builds, most recently in build %.12s", o.Worker, o.Builds, o.Last)
@@ -67,7 +67,7 @@ func (r *Report) String() string {
 		}
 	}
 	if r.Stopped != "" {
-		say("the replay stopped %s: later leaves got only the checks that need no replay", r.Stopped)
+		say("the replay stopped %s: later leaves were checked only as far as is possible without a replay", r.Stopped)
 	}
 	list("not proven", r.NotProven)
 	return b.String()
@@ -75,7 +75,7 @@ func (r *Report) String() string {
 
 // Part returns a sentence that says which leaves a resumed audit checked in this run.
 func (r *Report) Part() string {
-	return fmt.Sprintf("%d leaves were checked by an earlier audit; this audit checked the %d after them, and its totals include both", r.Resumed, r.Leaves-r.Resumed)
+	return fmt.Sprintf("%d leaves were checked by an earlier audit; this audit checked the next %d. The totals include both audits", r.Resumed, r.Leaves-r.Resumed)
 }
 
 func epochs(n uint64) string {

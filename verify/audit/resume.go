@@ -223,9 +223,9 @@ func (a *auditor) checkResumable(r *resumeState) error {
 	case r.Leaves == 0:
 		return errors.New("the last audit found a violation")
 	case r.Terms.Rules != now.Rules:
-		return errors.New("the state was saved by a gavel version with other rules")
+		return errors.New("the state was saved by a gavel version with a different version of the farm's rules")
 	case r.Terms.Options != now.Options:
-		return errors.New("the earlier audit used other options: --recovery differs, or one audit read a copy of the log and the other a served log")
+		return errors.New("the earlier audit used other options: --recovery differs, or one audit read the log from a directory and the other from a server")
 	case r.Leaves > a.checkpoint.Size || r.Position.Size >= r.Leaves:
 		return fmt.Errorf("the saved state covers %d leaves, but the log has %d", r.Leaves, a.checkpoint.Size)
 	case len(r.Keys) == 0 || !equal(r.Keys[0], a.genesis.ClusterKey):

@@ -166,7 +166,7 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 		return false, nil
 	}
 	if a.o.Cluster == nil {
-		a.report.warn("the genesis comes from the log itself, so it is unconfirmed: compare cluster %x… with an id that you trust, or give it with --cluster", a.cluster[:8])
+		a.report.warn("the genesis comes from the log itself, so it is unconfirmed: compare cluster %x… with an id that you trust, or give the trusted id with --cluster", a.cluster[:8])
 	}
 	a.ledger, a.clusterKeys = newLedger(g), [][]byte{g.ClusterKey}
 	a.report.Origin = tlog.Origin(a.cluster)
@@ -439,7 +439,7 @@ func (a *auditor) checkExtends(name string, c tlog.Checkpoint) {
 	root, ok := a.rootAt(c.Size)
 	switch {
 	case c.Size > a.checkpoint.Size:
-		a.report.deviateOutsideLeaves(name+" size", fmt.Sprintf("at least the %d leaves of this signed checkpoint", c.Size), fmt.Sprintf("%d: the log has shrunk", a.checkpoint.Size))
+		a.report.deviateOutsideLeaves(name+" size", fmt.Sprintf("at least the %d leaves of this signed checkpoint", c.Size), fmt.Sprintf("%d (the log has shrunk)", a.checkpoint.Size))
 	case !ok || root != c.Root:
 		a.report.deviateOutsideLeaves(name+" root", fmt.Sprintf("%x for %d leaves, as in this signed checkpoint", c.Root, c.Size), hexOf(root))
 	}
@@ -449,10 +449,10 @@ func (a *auditor) checkExtends(name string, c tlog.Checkpoint) {
 func (a *auditor) listNotProven() {
 	r := a.report
 	r.NotProven = append(r.NotProven,
-		"that the log shows every command: check your own commands by their receipts (--receipt)",
+		"that the log shows every command. To check your own commands, give their receipts with --receipt",
 		"that everybody sees the same log: compare checkpoints (--since), and ask for outside witnesses that cosign them",
-		"the contents of the workers' statements: the log has only their digests and signatures; check a bundle with gavel verify",
-		"that fewer than a majority of coordinators colluded: a majority could foresee draws and open sealed bids",
+		"the contents of the workers' statements: the log has only their digests and signatures. To check a bundle, run gavel verify",
+		"that no majority of the coordinators colluded. Such a majority could predict draws and open sealed bids",
 	)
 	if a.leaves.span != nil {
 		r.NotProven = append(r.NotProven, "the farm's activity before and after the month: audit the whole log")

@@ -75,6 +75,6 @@ func (s *step) refuseRevoked(worker, fact string) {
 	case worker == s.worker:
 		s.fault = fact + ", and that worker built it"
 	case s.assurance.Confirmations < ReleaseConfirmations:
-		s.fault = fmt.Sprintf("%s, so that worker does not count. A release needs %d workers beside the first, and %d remain", fact, ReleaseConfirmations, s.assurance.Confirmations)
+		s.fault = fmt.Sprintf("%s, so that worker does not count. A release needs %d confirmations besides the first result, but this step has %d left", fact, ReleaseConfirmations, s.assurance.Confirmations)
 	}
 }

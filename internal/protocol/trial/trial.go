@@ -47,5 +47,5 @@ func admitsOnlyIt(class string) bool {
 // because a trial farm serves only the machine that it runs on.
 func Lacks(what string) error {
 	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. To enable that sandbox, %s", what,
-		cmp.Or(userns.Change(), "see what gavel doctor says"))
+		cmp.Or(userns.Change(), "run gavel doctor and follow its advice"))
 }

@@ -30,7 +30,7 @@ func checkInstance(name string) error {
 		return status.Errorf(codes.InvalidArgument, "the instance name has %d bytes, at most %d are allowed", len(name), maxInstanceBytes)
 	}
 	if word := reservedIn(name); word != "" {
-		return status.Errorf(codes.InvalidArgument, "the instance name %q has the segment %q, which the Remote Execution API reserves: choose another name", name, word)
+		return status.Errorf(codes.InvalidArgument, "the instance name %q contains %q, a reserved word of the Remote Execution API: choose another name", name, word)
 	}
 	return nil
 }

@@ -181,7 +181,7 @@ func (n named) addTo(note *gavelv1.InvocationNote) {
 func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
 	if pipeline.IsNotReproducible(r) {
 		note := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, r)
-		note.Detail = "from the cache; its results differed when it was built"
+		note.Detail = "from the cache; the same inputs gave different results when it was built"
 		n.add(note)
 	}
 }

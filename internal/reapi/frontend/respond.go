@@ -26,7 +26,7 @@ import (
 const maxRemarksBytes = 8 << 10
 
 // notReproducible is the remark for a result that does not reproduce, whether it is new or cached.
-const notReproducible = "This result is not reproducible: the same inputs gave different results. gavel flaky names the cause\n"
+const notReproducible = "This result is not reproducible: the same inputs gave different results. To find the cause, run gavel flaky\n"
 
 func (s *Server) respond(ctx context.Context, session *Session, op *operation, a pipeline.Action) *repb.ExecuteResponse {
 	began := time.Now()
@@ -84,8 +84,8 @@ func remarksOn(a pipeline.Answer) string {
 	}
 	switch r := a.Result; {
 	case a.Manifest.Status == build.StatusTimeout:
-		text += fmt.Sprintf("The command was stopped at its time limit of %v: raise the action's own timeout, such as a test's, "+
-			"or the platform property default-timeout if the action has no timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
+		text += fmt.Sprintf("The command was stopped at its time limit of %v. Raise the action's own timeout (for example, the test timeout). "+
+			"If the action has none, raise the platform property default-timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
 	case a.Manifest.Status == build.StatusOOM:
 		text += "The command ran out of memory: raise its limit with the platform property memory\n"
 	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // the worker cannot detect a full disk if the command deleted its files
@@ -106,7 +106,7 @@ func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) str
 	if id == (build.ID{}) {
 		return ""
 	}
-	text := fmt.Sprintf("gavel status %x%s shows the state of this build", id, s.Flags)
+	text := fmt.Sprintf("run gavel status %x%s to see the state of this build", id, s.Flags)
 	if s.Pages == "" {
 		return text
 	}

@@ -62,7 +62,7 @@ func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, 
 		return status.Errorf(codes.OutOfRange, "the offset %d lies outside blob %s", q.ReadOffset, d)
 	}
 	if q.ReadLimit < 0 || zstd && q.ReadLimit != 0 {
-		return status.Errorf(codes.InvalidArgument, "the read limit is %d, but it must not be negative, and must be 0 in a compressed read", q.ReadLimit)
+		return status.Errorf(codes.InvalidArgument, "the read limit is %d, want 0 or more (exactly 0 in a compressed read)", q.ReadLimit)
 	}
 	if plain = plain[q.ReadOffset:]; q.ReadLimit > 0 {
 		plain = plain[:min(q.ReadLimit, int64(len(plain)))]

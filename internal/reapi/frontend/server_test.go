@@ -55,7 +55,7 @@ func TestAnExecutionFromBeginningToEnd(t *testing.T) {
 		}
 		response := r.end(r.rejoin(r.Context(), name))
 		r.right(response, long.Name)
-		if want := fmt.Sprintf("gavel status %x --farm f shows the state of this build\nthis action: https://farm.example/build/%[1]x?of=run\nall actions: https://farm.example/bazel/run", id); response.Message != want || response.CachedResult {
+		if want := fmt.Sprintf("run gavel status %x --farm f to see the state of this build\nthis action: https://farm.example/build/%[1]x?of=run\nall actions: https://farm.example/bazel/run", id); response.Message != want || response.CachedResult {
 			r.Errorf("the message is %q", response.Message)
 		}
 		if again := r.run(r.Context(), long); !again.CachedResult || len(r.farm.Builds()) != 1 {

@@ -104,7 +104,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		}
 		if assured.Contradicted(b) != nil && early.Manifest == nil && a.earlier == (build.ID{}) {
 			if err := f.record.Withhold(ctx, id); err != nil {
-				f.log.Warn("a result was withheld from the client, but the farm could not record that", "build", fmt.Sprintf("%x", id), "why", err)
+				f.log.Warn("the farm could not record that a result was withheld from the client", "build", fmt.Sprintf("%x", id), "why", err)
 			}
 		}
 		if !b.Delivered || again == 0 || a.Action.Rows() > 0 { // the rows of a shift are retried in smaller shifts

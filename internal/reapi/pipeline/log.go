@@ -82,7 +82,7 @@ func (p *printed) bytes() []byte {
 	if p.left == 0 {
 		return append(p.begin, p.end...)
 	}
-	return fmt.Appendf(p.begin, "\ngavel: %d bytes are left out here; gavel logs shows the whole output\n%s", p.left, p.end)
+	return fmt.Appendf(p.begin, "\ngavel: %d bytes are left out here; to see the whole output, run gavel logs\n%s", p.left, p.end)
 }
 
 // errEnough is returned to stop reading a log when the size limit is reached.

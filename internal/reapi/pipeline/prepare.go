@@ -100,7 +100,7 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 		return nil, err
 	}
 	if len(rawCommand) > cas.MaxWideCommandBytes {
-		return nil, fmt.Errorf("%w: with output paths relative to the input root, the command has %d bytes, but the limit is %d: declare the outputs' directory instead", action.ErrMalformed, len(rawCommand), cas.MaxWideCommandBytes)
+		return nil, fmt.Errorf("%w: the command has %d bytes, but the limit is %d. The size includes each output's path from the input root. Declare the outputs' directory instead of each file", action.ErrMalformed, len(rawCommand), cas.MaxWideCommandBytes)
 	}
 	p.Blobs[cas.Of(rawAction)], p.Blobs[cas.Of(rawCommand)] = rawAction, rawCommand
 	return p, nil

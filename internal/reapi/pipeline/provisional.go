@@ -140,7 +140,7 @@ func (p *provisional) admit(a Action) error {
 	}
 	for _, d := range a.files() {
 		if id, ok := p.refuted.Peek(d); ok {
-			return status.Errorf(codes.FailedPrecondition, "the input %s comes from build %x, whose result other machines did not confirm: remove the outputs that depend on this input (bazel clean) and build again", d, id)
+			return status.Errorf(codes.FailedPrecondition, "the input %s comes from build %x. Other machines did not confirm that build's result. Remove the outputs that depend on this input (bazel clean) and build again", d, id)
 		}
 	}
 	return nil
@@ -288,7 +288,7 @@ func (p *Pipeline) reconfirm(g *Given, c Config) {
 	for ctx := p.tasks.ctx; ; {
 		_, err := p.first.Execute(ctx, Action{Name: g.Client, Fresh: true, Resumed: true, given: g})
 		if status.Code(err) == codes.FailedPrecondition || errors.Is(err, cas.ErrNotFound) || errors.Is(err, action.ErrMalformed) {
-			c.Log.Warn("an answer that an earlier process gave cannot be confirmed", "action", g.Client, "why", errors.Join(err, c.Record.Close(g, Outcome{})))
+			c.Log.Warn("a provisional answer from before the restart cannot be confirmed", "action", g.Client, "why", errors.Join(err, c.Record.Close(g, Outcome{})))
 			return
 		}
 		if err == nil || !retry.Pause(ctx, time.Second) {

@@ -34,11 +34,11 @@ func (o *Order) route(info *gavelv1.InfoResponse, t *build.Terms, at action.Plac
 	case private(to):
 		t.Reserve, t.Budget, t.Priority, t.ValueAtRisk, t.Value = 0, 0, 0, 0, auction.ValueFunction{}
 	case private(from):
-		return fmt.Errorf("the action's platform asks for pool %s, which has prices, but this proxy or token is for the private pool %s and may spend nothing: use gavel proxy or gavel keys token with --pool %[1]s and --total", to.Name, from.Name)
+		return fmt.Errorf("the action's platform asks for pool %s, which has prices. This proxy or token is for the private pool %s and cannot spend credits. Run gavel proxy or gavel keys token with --pool %[1]s and --total", to.Name, from.Name)
 	case to.Lane == build.LaneLottery.String():
 		t.Budget, t.Reserve, t.Value = t.Budget-t.Reserve, 0, auction.Constant(0)
 	case from.GetLane() == build.LaneLottery.String():
-		return fmt.Errorf("the action's platform asks for pool %s, but this proxy or token is for the lottery pool %s and offers no price: use gavel proxy or gavel keys token with --pool %[1]s", to.Name, from.Name)
+		return fmt.Errorf("the action's platform asks for pool %s, but this proxy or token is for the lottery pool %s and offers no price. Run gavel proxy or gavel keys token with --pool %[1]s", to.Name, from.Name)
 	}
 	if t.Pool, t.Kind = to.Name, at.Kind; o.Validators != nil {
 		domains := to.Domains

@@ -90,9 +90,9 @@ func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
 func (c *Commit) Use(version uint8) error {
 	switch {
 	case c.Recipe != 0 && version != c.Recipe:
-		return fmt.Errorf("the commit's %s accepts only recipe %d", c.File, c.Recipe)
+		return fmt.Errorf("the commit's %s accepts only recipe version %d", c.File, c.Recipe)
 	case version < 1 || version > Version:
-		return fmt.Errorf("this gavel does not know recipe %d, only recipes up to %d: upgrade gavel", version, Version)
+		return fmt.Errorf("this gavel does not know recipe version %d (the newest that it knows is %d): upgrade gavel", version, Version)
 	case version != c.Version:
 		c.Version, c.trees, c.prepared = version, map[string]*directory{}, map[*jobfile.Job]*Job{}
 	}

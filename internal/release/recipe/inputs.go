@@ -88,7 +88,7 @@ func extractFile(archive, dir, to string) error {
 	}
 	defer in.Close()
 	if err := extract(in, info.Size(), dir, to); err != nil {
-		return fmt.Errorf("%s cannot be read to its end, so download it again: %w", archive, err)
+		return fmt.Errorf("%s cannot be read to its end: %w. Download it again", archive, err)
 	}
 	return nil
 }

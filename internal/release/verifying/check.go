@@ -97,7 +97,7 @@ func claims(c *recipe.Commit, p *lineage.Proof) error {
 		return fmt.Errorf("the tag %s points at commit %s in the clone, but the proof is for commit %s", c.Tag, c.ID, p.Commit)
 	}
 	if err := c.Use(p.Release.Recipe); err != nil {
-		return fmt.Errorf("the proof uses recipe %d, but %w", p.Release.Recipe, err)
+		return fmt.Errorf("the proof uses recipe version %d, but %w", p.Release.Recipe, err)
 	}
 	return sameProject(c, p)
 }
@@ -110,7 +110,7 @@ func (q *inquiry) fail(format string, args ...any) {
 func (q *inquiry) refuseOthers() {
 	for _, claimed := range q.proof.Release.Jobs {
 		if !slices.ContainsFunc(q.commit.All, func(j *jobfile.Job) bool { return j.Name == claimed.Name }) {
-			q.fail("the proof has the job %.200q, which the commit does not release", claimed.Name)
+			q.fail("the proof has the job %.200q, which is not part of the commit's release", claimed.Name)
 		}
 	}
 	for _, b := range q.proof.Builds {
@@ -167,10 +167,10 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 	config := ConfigOf(q.proof, image)
 	switch {
 	case !pinned:
-		wrong("names the image %.200q, which the commit does not pin by its digest, so the requester could choose any image", image)
+		wrong("names the image %.200q. The commit does not pin that image by its digest, so the requester could choose any image", image)
 		return nil
 	case image != step.Recipe.Root:
-		wrong("ran in the image %.200q, but the commit has %s", step.Recipe.Root, image)
+		wrong("ran in the image %.200q, but the commit names %s", step.Recipe.Root, image)
 		return nil
 	case image != sandbox.HostRoot && config == nil:
 		wrong("runs in the image %s, but the proof lacks that image's configuration", image)

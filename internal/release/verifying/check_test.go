@@ -86,10 +86,10 @@ func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 	names(t, "another file", p.check(v1, proof, "another"), "no released job of v1 made the file")
 	names(t, "the old proof", p.check(v2, proof, "the app"), `the proof is for the tag "v1"`)
 	names(t, "the old program with a new label", p.check(v2, honest.proof(all, v2), "the app"), `it lacks the input "src/part/fix.go"`)
-	names(t, "an image by name", p.check(v3, honest.proof(all, v3), "the app"), "does not pin by its digest")
+	names(t, "an image by name", p.check(v3, honest.proof(all, v3), "the app"), "does not pin that image by its digest")
 	names(t, "an older proof", p.check(v1, check.Narrow(all, file("the app").Digest.Sum()), "the app"), "older kind")
 	proof.Release.Recipe++
-	names(t, "another version", p.check(v1, proof, "the app"), "does not know recipe 3")
+	names(t, "another version", p.check(v1, proof, "the app"), "does not know recipe version 3")
 	proof.Release.Recipe--
 	files.GitIn(t, p.dir, "tag", "-f", "v1", "v2")
 	names(t, "a moved tag", p.check(p.open("v1"), proof, "the app"), "the tag v1 points at commit "+v2.ID)
@@ -197,7 +197,7 @@ func TestAnyVisibleChangeFails(t *testing.T) {
 		input(tree.File, "", func(in map[string]tree.Entry, path string, e tree.Entry) { e.Executable = !e.Executable; in[path] = e }),
 		input(tree.File, "", func(in map[string]tree.Entry, path string, e tree.Entry) {
 			e.OffsetSeconds = 1 + random.Int64N(100)
-			in[path], changed = e, "the times of its inputs"
+			in[path], changed = e, "the inputs differ in their timestamps"
 		}),
 		input(tree.Symlink, "", func(in map[string]tree.Entry, path string, e tree.Entry) { e.Target = word(); in[path] = e }),
 		input(tree.Symlink, "", func(in map[string]tree.Entry, path string, e tree.Entry) { in[path] = in["src/"+e.Target] }),

@@ -53,7 +53,7 @@ func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...a
 	case q.commit.VaryClock && !c.Asked:
 		wrong("was ordered without varying the clock, but the commit has vary-clock = true")
 	case q.commit.VaryClock && c.Dated():
-		wrong("depends on the clock, as %d validators found. The commit forbids that with vary-clock = true", c.Dependent)
+		wrong("depends on the clock, according to %d validators. The commit has vary-clock = true, which forbids this", c.Dependent)
 	case c.Doubt() != "" && !slices.Contains(about.Notes, c.Doubt()):
 		about.Notes = append(about.Notes, c.Doubt())
 	}

@@ -46,7 +46,7 @@ func differences(want *recipe.Action, got lineage.Sum, blobs lineage.Blobs) []st
 	all := append(c.found, c.git[:min(len(c.git), 1)]...)
 	switch {
 	case len(all) == 0:
-		return []string{fmt.Sprintf("its action is sha256:%x, not %s: the times of its inputs or their encoding differ", got, want.Digest.OCI())}
+		return []string{fmt.Sprintf("its action is sha256:%x, not %s: the inputs differ in their timestamps or their encoding", got, want.Digest.OCI())}
 	case len(all) > maxDifferences:
 		return append(all[:maxDifferences], "there are more differences")
 	}

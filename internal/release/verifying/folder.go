@@ -94,7 +94,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 	case p == InputsName && f.olderRecipe && !c.Commit.Flat:
 		err = checkInputs(name, d, nil)
 	case slices.Contains(IgnoreNames, p):
-		err = hasContent(name, d, sha256.Sum256([]byte(IgnoreAll)), "is no part of the release")
+		err = hasContent(name, d, sha256.Sum256([]byte(IgnoreAll)), "is not part of the release")
 	case p == ProofName || furtherProof.MatchString(p):
 		err = f.checkProof(c, name, d)
 	default:
@@ -106,7 +106,7 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 		f.fail(p, err)
 	}
 	if err == nil && (p == InputsName || p == InputsArchive) {
-		f.note("no farm has signed %s. A check or a rebuild verifies each file in it by its digest before using that file", p)
+		f.note("no farm has signed %s. Gavel checks the digest of each file in it before a check or a rebuild uses the file", p)
 	}
 	if d.IsDir() {
 		return fs.SkipDir
@@ -119,10 +119,10 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 func (f *folder) stray(name string, d fs.DirEntry) error {
 	if sum, err := digestOf(name, d); err == nil && sum != lineage.EmptySum {
 		if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == sum }); at >= 0 {
-			return fmt.Errorf("is no part of the release, but has the content of the released file %q: rename it or remove it", f.layout[at].Path)
+			return fmt.Errorf("is not part of the release, but has the content of the released file %q: rename it or remove it", f.layout[at].Path)
 		}
 	}
-	return errors.New("is no part of the release: move it out of the folder")
+	return errors.New("is not part of the release: move it out of the folder")
 }
 
 // errNoFile says that an entry is a link, a directory or a pipe, where the release has a regular file.

@@ -64,7 +64,7 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 		}
 		switch {
 		case len(pinned) == 0:
-			return nil, fmt.Errorf("%w: no job of the release has an image, but that setting names %s", ErrOtherImage, ref.Source())
+			return nil, fmt.Errorf("%w: no job of the release has an image, but the images setting names %s", ErrOtherImage, ref.Source())
 		case has == "":
 			return nil, fmt.Errorf("%w: %s has no image for the architecture of %s", ErrOtherImage, ref.Source(), strings.Join(pinned, " and "))
 		case configs[has.String()] == nil:

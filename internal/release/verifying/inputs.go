@@ -27,7 +27,7 @@ func SumOfInputs(dir string) (lineage.Sum, error) {
 		}
 		p, _ := filepath.Rel(dir, name) // cannot fail: name is below dir
 		if p = filepath.ToSlash(p); !inputName.MatchString(p) || !d.Type().IsRegular() {
-			return fmt.Errorf("has %.400q, which is no part of the release", p)
+			return fmt.Errorf("has %.400q, which is not part of the release", p)
 		}
 		sum, err := digestOf(name, d)
 		fmt.Fprintf(list, "%x  %s\n", sum, p)

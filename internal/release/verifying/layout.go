@@ -57,7 +57,7 @@ func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 			if other, twice := taken[folded]; twice && c.Flat {
 				advice := `Add a pattern such as names = "{path}" or names = "{stem}-{job}{ext}" to [release]`
 				if c.Names != "" || !strings.EqualFold(p.Path, path.Base(m.Path)) {
-					advice = "A flat folder's names have only ASCII letters, digits and ._+-, so change names in [release], let the job rename the files or pack them into an archive, or remove flat"
+					advice = "File names in a flat folder can have only ASCII letters, digits and the characters ._+- (no others). In [release], change the setting `names` or remove the setting `flat`. Or let the job rename the files or pack them into an archive"
 				}
 				return nil, fmt.Errorf("the output %q and %s would both be named %s in the flat folder. %s. Then commit, and tag the new commit", p.Output, other, p.Path, advice)
 			}

@@ -47,7 +47,7 @@ func claimedFile(p *lineage.Proof) string {
 // sameProject returns an error if the proof is for a different gavel.toml of the commit than c.File.
 func sameProject(c *recipe.Commit, p *lineage.Proof) error {
 	if file := claimedFile(p); file != "" && file != c.File {
-		return fmt.Errorf("the proof is for the project %.400q, but the check is for %s: if you trust that project, run the check in %.400q of the clone", file, c.File, path.Dir(file))
+		return fmt.Errorf("the proof is for the project %.400q, but the check is for %s: if you trust that project, run the check in the clone's directory %.400q", file, c.File, path.Dir(file))
 	}
 	return nil
 }
@@ -55,6 +55,6 @@ func sameProject(c *recipe.Commit, p *lineage.Proof) error {
 // noteProject adds a note to the report if the project was taken from the proof, not from the user's directory.
 func (q *inquiry) noteProject() {
 	if q.commit.Named {
-		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s, and that file decides which farm and account are trusted. To require a particular project, run the check in its directory", q.commit.File))
+		q.report.Release.Notes = append(q.report.Release.Notes, fmt.Sprintf("the proof chose the project %s. That project decides which farm and account are trusted. To require a particular project, run the check in its directory", q.commit.File))
 	}
 }

@@ -137,7 +137,7 @@ func (r *Request) check(ctx context.Context, whole bool) (_ *Checked, err error)
 }
 
 func adviseRecipe(none error) error {
-	return fmt.Errorf("%w, so it has no recipe to compare with. `gavel init --write` writes one, also for Bazel. If you trust the CI job that built the file, give a --policy with release_workflow", none)
+	return fmt.Errorf("%w, so it has no recipe to compare with. To write a recipe, also for Bazel, run `gavel init --write`. If you trust the CI job that built the file, give a --policy with release_workflow", none)
 }
 
 // lacksRecipe returns an error if the user names a tag whose commit has no recipe. That error says more than "the proof is missing".
@@ -281,7 +281,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 func (out *Checked) join(p *lineage.Proof, report *check.Report, whole bool) {
 	for _, j := range out.Commit.Jobs {
 		if differences := DifferingJob(out.Proof, j, ResultOf(p, j)); whole && len(differences) > 0 {
-			report.Failures = append(report.Failures, "this proof's farm got different results from the first farm: "+strings.Join(differences, "; "))
+			report.Failures = append(report.Failures, "this proof's farm and the first farm got different results: "+strings.Join(differences, "; "))
 		}
 	}
 	about := out.Report.Release

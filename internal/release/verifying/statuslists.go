@@ -83,7 +83,7 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	} else if err != nil {
-		return fmt.Errorf("%w: %v. Name another address of the farm's log with --status URL, or leave --online out", ErrOffline, err)
+		return fmt.Errorf("%w: %v. Name another address of the farm's log with --status URL, or run without --online", ErrOffline, err)
 	}
 	s.all = append(s.all, statusList{name: log, raw: raw, fetched: true})
 	return nil
@@ -118,17 +118,17 @@ func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Tim
 		now = today
 	}
 	list, old := fmt.Sprintf("the list of withdrawals and revoked keys of the farm %.12s", r.Farm.Cluster), now.Sub(r.Log.StatusAt)
-	switch how := "Give a recent one with --status FILE"; {
+	switch how := "Give a recent list with --status FILE"; {
 	case r.Log.StatusAt.IsZero() && s.online:
 		return fmt.Errorf("%w: %s has no date, so it may be an old copy", ErrOffline, list)
 	case r.Log.StatusAt.IsZero():
 		shown.Release.Notes = append(shown.Release.Notes, list+" has no date, so it may be old")
 	case old <= recent:
 	case s.online:
-		return fmt.Errorf("%w: %s is %s old, but a running farm signs one each minute. The server has an old copy, or your clock is wrong", ErrOffline, list, roughly(old))
+		return fmt.Errorf("%w: %s is %s old, but a running farm signs a new list each minute. The server has an old copy, or your clock is wrong", ErrOffline, list, roughly(old))
 	default:
 		if c.Log != "" && r.Farm.Cluster == fmt.Sprintf("%x", c.Farm) {
-			how = "--online fetches a recent one"
+			how = "To fetch a recent list, add --online"
 		}
 		shown.Release.Notes = append(shown.Release.Notes, fmt.Sprintf("%s is %s old. %s", list, roughly(old), how))
 	}

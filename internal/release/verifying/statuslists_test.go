@@ -86,7 +86,7 @@ func TestAReaderHearsOfAWithdrawal(t *testing.T) {
 	then := signedAt(proof)
 
 	r := must(p.ask(Request{}, dir, then.Add(72*time.Hour)))
-	if names(t, "offline", r, ""); log.asked.Load() > 0 || !strings.Contains(r.Brief(""), "is 3 days old. --online fetches") {
+	if names(t, "offline", r, ""); log.asked.Load() > 0 || !strings.Contains(r.Brief(""), "is 3 days old. To fetch a recent list, add --online") {
 		t.Errorf("the log was asked %d times:\n%s", log.asked.Load(), r.Brief(""))
 	}
 	offline(t, "does not exist")(p.ask(online, dir, then))
@@ -112,7 +112,7 @@ func TestAReleaseDoesNotRestOnARevokedKey(t *testing.T) {
 		validators uint32
 		seat       int
 		words      string
-	}{{2, 0, "that worker built it"}, {3, 0, "that worker built it"}, {2, 1, "needs 2 workers beside the first, and 1 remain"}, {3, 1, ""}} {
+	}{{2, 0, "that worker built it"}, {3, 0, "that worker built it"}, {2, 1, "needs 2 confirmations besides the first result, but this step has 1 left"}, {3, 1, ""}} {
 		p := newProject(t, "")
 		v1, released := p.open("v1"), builds{}
 		var proof *lineage.Proof

@@ -22,11 +22,11 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
 	switch err := step.Assurance.Meets(order); {
 	case t.Builder != build.ID{} || t.Kind != "" || t.Provisional:
-		wrong("was ordered with a chosen builder, a kind of machine or a provisional result, but a release allows none of these")
+		wrong("was ordered with a chosen builder, a chosen kind of machine or a provisional result. A release allows none of these")
 	case len(t.Warm) > 0:
-		wrong("was ordered with warm directories, but a release is built cold")
+		wrong("was ordered with warm directories, but a release must be built without them")
 	case t.SamplePPM != draw.PPM:
-		wrong("was ordered with sampling, so it had only a chance of being validated, but a release must always be validated")
+		wrong("was ordered with sampling, so it had only a chance of being validated. A release must always be validated")
 	case errors.Is(err, assurance.ErrTooFew) && len(step.Dissenters) > 0:
 		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d confirmations besides the first result, but this job has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
 	case err != nil && !errors.Is(err, assurance.ErrFailed): // ErrFailed is skipped, because package check already reports failed jobs

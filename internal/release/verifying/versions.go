@@ -27,7 +27,7 @@ func (q *inquiry) checkVersion() {
 	}
 	var open []string
 	if len(about.LFS) > 0 {
-		open = append(open, "whether the commit's .gitattributes enables Git LFS for "+words.Paths(about.LFS)+", whose bytes came through a pointer to LFS storage and are not in the commit")
+		open = append(open, "whether the commit's .gitattributes enables Git LFS for "+words.Paths(about.LFS)+" (the content came from LFS storage, and the commit has only a pointer to it)")
 	}
 	for _, ref := range withDigest(q.commit) {
 		open = append(open, "whether "+ref.Source()+" has the pinned image")

@@ -54,11 +54,11 @@ func TestACommitThatNamesItsRecipeAcceptsNoOther(t *testing.T) {
 			t.Errorf("a commit of recipe %d is released with %d", own, c.Version)
 		}
 		names(t, "its own", p.check(c, p.proofOf(forger, own), "the app"), "")
-		names(t, "another", p.check(c, p.proofOf(forger, other), "the app"), fmt.Sprintf("uses recipe %d, but the commit's gavel.toml accepts only recipe %d", other, own))
+		names(t, "another", p.check(c, p.proofOf(forger, other), "the app"), fmt.Sprintf("uses recipe version %d, but the commit's gavel.toml accepts only recipe version %d", other, own))
 	}
 	p := newProject(t, "")
 	p.commitWith("v2", "recipe = 3")
-	if _, err := recipe.Open(t.Context(), p.dir, "v2"); err == nil || !strings.Contains(err.Error(), "does not know recipe 3") {
+	if _, err := recipe.Open(t.Context(), p.dir, "v2"); err == nil || !strings.Contains(err.Error(), "does not know recipe version 3") {
 		t.Errorf("a later recipe: %v", err)
 	}
 }

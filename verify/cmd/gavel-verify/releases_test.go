@@ -85,7 +85,7 @@ func releaseTable() map[string]evidenceRow {
 			order:  releasetest.Order{Release: fmt.Sprintf("images = ['docker://registry.invalid/tools@%s']", cas.Of([]byte(reviewed)).OCI())},
 			proved: func(p *published) { p.proof.Release.Manifests = [][]byte{[]byte(reviewed)} }, wrong: withClone, says: "does not lead to the pinned image",
 		},
-		"a pointer, recipe 1": {order: releasetest.Order{Files: pointer, Recipe: 1}, says: "sample.txt, whose bytes came through a pointer"},
+		"a pointer, recipe 1": {order: releasetest.Order{Files: pointer, Recipe: 1}, says: "sample.txt (the content came from LFS storage"},
 		"a pointer, recipe 2": {order: releasetest.Order{Files: pointer}},
 		"withdrawn": {order: releasetest.Order{Script: priced}, wrong: inProof, says: "was withdrawn", after: func(p *published) {
 			_, err := p.project.World.Challenge(p.release.Build, audittest.FindsOther)
