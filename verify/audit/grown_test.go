@@ -159,7 +159,7 @@ func TestStateOfOtherTermsGivesAWholeAudit(t *testing.T) {
 		says   string
 		change func(*resumeState, *Options)
 	}{
-		{"other rules", func(r *resumeState, _ *Options) { r.Terms.Rules[0]++ }},
+		{"a different version of the farm's rules", func(r *resumeState, _ *Options) { r.Terms.Rules[0]++ }},
 		{"the saved state belongs to cluster", func(r *resumeState, _ *Options) { r.Cluster[0]++ }},
 		{"other options", func(_ *resumeState, o *Options) { o.List = list }},
 		{"other options", func(_ *resumeState, o *Options) { o.Recoveries = []raftfsm.ID{{1}} }},
