@@ -237,7 +237,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.afford(ctx, d) {
 		receipt, err = f.submit(ctx, d.terms, d.pool, send)
 	} else if fees := terms.Budget - terms.Reserve; ok && refused.Code == build.CodeFunds && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
-		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, add --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
+		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
 	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))

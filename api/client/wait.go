@@ -87,7 +87,7 @@ func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) 
 		case err == nil && c.Leader != "":
 			since = time.Now()
 		case time.Since(since) > majorityPatience:
-			lost(fmt.Errorf("%w: half or more of the coordinators have not been running for %v", api.ErrNoCluster, majorityPatience))
+			lost(fmt.Errorf("%w: no leader was seen for %v, so half or more of the coordinators are probably down or cannot be reached", api.ErrNoCluster, majorityPatience))
 			return
 		}
 		retry.Pause(ctx, majorityInterval)
