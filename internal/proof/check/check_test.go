@@ -415,7 +415,7 @@ func TestTheProvenanceNamesTheJob(t *testing.T) {
 	o := f.under(fmt.Sprintf(`"repositories": [%q]`, job.RepositoryURL()))
 	fails(t, p, o, "repositories") // a job's commit says nothing about the files
 	o.Checkout = checkoutOf(sources)
-	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "but only the cluster's signature says so, not the log")
+	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "(only the cluster's signature says so, not the log")
 	p.Commit = strings.Repeat("2", 40)
 	says(t, passes(t, p, Options{}).Brief("a.o"), "ANOTHER commit")
 	sign(lineage.Step{Build: last.Build, Row: 1})

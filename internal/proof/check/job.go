@@ -59,7 +59,7 @@ func (j *Job) said(commit string) string {
 		text = "taken from the cache by " + j.String()
 	}
 	if !j.Logged {
-		text += ", but only the cluster's signature says so, not the log"
+		text += " (only the cluster's signature says so, not the log)"
 	}
 	if commit != "" && j.Commit != commit {
 		text += fmt.Sprintf(", which ran for ANOTHER commit, not for %.12s", commit)
