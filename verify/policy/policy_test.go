@@ -56,7 +56,7 @@ func TestEachRuleBothWays(t *testing.T) {
 		{`"min_validators":2`, nothing, func(e *Evidence) { e.Agreed = e.Agreed[:2] }, "min_validators", `there are 1 ("ada", "bob")`},
 		{`"min_validators":2`, nothing, func(e *Evidence) { e.Agreed[2].Domain = "bob" }, "min_validators", "there are 1"},
 		{`"min_validators":1`, nothing, func(e *Evidence) { e.Agreed = nil }, "min_validators", "there are 0"},
-		{`"min_validators":1`, nothing, noSummary, "min_validators", "can show them"},
+		{`"min_validators":1`, nothing, noSummary, "min_validators", "Only that summary can show rebuilds"},
 		{`"min_operators":3`, nothing, func(e *Evidence) { e.Agreed[2].Operator = "ada" }, "min_operators", "there are 2"},
 		{`"min_operators":3`, noSummary, func(e *Evidence) { e.Agreed[2].Operator = "" }, "min_operators", "there are 2"},
 		{`"domain_kind":"operator"`, nothing, func(e *Evidence) { e.DomainKind = "machine" }, "domain_kind", `counts them by "machine"`},

@@ -72,7 +72,7 @@ func TestAFoldersInputsCountOnlyByTheirHashes(t *testing.T) {
 		if got, err := read(1 << 20); got != released || err != nil {
 			t.Errorf("flat = %s: the inputs give %v, %v", flat, got, err)
 		}
-		if _, err := read(700); flat == "true" && (err == nil || !strings.Contains(err.Error(), "download it again")) {
+		if _, err := read(700); flat == "true" && (err == nil || !strings.Contains(err.Error(), "Download it again")) {
 			t.Errorf("with half an archive: %v", err)
 		}
 		for _, x := range [][2]string{{"lfs/sha256-*", "git lfs fetch"}, {"packages/gozip-*", "example.org/lib"}} {
