@@ -297,8 +297,8 @@ func (b *Build) unanimous(parties []*Attempt) bool {
 	return true
 }
 
-// decideRecheck ends the build as NonDeterministic if no worker repeated its own first result. Otherwise it calls a
-// panel.
+// decideRecheck ends the build as NonDeterministic if every worker revealed a recheck that differs from its own first result.
+// Since RuleLimitsDoNotVote, a run that hit a limit does not count as differing. In all other cases it calls a panel.
 func (b *Build) decideRecheck(e *Env) {
 	changed := true
 	for _, a := range b.parties() {

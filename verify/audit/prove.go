@@ -46,7 +46,7 @@ func (a *auditor) reportForgedSignature(msg []byte, sig beacon.Signature, why er
 			if m := &batch.Commands[i]; m.Type == build.TypeChallenge {
 				var x build.Challenge
 				if wire.Decode(m.Payload, &x) == nil && x.Certificate.Signature == sig {
-					a.report.deviate(c.at, fmt.Sprintf("entry %d command %d (challenge) certificate", c.index, i), "the group's signature", why.Error())
+					a.report.deviate(c.at, fmt.Sprintf("the certificate of the challenge in entry %d, command %d", c.index, i), "the group's signature", why.Error())
 					return
 				}
 				continue

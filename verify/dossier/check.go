@@ -135,7 +135,7 @@ func (q *inquiry) openStatus() {
 	}
 	q.members, q.cluster = members, clusterKeys(g, q.status)
 	if r := members.Rosters().LastRecovery(); r != nil {
-		q.report.notProven("that the farm lost no record (such as a withdrawal) after %s: you accept recovery %x, which may have dropped later records", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
+		q.report.notProven("that the farm still has every record made after %s, such as a withdrawal: the disaster recovery %x, which you accepted, may have dropped some", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
 	} else if n := len(members.Rosters()); n > 0 {
 		q.report.proven("roster %d of the coordinators is authentic: from the genesis on, a majority of each roster signed the next roster", n)
 	}

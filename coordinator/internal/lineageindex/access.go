@@ -75,7 +75,7 @@ func (q *question) relation(o owner) right {
 	switch {
 	case (team == "" || team != q.mate.Team) && payer != q.caller:
 		return public
-	case o.Isolated: // an isolated job's results are never given to other accounts
+	case o.Isolated: // the caller may read an isolated job's steps, but its own builds cannot have used their results
 		return readable
 	}
 	return own

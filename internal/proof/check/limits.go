@@ -8,7 +8,7 @@ const (
 	// compressed blobs. This limit bounds memory, since an entry takes about 700 bytes. Honest proofs stay below the limit, because each
 	// real file adds a 32-byte digest that cannot be compressed.
 	freeEntries = 250_000
-	// entryBytes converts bytes to the budget's unit: this many bytes of paths, or of blobs that are parsed again, cost one directory entry.
+	// entryBytes is how many bytes count as one directory entry in a proof's work limit. It applies to paths, and to blobs that are parsed again.
 	entryBytes = 256
 	// maxUploads limits the steps whose input is a whole project directory, because comparing each with the commit runs git.
 	maxUploads = 1000

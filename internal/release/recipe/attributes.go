@@ -27,7 +27,7 @@ var attributeState = regexp.MustCompile(`^[-!]?([\w.][\w.-]*)(=|$)`)
 
 type attributeFile struct {
 	lines  []attributeLine
-	macros map[string][]string // by macro name: the attributes that it sets; only the top-level .gitattributes's macros apply
+	macros map[string][]string // the attributes that each macro sets, by its name. Only macros of the top-level .gitattributes file apply
 }
 
 type attributeLine struct {

@@ -66,7 +66,7 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 		case len(pinned) == 0:
 			return nil, fmt.Errorf("%w: no job of the release has an image, but the images setting names %s", ErrOtherImage, ref.Source())
 		case has == "":
-			return nil, fmt.Errorf("%w: %s has no image for the architecture of %s", ErrOtherImage, ref.Source(), strings.Join(pinned, " and "))
+			return nil, fmt.Errorf("%w: %s has no image for the processor architecture of the pinned image %s", ErrOtherImage, ref.Source(), strings.Join(pinned, " and "))
 		case configs[has.String()] == nil:
 			return nil, fmt.Errorf("%w: %s leads to the image %.100s, but the release's jobs run in %s", ErrOtherImage, ref.Source(), has, strings.Join(pinned, " and "))
 		}
