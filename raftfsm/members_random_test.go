@@ -18,7 +18,7 @@ func TestMembersChangeAtRandom(t *testing.T) {
 		t.Run(fmt.Sprint(lane), func(t *testing.T) {
 			t.Parallel()
 			seed := 100*part.Seed(t) + uint64(i)
-			c := &churn{oddities: newOddities(t, lane, seed, false), began: map[ID]beacon.GroupKey{}, crossed: map[build.State]int{}}
+			c := &churn{oddities: newOddities(t, lane, seed, false), began: map[ID]beacon.GroupKey{}, crossed: map[build.State]int{}, lost: map[beacon.GroupKey]bool{}}
 			c.bindKeys()
 			recent := c.replicas[0].observe // keeps only the newest items
 			c.log = c.certify()
@@ -45,8 +45,9 @@ type churn struct {
 	*oddities
 	log     *certified
 	joined  int
-	began   map[ID]beacon.GroupKey // of builds that have had a worker
-	crossed map[build.State]int    // how often builds of old groups were seen in each state
+	began   map[ID]beacon.GroupKey   // of builds that have had a worker
+	crossed map[build.State]int      // how often builds of old groups were seen in each state
+	lost    map[beacon.GroupKey]bool // all groups that were lost; the state remembers only the newest maxFormerKeys
 }
 
 // change does something to the members, now and then. The present roster keeps a living majority,
@@ -94,6 +95,9 @@ func (c *churn) loseNow() {
 // follow notes the key of each build that has begun, and wants it to stay.
 func (c *churn) follow() {
 	s := c.state()
+	for _, key := range s.oldGroups.lost {
+		c.lost[key] = true
+	}
 	for _, b := range s.Live() {
 		if s.oldGroups.groupOf(b.ID) != nil {
 			c.crossed[b.State]++
@@ -131,6 +135,7 @@ func (c *churn) finish() {
 			c.must(all[0])
 		}
 	}
+	c.follow()
 	c.sameAfterRestore()
 	if len(s.oldGroups.all()) > 0 || s.membership.having(StandingReady, StandingRemoving, StandingLeaving) > 0 {
 		c.t.Errorf("%d old groups are left, and the members %+v", len(s.oldGroups.all()), s.Members())
@@ -160,14 +165,14 @@ func (c *churn) finish() {
 		} else if key, ok := c.began[t.Build.ID]; ok && key != t.GroupKey {
 			c.t.Errorf("build %x ended under another key", t.Build.ID[:4])
 		}
-		if !bytes.HasPrefix(t.GroupKey[:], item.Certified.Certificate.Signature[32:]) && !s.oldGroups.wasLost(t.GroupKey) {
+		if !bytes.HasPrefix(t.GroupKey[:], item.Certified.Certificate.Signature[32:]) && !c.lost[t.GroupKey] {
 			c.t.Errorf("build %x is certified by another key", t.Build.ID[:4])
 		}
 	}
 	if certified != s.builds.submitted() || rosters != s.RosterVersion() {
 		c.t.Errorf("the log has %d of %d builds and %d of %d rosters", certified, s.builds.submitted(), rosters, s.RosterVersion())
 	}
-	c.t.Logf("%d rosters, %d builds, %d stranded; under old keys: %v", rosters, certified, stranded, c.crossed)
+	c.t.Logf("%d rosters, %d lost groups, %d builds, %d stranded; under old keys: %v", rosters, len(c.lost), certified, stranded, c.crossed)
 	if part.Whole() && stranded == 0 {
 		c.t.Error("no build was stranded: the test does not reach it")
 	}
