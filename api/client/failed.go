@@ -77,7 +77,7 @@ func logAdvice(code uint32) string {
 	if code == notExecutable || code == notFound {
 		return ". Run gavel logs to see which program"
 	}
-	return ". To see what the command printed, run gavel logs"
+	return "; run gavel logs to see what the command printed"
 }
 
 // ReasonBesideLog returns Reason without the advice to read the log, for a reader who already sees the log.

@@ -59,7 +59,7 @@ func TestKeysAndChallengesAreAudited(t *testing.T) {
 			p.Signature[20] ^= 1
 			x.rewrite(entry, command, func(m *build.Command) { m.Payload = wire.Encode(&p) })
 		}},
-		"the certificate of a challenge": {"the certificate of the challenge in", func(x *attack) {
+		"the certificate of a challenge": {"(challenge)", func(x *attack) {
 			payload(x, build.TypeChallenge, func(p *build.Challenge) { p.Certificate.Signature[20] ^= 1 })
 		}},
 	}

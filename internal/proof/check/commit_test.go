@@ -86,7 +86,7 @@ func TestTheReportShowsWhoChoseWhichCommand(t *testing.T) {
 	says(t, r.Brief("app"), "the account "+requester(p)+" chose", "\ncommand: cd lib && EXTRA=\"a\\nb\" sh build.sh\n")
 	says(t, string(must(json.Marshal(r))), `"environment":["EXTRA=a\nb"]`, `"directory":"lib"`, `"account_id":"`+r.Steps[0].AccountID[:12])
 	r = passes(t, f.prove("long"), Options{})
-	says(t, r.Brief("app"), "2 words and 1 variable; -v shows it")
+	says(t, r.Brief("app"), "(2 words and 1 variable); -v shows it")
 	says(t, r.String(), "EXTRA=", long)
 }
 

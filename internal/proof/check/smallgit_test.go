@@ -79,7 +79,7 @@ func TestTheSmallGitIsMadeAgainFromTheClone(t *testing.T) {
 	honest := uploadOf(t, src, action.LaterInputEpoch)
 	want("the top", honest, true, "a .git that matches your clone")
 	want("a subdirectory", uploadOf(t, filepath.Join(src, "sub"), action.SourceDateEpoch), true, "a .git that matches your clone")
-	want("a shallow clone", uploadOf(t, filepath.Join(top, "shallow"), action.LaterInputEpoch), true, "different parts of the history")
+	want("a shallow clone", uploadOf(t, filepath.Join(top, "shallow"), action.LaterInputEpoch), true, "another part of the history")
 	want("a file in it", with(honest, files{".git/hooks/x": "hidden"}), false, `".git/hooks/x"`)
 	want("a setting", with(honest, files{".git/config": honest[".git/config"] + "[alias]\n"}), false, `".git/config"`)
 	want("an index", with(honest, files{"module/.git/index": "hidden"}), false, `"module/.git/index"`)

@@ -30,7 +30,7 @@ func TestAProofChoosesItsProjectUnlessTheReaderIsInOne(t *testing.T) {
 		{"unreleased", "apps/one/gavel.toml", ".", ""},
 		{"none", "apps/one/gavel.toml", "apps/one/src", ""},
 		{"none", "apps/one/gavel.toml", "two", `the proof is for the project "apps/one/gavel.toml", but the check is for two/.ci/gavel.toml`},
-		{"vendored", "apps/one/gavel.toml", ".", `run the check in "apps/one"`},
+		{"vendored", "apps/one/gavel.toml", ".", `run the check in the clone's directory "apps/one"`},
 	} {
 		c := must(recipe.Open(t.Context(), filepath.Join(p.dir, filepath.Dir(x.project)), x.tag))
 		defer c.Close()

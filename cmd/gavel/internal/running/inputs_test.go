@@ -85,7 +85,7 @@ func TestAnAddressOfAnotherImageIsRefused(t *testing.T) {
 	}
 	defer img.Close()
 	for digest, words := range map[string]string{
-		own.Index: "", other.Index: "does not lead to the pinned image", other.Manifest: "has " + other.Config, cas.Of(nil).OCI().String(): "does not have this image",
+		own.Index: "", other.Index: "does not lead to the pinned image", other.Manifest: "leads to the image " + other.Config, cas.Of(nil).OCI().String(): "does not have this image",
 	} {
 		c := &recipe.Commit{Version: 2, Release: &jobfile.Release{Images: []string{"docker://" + r.Host + "/tools@" + digest}}}
 		rel := &release{commit: c, images: map[string]sandbox.Image{own.Config: img.Image}}
