@@ -67,7 +67,7 @@ func check(file io.ReaderAt, size uint64) error {
 		return fmt.Errorf("it ends after %d of its %d pages", size/c.pageBytes, pages)
 	}
 	c.seen = make([]bool, pages)
-	if err := c.tree(root, nil, nil); err != nil || freelist == math.MaxUint64 {
+	if err := c.tree(root, nil, nil, true); err != nil || freelist == math.MaxUint64 {
 		return err
 	}
 	return c.freelist(freelist)
@@ -99,16 +99,17 @@ func (c *checker) read(id uint64) (page []byte, err error) {
 	return page, nil
 }
 
-func (c *checker) tree(id uint64, low, high []byte) error {
+func (c *checker) tree(id uint64, low, high []byte, top bool) error {
 	page, err := c.read(id)
 	if err != nil {
 		return err
 	}
-	return c.node(id, page, low, high)
+	return c.node(id, page, low, high, top)
 }
 
 // node checks a page and all below it. Its keys must ascend from low to before high, which is nil if there is no bound.
-func (c *checker) node(id uint64, page, low, high []byte) error {
+// top is true in the file's top bucket, which holds only buckets.
+func (c *checker) node(id uint64, page, low, high []byte, top bool) error {
 	wrong := fmt.Errorf("page %d is malformed", id)
 	kind, count := u16(page[8:]), uint64(u16(page[10:]))
 	end := headerBytes + count*elementBytes // keys and values follow the elements without a gap
@@ -125,7 +126,7 @@ func (c *checker) node(id uint64, page, low, high []byte) error {
 		if kind == branchPage {
 			flags, position, keyBytes, valueBytes = 0, uint64(flags), position, 0
 		}
-		if flags > 1 || at+position != end || keyBytes == 0 || end+keyBytes+valueBytes > uint64(len(page)) {
+		if flags > 1 || top && kind == leafPage && flags == 0 || at+position != end || keyBytes == 0 || end+keyBytes+valueBytes > uint64(len(page)) {
 			return wrong
 		}
 		key, value := page[end:][:keyBytes], page[end+keyBytes:][:valueBytes]
@@ -136,9 +137,9 @@ func (c *checker) node(id uint64, page, low, high []byte) error {
 		switch { // flags is 1 for a bucket: its root page, or 0 if that follows
 		case flags == 0:
 		case len(value) >= bucketBytes && u64(value) != 0:
-			err = c.tree(u64(value), nil, nil)
+			err = c.tree(u64(value), nil, nil, false)
 		case len(value) >= bucketBytes+headerBytes && u16(value[bucketBytes+8:]) == leafPage:
-			err = c.node(id, value[bucketBytes:], nil, nil)
+			err = c.node(id, value[bucketBytes:], nil, nil, false)
 		default:
 			err = wrong
 		}
@@ -148,7 +149,7 @@ func (c *checker) node(id uint64, page, low, high []byte) error {
 		keys, low, end = append(keys, key), key, end+keyBytes+valueBytes
 	}
 	for i, bounds := 0, append(keys, high); kind == branchPage && i < len(keys); i++ {
-		if err := c.tree(u64(page[headerBytes+i*elementBytes+8:]), bounds[i], bounds[i+1]); err != nil {
+		if err := c.tree(u64(page[headerBytes+i*elementBytes+8:]), bounds[i], bounds[i+1], top); err != nil {
 			return err
 		}
 	}

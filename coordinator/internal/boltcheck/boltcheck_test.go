@@ -114,6 +114,24 @@ func TestAPageThatHasLostItsCountIsDamaged(t *testing.T) {
 	}
 }
 
+// One flipped bit turns a bucket into a plain value, and bbolt then no longer finds the bucket's keys.
+func TestABucketThatHasLostItsFlagIsDamaged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+	must(t, err)
+	must(t, errors.Join(db.Update(func(tx *bbolt.Tx) error {
+		b, err := tx.CreateBucket([]byte("bucket"))
+		must(t, err)
+		return b.Put([]byte("key"), []byte("value"))
+	}), db.Close(), File(path, true)))
+	raw, err := os.ReadFile(path)
+	must(t, err)
+	raw[bytes.Index(raw, []byte("bucket"))-elementBytes] ^= 1
+	if check(bytes.NewReader(raw), uint64(len(raw))) == nil {
+		t.Error("the file passes")
+	}
+}
+
 func FuzzCheck(f *testing.F) {
 	f.Add(sample(f, rand.New(rand.NewPCG(1, 0)), false, 1))
 	f.Fuzz(func(_ *testing.T, raw []byte) { _ = check(bytes.NewReader(raw), uint64(len(raw))) })
