@@ -1,5 +1,6 @@
 // Package boltcheck checks the structure of a bbolt file before bbolt opens it. bbolt trusts its pages, so a damaged
 // one makes it panic, fault or loop, also in its own Tx.Check. Pages have no checksums: damage within a value passes.
+// In a file without a list of free pages, a page number that now points to another well-formed page may pass too.
 package boltcheck
 
 import (
@@ -11,6 +12,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 
 	"gavel/internal/base/hostos"
 )
@@ -171,6 +173,9 @@ func (c *checker) freelist(id uint64) error {
 	}
 	if !ok {
 		return fmt.Errorf("page %d, which lists the free pages, is malformed", id)
+	}
+	if lost := slices.Index(c.seen[2:], false); lost >= 0 { // a page number skips a part of its tree
+		return fmt.Errorf("page %d is neither in use nor free", 2+lost)
 	}
 	return nil
 }

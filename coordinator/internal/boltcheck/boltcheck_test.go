@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"go.etcd.io/bbolt"
@@ -68,6 +69,25 @@ func use(t *testing.T, path string) (keys int) {
 	return keys
 }
 
+// unreached returns the pages that bbolt takes for free ones.
+func unreached(t *testing.T, raw []byte) (free []int) {
+	path := filepath.Join(t.TempDir(), "db")
+	must(t, os.WriteFile(path, raw, 0o600))
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true})
+	must(t, err)
+	defer db.Close()
+	must(t, db.View(func(tx *bbolt.Tx) error {
+		for id := 0; ; id++ {
+			if p, err := tx.Page(id); p == nil {
+				return err
+			} else if p.Type == "free" {
+				free = append(free, id)
+			}
+		}
+	}))
+	return free
+}
+
 func TestAFileThatPassesHasAllItsKeys(t *testing.T) {
 	r, path := rand.New(rand.NewPCG(part.Seed(t), 0)), filepath.Join(t.TempDir(), "harmed.db")
 	for _, noFreelist := range []bool{false, true} {
@@ -77,10 +97,14 @@ func TestAFileThatPassesHasAllItsKeys(t *testing.T) {
 		for _, harm := range harms.All[:3] {
 			refused := 0
 			for range part.Runs(1000, 30) {
-				must(t, os.WriteFile(path, harm.Do(whole, r), 0o600))
+				harmed := harm.Do(whole, r)
+				must(t, os.WriteFile(path, harmed, 0o600))
 				if File(path, true) != nil {
 					refused++
 				} else if got := use(t, path); got != want {
+					if noFreelist && !slices.Equal(unreached(t, harmed), unreached(t, whole)) {
+						continue // a page number has changed, and such a file does not record which pages are in use
+					}
 					t.Fatalf("%s: a file with %d of %d keys passes", harm.Name, got, want)
 				}
 			}
@@ -127,6 +151,27 @@ func TestABucketThatHasLostItsFlagIsDamaged(t *testing.T) {
 	raw, err := os.ReadFile(path)
 	must(t, err)
 	raw[bytes.Index(raw, []byte("bucket"))-elementBytes] ^= 1
+	if check(bytes.NewReader(raw), uint64(len(raw))) == nil {
+		t.Error("the file passes")
+	}
+}
+
+// One flipped bit makes a bucket begin at one of its leaves. All pages that are still reached are well-formed.
+func TestABucketThatSkipsItsBranchIsDamaged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+	must(t, err)
+	must(t, errors.Join(db.Update(func(tx *bbolt.Tx) error {
+		b, err := tx.CreateBucket([]byte("bucket"))
+		for i := 0; i < 20 && err == nil; i++ {
+			err = b.Put(fmt.Append(nil, "key", i), make([]byte, 1000))
+		}
+		return err
+	}), db.Close(), File(path, true)))
+	raw, err := os.ReadFile(path)
+	must(t, err)
+	root := raw[bytes.Index(raw, []byte("bucket"))+len("bucket"):][:8]
+	copy(root, raw[int(u64(root))*os.Getpagesize()+headerBytes+8:]) // the branch's first child
 	if check(bytes.NewReader(raw), uint64(len(raw))) == nil {
 		t.Error("the file passes")
 	}
