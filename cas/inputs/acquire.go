@@ -1,6 +1,7 @@
 package inputs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -140,19 +141,38 @@ func (c *Cache) finish(t *cachedTree, err error) {
 	close(t.ready)
 }
 
-// reserve reserves space for t, by removing the least recently used trees that are not in use.
+// reserve reserves space for t, by removing the least recently used trees that are not in use. If t fits without
+// their space, they are removed in the background, because a short action would wait longer for that than for its own tree.
 func (c *Cache) reserve(t *cachedTree, bytes int64) error {
 	c.mu.Lock()
 	var gone []string
+	fits := c.used+bytes <= c.config.TreeBytes
 	err := c.evict(bytes, &gone)
 	if err == nil {
 		t.bytes = bytes
 		c.used += bytes
 	}
 	c.mu.Unlock()
-	for _, dir := range gone {
-		if rerr := os.RemoveAll(dir); rerr != nil && err == nil {
-			err = fmt.Errorf("evicting: %w", rerr)
+	if fits && len(gone) == 0 {
+		return err
+	}
+	c.removal.Lock()
+	err, c.removalErr = cmp.Or(err, c.removalErr), nil
+	if fits {
+		go func() {
+			defer c.removal.Unlock()
+			c.removalErr = removeTrees(gone)
+		}()
+		return err
+	}
+	c.removal.Unlock()
+	return cmp.Or(err, removeTrees(gone))
+}
+
+func removeTrees(dirs []string) (err error) {
+	for _, dir := range dirs {
+		if failed := os.RemoveAll(dir); failed != nil && err == nil {
+			err = fmt.Errorf("evicting: %w", failed)
 		}
 	}
 	return err
@@ -212,9 +232,7 @@ func (c *Cache) Empty(ctx context.Context) (err error) {
 		}
 	}
 	c.mu.Unlock()
-	for _, dir := range gone {
-		err = errors.Join(err, os.RemoveAll(dir))
-	}
+	err = errors.Join(err, removeTrees(gone))
 	c.trim.Lock()
 	defer c.trim.Unlock()
 	return errors.Join(err, c.blobs.Trim(ctx, 0), c.packs.Trim(0))

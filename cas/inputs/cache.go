@@ -59,6 +59,9 @@ type Cache struct {
 	trim    sync.Mutex   // held by whoever trims blobs
 	fetched atomic.Int64 // bytes since the last trim
 
+	removal    sync.Mutex // held while trees are removed in the background
+	removalErr error      // of that removal, until the next eviction or Close returns it; guarded by removal
+
 	mu     sync.Mutex
 	trees  map[key]*cachedTree // guarded by mu
 	used   int64               // bytes of trees, building ones included; guarded by mu
@@ -142,7 +145,9 @@ func (c *Cache) through(from cas.Fetcher) through {
 
 // Close releases the cache. Its content stays for the next process. No tree may be in use.
 func (c *Cache) Close() error {
-	return errors.Join(c.packs.Close(), c.blobs.Close(), c.lock.Close())
+	c.removal.Lock()
+	defer c.removal.Unlock()
+	return errors.Join(c.removalErr, c.packs.Close(), c.blobs.Close(), c.lock.Close())
 }
 
 // Checkout is a tree in use.

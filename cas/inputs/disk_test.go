@@ -23,13 +23,16 @@ func use(t *testing.T, c *Cache, r *remote, files map[string]string) key {
 // Earlier, each short action left its input tree until the cache was full.
 func TestFewSmallTreesStay(t *testing.T) {
 	r, c := newRemote(t), openCache(t, t.TempDir(), Config{})
-	defer c.Close()
 	large := use(t, c, r, map[string]string{"f": strings.Repeat("x", smallTreeBytes)})
 	for i := range smallTrees + 10 {
 		use(t, c, r, map[string]string{"src/f": fmt.Sprint(i)})
 	}
 	if found, _ := filepath.Glob(filepath.Join(c.dir, treesName, "*")); len(found) != smallTrees+1 || c.trees[large] == nil {
 		t.Errorf("%d trees stay, want the large one and %d small ones", len(found), smallTrees)
+	}
+	err := c.Close()
+	if left, _ := filepath.Glob(filepath.Join(c.dir, "building", "*")); err != nil || len(left) > 0 {
+		t.Errorf("evicted trees are left after Close: %v, %v", left, err)
 	}
 }
 
