@@ -120,6 +120,11 @@ type workshop struct {
 // serve builds an assignment and commits to the result. If an earlier call or an earlier worker process has finished the
 // build, serve reuses that result. It returns nil when the assignment needs no more work.
 func (w *workshop) serve(ctx context.Context, l assignment) error {
+	defer func() { // last, so that the commitment does not wait for it
+		if err := os.RemoveAll(w.kept.workDir(l.id)); err != nil {
+			w.log.Warn("the build's work directory could not be removed", "build", full(l.build), "why", err)
+		}
+	}()
 	defer w.renew(ctx, l)()
 	var starting sync.WaitGroup
 	defer starting.Wait()

@@ -315,3 +315,13 @@ func TestRecheckLooksForAnotherResult(t *testing.T) {
 		})
 	}
 }
+
+func TestASmallResultLeavesNoWorkDirectory(t *testing.T) {
+	b := newBench(t, nil)
+	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil || len(b.commits()) != 1 {
+		t.Fatalf("%d commitments: %v", len(b.commits()), err)
+	}
+	if left, err := os.ReadDir(filepath.Join(b.dir, "work")); err != nil || len(left) != 0 {
+		t.Errorf("%d work directories are left: %v", len(left), err)
+	}
+}

@@ -28,7 +28,7 @@ func (r *pack) Code(c *wire.Coder) {
 	wire.List(c, &r.Contents, 2*build.MaxOutputs, part)
 }
 
-// store moves a job's result to place. It syncs nothing.
+// store moves a large result to place, and packs a small one into a file there. It syncs nothing. The caller removes what is left in p.dir.
 func (p parcel) store(place string) error {
 	r := pack{Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex(), Times: p.times.encode()}
 	var onDisk []parcelBlob
@@ -49,7 +49,7 @@ func (p parcel) store(place string) error {
 		}
 		return os.Rename(p.dir, place)
 	}
-	return errors.Join(os.WriteFile(place, wire.Encode(&r), 0o600), os.RemoveAll(p.dir))
+	return os.WriteFile(place, wire.Encode(&r), 0o600)
 }
 
 // add copies contents of a result into the pack.
