@@ -50,6 +50,7 @@ func FuzzParse(f *testing.F) {
 	v := example(f)
 	v.Key = nil
 	f.Add(wire.Encode(body{v}))
+	f.Add(append(wire.Encode(body{v}), make([]byte, len(v.Recovery))...))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		text := prefix + base64.RawURLEncoding.EncodeToString(append(bytes.Clone(raw), checksum(raw)...))
 		if v, err := Parse(text, escrow.Worker); err == nil && v.Text() != text {

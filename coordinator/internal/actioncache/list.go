@@ -77,9 +77,13 @@ func (l *list) Code(c *wire.Coder) {
 	c.U64(&l.Version)
 	wire.Records(c, &l.Uploads, maxListed)
 	// Format 10 has no tokens.
-	if c.More(slices.ContainsFunc(l.Uploads, func(u upload) bool { return u.token != build.ID{} })) {
+	hasToken := func(u upload) bool { return u.token != build.ID{} }
+	if c.More(slices.ContainsFunc(l.Uploads, hasToken)) {
 		for i := range l.Uploads {
 			c.Bytes32(&l.Uploads[i].token)
+		}
+		if !slices.ContainsFunc(l.Uploads, hasToken) {
+			c.Refuse("the tokens must be omitted if all are empty")
 		}
 	}
 }

@@ -329,6 +329,7 @@ func FuzzUploads(f *testing.F) {
 	for _, seed := range [][]byte{tree, wire.Encode(&list{Uploads: []upload{{Name: "ann"}}}), wire.Encode(&kept{Test: true}), wire.Encode(&judgement{shown})} {
 		f.Add(seed)
 	}
+	f.Add(append(wire.Encode(&list{Uploads: []upload{{Name: "ann"}}}), make([]byte, len(build.ID{}))...)) // an empty token
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		w := &walk{ctx: context.Background(), from: exact{cas.Of(raw): raw}, listing: listing{leaves: map[string]leaf{}}}
 		if err := w.output("dir", &repb.OutputDirectory{TreeDigest: cas.Of(raw).Proto()}); err == nil {

@@ -62,11 +62,15 @@ func (h *head) Code(c *wire.Coder) {
 	for _, n := range []*int64{&h.FirstMillis, &h.LastMillis, &h.StateMillis, &h.TookMillis, &h.Bytes, &h.Cached, &h.Built, &h.Failed, &h.Differing} {
 		c.I64(n)
 	}
-	if c.More(h.Caught != 0 || h.Branch != "") {
-		c.I64(&h.Caught)
+	if !c.More(h.Caught != 0 || h.Branch != "") {
+		return
 	}
-	if c.More(h.Branch != "") {
-		c.String(&h.Branch, maxTextBytes)
+	if c.I64(&h.Caught); c.More(h.Branch != "") {
+		if c.String(&h.Branch, maxTextBytes); h.Branch == "" {
+			c.Refuse("an empty branch must be omitted")
+		}
+	} else if h.Caught == 0 {
+		c.Refuse("a last count of 0 must be omitted")
 	}
 }
 

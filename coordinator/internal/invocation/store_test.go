@@ -1,6 +1,7 @@
 package invocation
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"testing"
@@ -117,6 +118,17 @@ func TestAHeadReadsWithAndWithoutItsCatches(t *testing.T) {
 	if got := readHead(counted[:len(counted)-8]); *got != *h {
 		t.Errorf("a head that ends before the count reads as %+v", got)
 	}
+}
+
+func FuzzHead(f *testing.F) {
+	f.Add(wire.Encode(&head{Batches: 1, ID: "run", Branch: "main"}))
+	f.Add(append(wire.Encode(&head{}), make([]byte, 8)...))          // a count of 0
+	f.Add(append(wire.Encode(&head{Caught: 1}), make([]byte, 4)...)) // an empty branch
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		if h := new(head); wire.Decode(raw, h) == nil && !bytes.Equal(wire.Encode(h), raw) {
+			t.Errorf("%x is encoded as %x", raw, wire.Encode(h))
+		}
+	})
 }
 
 func TestARunSaysThatNotesAreMissing(t *testing.T) {

@@ -77,7 +77,9 @@ func (r *run) Code(c *wire.Coder) {
 	c.Strings(&a.Tools, build.MaxAttempts, math.MaxUint16)
 	c.Bool(&a.Failed)
 	if c.More(a.Warm) {
-		c.Bool(&a.Warm)
+		if c.Bool(&a.Warm); !a.Warm {
+			c.Refuse("the mark of a warm run must be omitted from a cold one")
+		}
 	}
 }
 
