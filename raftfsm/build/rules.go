@@ -2,6 +2,7 @@ package build
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"gavel/raftfsm/wire"
@@ -302,10 +303,18 @@ func (m *SetRules) KnownBytes(cluster ID) []byte {
 // H("rules" ‖ cluster ‖ rules), with ‖ draft for a version that has drafts.
 func RulesBytes(cluster ID, rules Rules) []byte { return (&SetRules{Rules: rules}).KnownBytes(cluster) }
 
-// CheckRules returns an error if this binary does not know the rules.
+// CheckRules returns an error if this binary does not know the rules. The error matches errors.ErrUnsupported.
 func CheckRules(r Rules) error {
 	if r > NewestRules {
-		return fmt.Errorf("this release of gavel knows rules up to %d, but rules %d need a newer release", NewestRules, r)
+		return unknownRules(r)
 	}
 	return nil
 }
+
+type unknownRules Rules
+
+func (r unknownRules) Error() string {
+	return fmt.Sprintf("this release of gavel knows rules up to %d, but rules %d need a newer release", NewestRules, Rules(r))
+}
+
+func (unknownRules) Is(target error) bool { return target == errors.ErrUnsupported }

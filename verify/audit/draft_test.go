@@ -3,11 +3,14 @@ package audit
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
 
@@ -29,5 +32,36 @@ func TestOtherDraftIsAnError(t *testing.T) {
 	check(t, x.Write(dir))
 	if r, err := Run(t.Context(), tlog.DirSource(dir), Options{}); !errors.As(err, new(raftfsm.OtherDraft)) {
 		t.Errorf("%v, with the report %+v", err, r)
+	}
+}
+
+// A farm of a later release did nothing wrong either, so the audit reports no violation.
+func TestLaterRulesAreAnError(t *testing.T) {
+	later := append(binary.BigEndian.AppendUint32(nil, uint32(build.NewestRules+1)), "unknown fields"...)
+	for name, change := range map[string]func(*attack){
+		"from the genesis": func(x *attack) {
+			envelope := *x.Genesis
+			envelope.Rules, envelope.Founders, envelope.Operators = 0, []raftfsm.Founder{{Key: later, Name: "any words"}}, nil
+			envelope.Pools = []build.Pool{{Name: "envelope", Lane: build.LaneHouse, Domain: build.DomainMachine}}
+			check(x.t, envelope.Sign(x.World.Admin.Sign))
+			x.Files[evidence.GenesisPath] = wire.Encode(&envelope)
+		},
+		"after a switch": func(x *attack) {
+			i, j := x.command(build.TypeSubmit, new(build.Submit), nil)
+			x.rewrite(i, j, func(m *build.Command) {
+				m.Type, m.Sender, m.Payload = build.TypeRules, x.World.Admin.ID, later
+				m.Signature = must(x.World.Admin.Sign(m.SigningBytes(x.World.Cluster)))
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x, dir := &attack{Served: small().Copy(), t: t}, t.TempDir()
+			change(x)
+			check(t, x.Write(dir))
+			r, err := Run(t.Context(), tlog.DirSource(dir), Options{})
+			if !errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), fmt.Sprintf("rules %d need a newer release", build.NewestRules+1)) {
+				t.Errorf("%v, with the report %+v", err, r)
+			}
+		})
 	}
 }

@@ -3,6 +3,7 @@ package audit
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -127,6 +128,9 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		a.waiting = append(a.waiting, raftfsm.TranscriptOf{Build: t.Build, Digest: t.Digest})
 	}
 	if record := wire.Encode(e); !bytes.Equal(record, applied.Record) {
+		if err := checkSwitch(e); err != nil && a.report.Clean() {
+			return nil, false, fmt.Errorf("%w: the farm switched rules at entry %d: %w", ErrUnusable, e.Index, err)
+		}
 		var want raftfsm.Entry
 		if err := wire.Decode(applied.Record, &want); err == nil { // the record was just encoded, so this cannot fail
 			(&differ{a: a, at: at, index: e.Index, left: maxFields}).entry(&want, e)
@@ -139,6 +143,24 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		a.o.Observe(a.replay.State(), &applied)
 	}
 	return applied.Items, true, nil
+}
+
+// checkSwitch returns an error if the log says that an entry switched the farm to rules that this release does not know.
+// Only the command's first field is read, because later rules may add others.
+func checkSwitch(e *raftfsm.Entry) error {
+	var batch build.Batch
+	if wire.Decode(e.Data, &batch) != nil || len(e.Codes) != len(batch.Commands) {
+		return nil
+	}
+	for i, m := range batch.Commands {
+		if m.Type != build.TypeRules || e.Codes[i] != uint32(build.Done) || len(m.Payload) < 4 {
+			continue
+		}
+		if err := build.CheckRules(build.Rules(binary.BigEndian.Uint32(m.Payload))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // apply runs the state machine. It turns a panic into an error, because a forged entry may cause a panic.

@@ -161,7 +161,9 @@ func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
 		a.report.deviateOutsideLeaves(evidence.GenesisPath+" digest", hexOf(*a.o.Cluster), hexOf(a.cluster))
 		return false, nil
 	}
-	if a.replay, err = raftfsm.NewReplay(g); err != nil {
+	if a.replay, err = raftfsm.NewReplay(g); errors.Is(err, errors.ErrUnsupported) {
+		return false, fmt.Errorf("%w: %w", ErrUnusable, err)
+	} else if err != nil {
 		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a valid genesis, signed by the farm's admin", err.Error())
 		return false, nil
 	}
