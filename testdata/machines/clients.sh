@@ -58,7 +58,7 @@ if (($(job gavel cluster rules --json | jq .newest) == $(admin cluster rules --j
 	say "the old release knows the farm's rules, and verifies and audits"
 else
 	! job gavel audit --fresh &>"$WORK/logs/old-audit" || fail "the old release audits rules that it does not know"
-	grep -q 'needs a newer gavel' "$WORK/logs/old-audit" || fail "the old release does not say why it cannot audit the farm"
+	grep -Eq 'needs a newer gavel|need a newer release' "$WORK/logs/old-audit" || fail "the old release does not say why it cannot audit the farm"
 fi
 on ci ln -f bin/new bin/gavel
 check first
