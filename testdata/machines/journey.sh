@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # journey.sh GAVEL PAGE: types the commands of a page of docs/journeys, each on its own machine and with that
 # machine's habits, and compares what they print with the page. Exit status 0 says that all went as the page says.
-# KEEP=DIR keeps the machines' files. OLD=PROGRAM gives the second worker an earlier release. BUCKET=1 keeps the blobs in a busy S3 server.
+# KEEP=DIR keeps the machines' files. OLD=PROGRAM gives the third worker an earlier release. BUCKET=1 keeps the blobs in a busy S3 server.
 # Every fenced block of the page must be of the kind "console", and has these lines:
 #
 #   ann$ COMMAND     runs in Bash on the machine ann, which others reach as ann.example. Its directory and its exported
@@ -65,7 +65,7 @@ habits() {
 	[[ -z ${BUCKET:-} ]] || habit coordinator with_bucket
 	habit first_worker as_root
 	habit first_worker in_shell 'umask 077'
-	habit second_worker earlier_release
+	habit third_worker earlier_release
 	habit user home_in '/srv/My Home'
 	habit user in_shell 'umask 027'
 	habit user in_shell 'ulimit -n 1024'
@@ -86,7 +86,7 @@ all() { :; }
 coordinator() { grep -qx "$1" <<<"$(running coordinator)"; }
 no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
-second_worker() { [[ $(running 'worker --config' | sed -n 2p) == "$1" ]]; }
+third_worker() { [[ $(running 'worker --config' | sed -n 3p) == "$1" ]]; }
 user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
 reader() { grep -qx "$1" <<<"$(running rebuild)"; }
 
@@ -97,7 +97,8 @@ in_shell() { echo "$2" >>"$WORK/$1/srv/habits"; }
 
 as_root() { uid[$1]=0; }
 
-# earlier_release MACHINE: make long gives OLD. CI has no time to build it.
+# earlier_release MACHINE: make long gives OLD. CI has no time to build it. An earlier release states no sandbox profile.
+# As the second worker it would leave the choice to root's worker, and later workers without root would get no builds with an image.
 earlier_release() { [[ -z ${OLD:-} ]] || cp --remove-destination "$OLD" "$WORK/$1/srv/bin/gavel"; }
 
 # home_in MACHINE DIR: /srv/home stays as a link, for the set-up.
