@@ -65,3 +65,22 @@ func TestLaterRulesAreAnError(t *testing.T) {
 		})
 	}
 }
+
+// Otherwise whoever serves a log could hide its violations behind the wish for a newer release.
+func TestASwitchThatTheAdminDidNotSignIsAViolation(t *testing.T) {
+	for _, namesTheAdmin := range []bool{false, true} {
+		x, dir := &attack{Served: small().Copy(), t: t}, t.TempDir()
+		i, j := x.command(build.TypeSubmit, new(build.Submit), nil)
+		x.rewrite(i, j, func(m *build.Command) {
+			m.Type, m.Sender, m.Payload = build.TypeRules, x.World.Requesters[0].ID, binary.BigEndian.AppendUint32(nil, uint32(build.NewestRules+1))
+			if namesTheAdmin {
+				m.Sender = x.World.Admin.ID
+			}
+			m.Signature = must(x.World.Requesters[0].Sign(m.SigningBytes(x.World.Cluster)))
+		})
+		check(t, x.Write(dir))
+		if r, err := Run(t.Context(), tlog.DirSource(dir), Options{}); err != nil || r.Clean() {
+			t.Errorf("the command names the admin: %t: %v, with the report %+v", namesTheAdmin, err, r)
+		}
+	}
+}

@@ -114,8 +114,10 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	a.index = e.Index
 	a.receipts.checkAgainstEntry(a, at, e)
 	applied, err := a.apply(e)
-	if errors.As(err, new(raftfsm.OtherDraft)) && a.report.Clean() {
-		return nil, false, err
+	if errors.As(err, new(raftfsm.OtherDraft)) {
+		if a.prove(true); a.report.Clean() {
+			return nil, false, err
+		}
 	}
 	if err != nil {
 		a.report.deviate(at, fmt.Sprintf("entry %d", e.Index), "an entry that the state machine accepts", err.Error())
@@ -128,8 +130,10 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		a.waiting = append(a.waiting, raftfsm.TranscriptOf{Build: t.Build, Digest: t.Digest})
 	}
 	if record := wire.Encode(e); !bytes.Equal(record, applied.Record) {
-		if err := checkSwitch(e); err != nil && a.report.Clean() {
-			return nil, false, fmt.Errorf("%w: the farm switched rules at entry %d: %w", ErrUnusable, e.Index, err)
+		if err := a.checkSwitch(e); err != nil {
+			if a.prove(true); a.report.Clean() {
+				return nil, false, fmt.Errorf("%w: the farm switched rules at entry %d: %w", ErrUnusable, e.Index, err)
+			}
 		}
 		var want raftfsm.Entry
 		if err := wire.Decode(applied.Record, &want); err == nil { // the record was just encoded, so this cannot fail
@@ -145,15 +149,18 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	return applied.Items, true, nil
 }
 
-// checkSwitch returns an error if the log says that an entry switched the farm to rules that this release does not know.
-// Only the command's first field is read, because later rules may add others.
-func checkSwitch(e *raftfsm.Entry) error {
+// checkSwitch returns an error if the admin switched the farm to rules that this release does not know. It reads only
+// the command's first field, because later rules may add others. So it checks the admin's signature, but not the coordinators'.
+func (a *auditor) checkSwitch(e *raftfsm.Entry) error {
 	var batch build.Batch
 	if wire.Decode(e.Data, &batch) != nil || len(e.Codes) != len(batch.Commands) {
 		return nil
 	}
 	for i, m := range batch.Commands {
-		if m.Type != build.TypeRules || e.Codes[i] != uint32(build.Done) || len(m.Payload) < 4 {
+		if m.Type != build.TypeRules || e.Codes[i] != uint32(build.Done) || len(m.Payload) < 4 || m.Sender != build.AccountID(a.genesis.AdminKey) {
+			continue
+		}
+		if key, out := a.replay.State().SenderKey(&m); out.Code != build.Done || wire.VerifySignature(key, m.SigningBytes(a.cluster), m.Signature) != nil {
 			continue
 		}
 		if err := build.CheckRules(build.Rules(binary.BigEndian.Uint32(m.Payload))); err != nil {
