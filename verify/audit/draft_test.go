@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -82,5 +83,28 @@ func TestASwitchThatTheAdminDidNotSignIsAViolation(t *testing.T) {
 		if r, err := Run(t.Context(), tlog.DirSource(dir), Options{}); err != nil || r.Clean() {
 			t.Errorf("the command names the admin: %t: %v, with the report %+v", namesTheAdmin, err, r)
 		}
+	}
+}
+
+// Beacon signatures are verified in batches, so some still wait when the replay stops at a switch.
+func TestASwitchToLaterRulesHidesNoForgedDraw(t *testing.T) {
+	x, dir := &attack{Served: small().Copy(), t: t}, t.TempDir()
+	draw := new(build.Beacon)
+	i, j := x.command(build.TypeBeacon, draw, func() bool { return draw.Purpose == build.PurposeSeats })
+	swap(x, i, j, draw, x.World.GroupSign([]byte("of another draw")))
+
+	later := build.Command{Version: build.Version, Type: build.TypeRules, Sender: x.World.Admin.ID, Payload: binary.BigEndian.AppendUint32(nil, uint32(build.NewestRules+1))}
+	later.Signature = must(x.World.Admin.Sign(later.SigningBytes(x.World.Cluster)))
+	var batch build.Batch
+	entry := &x.Entries[i]
+	check(t, wire.Decode(entry.Data, &batch))
+	batch.Commands = append(batch.Commands, later)
+	entry.Data, entry.Codes = wire.Encode(&batch), slices.Concat(entry.Codes, []uint32{uint32(build.Done)})
+	x.redo()
+	check(t, x.Write(dir))
+
+	r, err := Run(t.Context(), tlog.DirSource(dir), Options{})
+	if err != nil || !slices.ContainsFunc(r.Deviations, func(d Deviation) bool { return strings.HasSuffix(d.Field, "(beacon) signature") }) {
+		t.Errorf("%v, with the report %+v", err, r)
 	}
 }
