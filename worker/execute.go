@@ -25,9 +25,9 @@ var errUnfit = engine.ErrUnfit
 type blobs interface {
 	// Read returns a small blob after verifying its digest.
 	Read(ctx context.Context, d cas.Digest) ([]byte, error)
-	// Tree returns a read-only directory that holds the tree under root, and exists until release is called. The files have the owner that the
-	// sandbox needs, and the time epoch (Unix seconds). If profile p gives the sandbox only one user, Tree writes the files as an unprivileged worker
-	// would.
+	// Tree returns a read-only directory that holds the tree under root, and exists until release is called. The files belong to
+	// the user that the sandbox needs. The parameter epoch is their modification time, in Unix seconds. If profile p gives the
+	// sandbox only one user, Tree writes the files as an unprivileged worker would.
 	Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)

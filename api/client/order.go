@@ -266,7 +266,7 @@ func (d *draft) refusedOption(err error) string {
 		return "timeout"
 	case refused.Code == build.CodeFunds && d.order.Budget != nil, invalid && t.Budget < d.rules.LeastBudget(sizing.Params(d.info), t):
 		return "budget"
-	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // in a rate pool the escrow depends on the build's size
+	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // rate pools are left out, because the build's size sets their least escrow
 		return "max-price"
 	}
 	return ""

@@ -111,7 +111,7 @@ func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
 }
 
 // assignments converts State.Assignments to its gRPC message. The message hides whether the worker is a first-round validator or a
-// panel member, because the worker must not know that. Only a recheck can be told from other validations.
+// panel member, because the worker must not know that. The message does mark a worker's second run, with Lease.Again.
 func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}

@@ -281,8 +281,8 @@ func (b *Build) limits(result ID) bool {
 	return false
 }
 
-// seenElsewhere reports whether another worker, in any round, got a's result apart from the contents of files. One such worker is
-// enough. Requiring all would fail honest builders, because on any machine a flaky test can differ in more than file contents.
+// seenElsewhere reports whether another worker, in any round, got a result of the same shape as a's: only file contents may differ.
+// One match is enough. A flaky test can change the shape on any machine, so an honest builder may not match every worker.
 func (b *Build) seenElsewhere(a *Attempt) bool {
 	for i := range b.Attempts {
 		o := &b.Attempts[i]
