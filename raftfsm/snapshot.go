@@ -22,6 +22,9 @@ func (h head) Code(c *wire.Coder) {
 	minted, burned := s.ledger.Minted(), s.ledger.Burned()
 	minted.Code(c) // encoded only for the state hash; the ledger stores its own totals
 	burned.Code(c)
+	if minted != s.ledger.Minted() || burned != s.ledger.Burned() {
+		c.Refuse("the totals of minted and burned credits differ from the ledger's")
+	}
 }
 
 // These are the versions of the snapshot's encoding. A farm under the first rules uses the oldest version,
@@ -39,22 +42,26 @@ const (
 // depend on the order. New parts come last.
 type snapshot struct{ s *State }
 
+// version returns the version of the encoding that the state's rules need.
+func (n snapshot) version() uint8 {
+	switch s := n.s; {
+	case s.Rules().Has(build.RuleCeiling):
+		return snapshotVersionGuarded
+	case s.Rules().Has(build.RuleNewcomers):
+		return snapshotVersionOperated
+	case s.Rules().Has(build.RuleStakeLimit):
+		return snapshotVersionSecure
+	case s.Rules().Has(build.RuleInvitedBidders):
+		return snapshotVersionGrowth
+	case s.rules.newer():
+		return snapshotVersionRules
+	}
+	return snapshotVersion
+}
+
 // Code is the canonical encoding.
 func (n snapshot) Code(c *wire.Coder) {
-	s := n.s
-	version := uint8(snapshotVersion)
-	switch {
-	case s.Rules().Has(build.RuleCeiling):
-		version = snapshotVersionGuarded
-	case s.Rules().Has(build.RuleNewcomers):
-		version = snapshotVersionOperated
-	case s.Rules().Has(build.RuleStakeLimit):
-		version = snapshotVersionSecure
-	case s.Rules().Has(build.RuleInvitedBidders):
-		version = snapshotVersionGrowth
-	case s.rules.newer():
-		version = snapshotVersionRules
-	}
+	s, version := n.s, n.version()
 	c.U8(&version)
 	if c.Decoding() && c.Err() == nil && (version < snapshotVersion || version > snapshotVersionGuarded) {
 		c.Refuse("the snapshot has version %d, but this binary reads only versions %d to %d", version, snapshotVersion, snapshotVersionGuarded)
@@ -82,6 +89,9 @@ func (n snapshot) Code(c *wire.Coder) {
 	s.withdrawals.Code(c)
 	s.groupKeys.codeSuccession(c)
 	s.rules.codeIn(c, version >= snapshotVersionRules)
+	if version != n.version() {
+		c.Refuse("the snapshot has version %d, but rules %d need version %d", version, s.Rules(), n.version())
+	}
 	if version >= snapshotVersionSecure {
 		s.participants.codeLimits(c)
 		s.participants.codeDebts(c)

@@ -61,3 +61,18 @@ func FuzzRestore(f *testing.F) {
 		}
 	})
 }
+
+// Fuzzing found that a snapshot's second copy of the ledger's totals could hold any numbers.
+func TestRestoreIgnoresNoByte(t *testing.T) {
+	farm := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 2, replicas: 1, drop: credit, seed: 5})
+	raw := wire.Encode(snapshot{farm.state()})
+	for i, b := range raw {
+		for _, changed := range []byte{b - 1, b + 1} {
+			raw[i] = changed
+			if s, err := restore(farm.genesis, cheap{}, bytes.NewReader(raw)); err == nil && !bytes.Equal(wire.Encode(snapshot{s}), raw) {
+				t.Errorf("%d in place of %d at byte %d is neither refused nor restored", changed, b, i)
+			}
+		}
+		raw[i] = b
+	}
+}
