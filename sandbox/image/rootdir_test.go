@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/testkit/needs"
 	"gavel/sandbox"
 	"gavel/sandbox/rootfs"
 )
@@ -139,7 +140,10 @@ func TestDirectoryIsOneImageWhereverItIs(t *testing.T) {
 }
 
 func TestDirectoriesThatAreNoImages(t *testing.T) {
-	refuses(t, "dir:"+tree{"etc/.wh.passwd": nil}.write(t, t.TempDir()), `"etc/.wh.passwd" has a reserved name`)
+	t.Run("a reserved name", func(t *testing.T) {
+		needs.WhiteoutNames(t)
+		refuses(t, "dir:"+tree{"etc/.wh.passwd": nil}.write(t, t.TempDir()), `"etc/.wh.passwd" has a reserved name`)
+	})
 	large := t.TempDir()
 	f, err := os.Create(filepath.Join(large, "sparse"))
 	if err != nil {

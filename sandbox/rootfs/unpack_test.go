@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/testkit/needs"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -196,7 +197,6 @@ func TestRefused(t *testing.T) {
 		"too deep":                  {[][]entry{{file(strings.Repeat("d/", 256)+"f", "")}}, "nested deeper"},
 		"too deep by a symlink":     {[][]entry{{dir(strings.Repeat("d/", 200)), symlink("s", strings.Repeat("d/", 200)), file("s/"+strings.Repeat("e/", 100)+"f", "")}}, "nested deeper"},
 		"too long":                  {[][]entry{{file(strings.Repeat(strings.Repeat("d", 200)+"/", 21)+"f", "")}}, "path longer"},
-		"too long by a symlink":     {[][]entry{{dir(strings.Repeat(strings.Repeat("d", 200)+"/", 15)), symlink("s", strings.Repeat(strings.Repeat("d", 200)+"/", 15)), dir("s/" + strings.Repeat(strings.Repeat("e", 200)+"/", 15))}}, "path longer"},
 		"too long a name":           {[][]entry{{file(strings.Repeat("n", 256), "")}}, "name longer"},
 		"user out of range":         {[][]entry{{entry{Header: tar.Header{Name: "f", Uid: 65536}}}}, "belongs to user 65536"},
 		"group out of range":        {[][]entry{{entry{Header: tar.Header{Name: "f", Gid: 1 << 30}}}}, "group 1073741824"},
@@ -208,6 +208,15 @@ func TestRefused(t *testing.T) {
 				t.Errorf("error %v, want a refusal that says %q", err, c.want)
 			}
 		})
+	}
+}
+
+func TestAPathThatASymlinkMakesTooLongIsRefused(t *testing.T) {
+	needs.LongPaths(t)
+	long := strings.Repeat(strings.Repeat("d", 200)+"/", 15)
+	_, err := unpacked(t, Options{}, []entry{dir(long), symlink("s", long), dir("s/" + long)})
+	if !errors.Is(err, sandbox.ErrRefused) || !strings.Contains(err.Error(), "path longer") {
+		t.Errorf("error %v, want a refusal of the path's length", err)
 	}
 }
 
