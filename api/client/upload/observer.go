@@ -53,7 +53,7 @@ func (t *Transfer) Show(p tree.Progress) {
 func (t *Transfer) End(ok bool) {
 	t.To.Moved("", "", tree.Progress{})
 	if ok && t.Verb == Uploading {
-		t.To.TellDetail("uploaded %s: %s, %s; the farm lacked %s, with the lists of files", t.Dir, words.Count(t.last.Files, "file"), words.Size(t.last.Bytes), words.Size(t.last.MovedBlobBytes))
+		t.To.TellDetail("uploaded %s: %s, %s; sent %s of new files and directory listings", t.Dir, words.Count(t.last.Files, "file"), words.Size(t.last.Bytes), words.Size(t.last.MovedBlobBytes))
 	}
 }
 
