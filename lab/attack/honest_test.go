@@ -215,12 +215,12 @@ func TestHonestWorkersEndAboveZero(t *testing.T) {
 	}
 }
 
-// A short career shows the difference that rules 10 make.
+// One lane shows the difference that rules 10 make. The career is whole, because the bound of a tenth does not hold for short ones.
 func TestHonestWorkersLostUnderRulesNine(t *testing.T) {
 	part.Slow(t)
 	for rules, lose := range map[build.Rules]bool{build.RulesAssured: true, build.NewestRules: false} {
 		c := newCareer(t, build.LaneRate, rules, careerTools["one large class"])
-		c.run(careerBuilds / 6)
+		c.run(careerBuilds)
 		if losers := c.losers(t); len(losers) > 0 != lose {
 			t.Errorf("rules %d: workers that lose: %q", rules, losers)
 		}
