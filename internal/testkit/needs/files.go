@@ -11,7 +11,7 @@ import (
 // fuse-overlayfs reserves such names.
 func WhiteoutNames(tb testing.TB) {
 	tb.Helper()
-	skipUnless(tb, "file names that begin with .wh.", os.WriteFile(filepath.Join(tb.TempDir(), ".wh.trial"), nil, 0o600))
+	skipUnless(tb, "the prefix .wh. in file names", os.WriteFile(filepath.Join(tb.TempDir(), ".wh.trial"), nil, 0o600))
 }
 
 // LongPaths begins a test whose temporary files have absolute paths longer than PATH_MAX. Most file systems limit
