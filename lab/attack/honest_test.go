@@ -215,7 +215,7 @@ func TestHonestWorkersEndAboveZero(t *testing.T) {
 	}
 }
 
-// One lane shows the difference that rules 10 make. The career is whole, because the bound of a tenth does not hold for short ones.
+// One lane shows the difference that rules 10 make. It plays all builds, because a worker can lose more than a tenth in a shorter run.
 func TestHonestWorkersLostUnderRulesNine(t *testing.T) {
 	part.Slow(t)
 	for rules, lose := range map[build.Rules]bool{build.RulesAssured: true, build.NewestRules: false} {
