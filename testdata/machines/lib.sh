@@ -154,11 +154,11 @@ check() {
 	job gavel verify --strict "$summary" "$out/out" &>"$WORK/logs/verify"
 }
 
-# audit N: the log has no deviation, and at least so many builds.
+# audit N: the log has no violation, and at least so many builds.
 audit() {
 	local builds
 	job gavel audit --fresh --json >"$WORK/logs/audit"
 	builds=$(jq -e .builds "$WORK/logs/audit")
 	((builds >= $1)) || fail "gavel audit has seen $builds builds, and there were at least $1"
-	say "gavel audit finds no deviation in $builds builds"
+	say "gavel audit finds no violation in $builds builds"
 }
