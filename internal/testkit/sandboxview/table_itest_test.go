@@ -19,14 +19,15 @@ const (
 
 // Each row of the table names where its facts differ.
 const (
-	anyRun   = "any two runs"
-	machines = "machines"
-	noRoot   = "without root"
-	ownTools = "`host` without root"
-	lowLimit = "low hard limits"
-	onDisk   = "no disk"
-	docker   = "docker"
-	oci      = "oci"
+	anyRun     = "any two runs"
+	machines   = "machines"
+	noRoot     = "without root"
+	ownTools   = "`host` without root"
+	lowLimit   = "low hard limits"
+	onDisk     = "no disk"
+	docker     = "docker"
+	oci        = "oci"
+	containers = "two containers"
 )
 
 // allowance is one name of facts in the table, with its row's first column.
@@ -52,7 +53,7 @@ func readTable(t *testing.T) (rows table) {
 		}
 		where := strings.Split(strings.TrimSpace(cells[1]), ", ")
 		for _, w := range where {
-			if !slices.Contains([]string{anyRun, machines, noRoot, ownTools, lowLimit, onDisk, docker, oci}, w) || strings.TrimSpace(cells[3]) == "" {
+			if !slices.Contains([]string{anyRun, machines, noRoot, ownTools, lowLimit, onDisk, docker, oci, containers}, w) || strings.TrimSpace(cells[3]) == "" {
 				t.Errorf("%s: this row has no reason, or no test compares %q:\n%s", threats, w, line)
 			}
 		}

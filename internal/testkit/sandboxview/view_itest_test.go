@@ -149,10 +149,13 @@ func TestBuildsSeeTheSameAsInTheLastRelease(t *testing.T) {
 		today := b.look(t, w, specs...)
 		w.driver = b.path("released")
 		for i, released := range b.look(t, w, specs...) {
-			if w.kind != "native" { // the release's containers differed from its native sandbox in this
+			var where []string
+			if w.kind != "native" {
+				where = []string{containers}
+				// The release's containers differed from its native sandbox in this.
 				released["change /dev/shm execute"], released["mount /dev/shm noexec"] = "ok", "false"
 			}
-			rows.compare(t, fmt.Sprintf("%s with %v", what, specs[i]), released, today[i])
+			rows.compare(t, fmt.Sprintf("%s with %v", what, specs[i]), released, today[i], where...)
 		}
 	}
 }
