@@ -56,7 +56,11 @@ func (r *remote) among(t *testing.T, f *farmtest.Farm, name, script string) cost
 	}
 	var c cost
 	var steady sync.WaitGroup
-	steady.Go(func() { c.answered = r.batch(t, name, steadyRows) })
+	uploaded := make(chan struct{}, steadyRows)
+	steady.Go(func() { c.answered = r.batchWith(t, name, steadyRows, func() { uploaded <- struct{}{} }) })
+	for range steadyRows / 2 { // an action that comes well before the others is built alone
+		<-uploaded
+	}
 	a, err := r.run(t.Context(), odd)
 	if steady.Wait(); err != nil || a.Status.GetCode() != 0 || a.Result.ExitCode != 0 || len(a.Result.OutputFiles) != 1 || t.Failed() {
 		t.Fatalf("%s: %v %v", name, err, a)

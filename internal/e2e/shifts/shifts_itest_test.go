@@ -86,6 +86,12 @@ func (r *remote) run(ctx context.Context, d *repb.Digest) (*repb.ExecuteResponse
 // the number of actions that each had.
 func (r *remote) batch(t *testing.T, name string, n int) map[string]int {
 	t.Helper()
+	return r.batchWith(t, name, n, func() {})
+}
+
+// batchWith is batch, and calls uploaded between each action's upload and its execution.
+func (r *remote) batchWith(t *testing.T, name string, n int, uploaded func()) map[string]int {
+	t.Helper()
 	var mu sync.Mutex
 	builds := map[string]int{}
 	var all sync.WaitGroup
@@ -96,6 +102,7 @@ func (r *remote) batch(t *testing.T, name string, n int) map[string]int {
 				code = 3
 			}
 			d, err := r.action(t.Context(), own, code)
+			uploaded()
 			if err != nil {
 				t.Errorf("%s: %v", own, err)
 				return
