@@ -165,8 +165,8 @@ func TestProvenanceNamesTheJob(t *testing.T) {
 	f.Cli(client.ExitDone, "ci", "logout", "--key", builder)
 
 	taker := p.job(second)
-	proxy, stopProxy := f.StartProxy("--key", taker)
-	if hit := p.run(dial(t, proxy), name, 0); !hit.GetCachedResult() || fakefarm.Auxiliary(t, hit.Result)["gavel-proof"] != step {
+	proxy, proxyEnds := endingProxy(t, f, "--key", taker)
+	if hit := p.run(proxy, name, 0); !hit.GetCachedResult() || fakefarm.Auxiliary(t, hit.Result)["gavel-proof"] != step {
 		t.Fatalf("the second job gets %v", hit)
 	}
 	if !bytes.Equal(p.signed(taker, file, "--statement", "-o"), statement) {
@@ -178,8 +178,8 @@ func TestProvenanceNamesTheJob(t *testing.T) {
 		return !bytes.Equal(cached, ordered)
 	}, "the provenance names the job that asks")
 	p.states(cached, `"gitCommit":"`+second, `"cached":true`, "!"+first)
-	stopProxy() // a proxy that outlives its job ends with exit status 2
 	f.Cli(client.ExitDone, "ci", "logout", "--key", taker)
+	proxyEnds(client.ExitUsage, "its CI job has ended")
 
 	p.sameEverywhere(name, result, map[string][]byte{"": ordered, first: ordered, second: cached})
 	p.stranger(name, file, step)

@@ -5,19 +5,11 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"sync"
 	"syscall"
 )
 
 // Proxy runs gavel proxy on the farm until the test ends, and returns its address.
 func (f *Farm) Proxy(flags ...string) string {
-	f.T.Helper()
-	address, _ := f.StartProxy(flags...)
-	return address
-}
-
-// StartProxy is Proxy for a test that stops the proxy earlier.
-func (f *Farm) StartProxy(flags ...string) (address string, stop func()) {
 	t := f.T
 	t.Helper()
 	c := Play(context.WithoutCancel(t.Context()), append([]string{"proxy", "--farm", f.Dir, "--listen", "127.0.0.1:0"}, flags...)...)
@@ -30,18 +22,17 @@ func (f *Farm) StartProxy(flags ...string) (address string, stop func()) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stop = sync.OnceFunc(func() {
+	t.Cleanup(func() {
 		if err := errors.Join(c.Process.Signal(syscall.SIGTERM), c.Wait()); err != nil {
 			t.Errorf("gavel proxy ended with %v: %s", err, &said)
 		} else if t.Failed() {
 			t.Logf("gavel proxy said: %s", &said)
 		}
 	})
-	t.Cleanup(stop)
 	line, err := bufio.NewReader(out).ReadString('\n')
 	address, ok := strings.CutPrefix(strings.TrimSpace(line), "ready ")
 	if err != nil || !ok {
 		t.Fatalf("gavel proxy printed %q: %v", line, err)
 	}
-	return address, stop
+	return address
 }
