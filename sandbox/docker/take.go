@@ -215,14 +215,17 @@ func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 	return nil
 }
 
-// dropImages removes this owner's tags from all images.
+// dropImages removes this owner's tags from all images. The engine refuses to remove the last
+// tag of an image that a container uses. That tag stays, which is no error.
 func (r *Runner) dropImages() error {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	all, err := r.taken(ctx)
 	for _, h := range all {
 		if tag := r.tag(h.root); slices.Contains(h.tags, tag) {
-			err = errors.Join(err, r.untag(ctx, tag))
+			if untagErr := r.untag(ctx, tag); !cerrdefs.IsConflict(untagErr) {
+				err = errors.Join(err, untagErr)
+			}
 		}
 	}
 	if err != nil {

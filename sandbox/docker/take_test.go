@@ -229,3 +229,28 @@ func TestImagesAreDroppedWhenAskedFor(t *testing.T) {
 		t.Errorf("another owner's image has the tags %q", got)
 	}
 }
+
+// A worker runs in any image that the engine has, also in one that only a rebuild has tagged.
+func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
+	worker := newRunner(t)
+	closing(t, worker)
+	r := newRunner(t, func(c *Config) { c.DropImages = true })
+	used, unused := take(t, r, unique(t, "used")), take(t, r, unique(t, "unused"))
+	t.Cleanup(func() {
+		worker.dropSpare()
+		worker.removals.Wait()
+	})
+	s, _ := shell(t, used, "true")
+	mustRun(t, worker, s)
+	waiting(t, worker) // the spare uses the image
+	if err := r.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := tags(t, worker, unused); got != nil {
+		t.Errorf("the unused image is left, as %q", got)
+	}
+	s, log := shell(t, used, "cat /of-this-test")
+	if res := mustRun(t, worker, s); res.ExitCode != 0 || log.String() != "used\n" {
+		t.Errorf("%+v, log %q", res, log)
+	}
+}
