@@ -24,7 +24,8 @@ func TestAProxyThatGivesNoConnectionIsNamedAtOnce(t *testing.T) {
 	p := proxytest.Start(t, nil)
 	dial := func(want string) {
 		_, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300", deadEndpoint(t)}, Patience: time.Hour})
-		if p.Blamed(t, err); !errors.Is(err, ErrNoCluster) || !strings.Contains(err.Error(), want) {
+		p.Blamed(t, err)
+		if !errors.Is(err, ErrNoCluster) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -54,7 +55,8 @@ func TestAProxyThatFailsLaterIsTriedAgain(t *testing.T) {
 	farm.stop()
 	before := p.Calls.Load()
 	_, err = c.Info(t.Context())
-	if p.Blamed(t, err); p.Calls.Load()-before < 2 {
+	p.Blamed(t, err)
+	if p.Calls.Load()-before < 2 {
 		t.Errorf("the proxy was asked %d times: %v", p.Calls.Load()-before, err)
 	}
 }

@@ -109,11 +109,13 @@ func TestAPollServesAsHealthCheck(t *testing.T) {
 		c.conn.learn([]string{"passthrough:///b:7300"})
 		go c.ReadLog(t.Context(), cluster, true)(func(*gavelv1.LogChunk, error) bool { return false })
 		<-moved
-		if time.Sleep(30500 * time.Millisecond); polled.calls.Load() > 32 {
+		time.Sleep(30500 * time.Millisecond)
+		if polled.calls.Load() > 32 {
 			t.Errorf("%d calls in 30 s", polled.calls.Load())
 		}
 		stopped["a:7300"].Store(true)
-		if time.Sleep(3 * time.Second); len(moved) != 1 {
+		time.Sleep(3 * time.Second)
+		if len(moved) != 1 {
 			t.Errorf("the stream has moved %d times, want once", len(moved))
 		}
 	})
@@ -124,7 +126,8 @@ func TestStreamsLeaveACoordinatorThatTurnsThemAway(t *testing.T) {
 	var unfit atomic.Pointer[fakeFarm] // the first that is asked
 	for _, f := range farms {
 		f.logs = func(int, grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
-			if unfit.CompareAndSwap(nil, f); unfit.Load() == f {
+			unfit.CompareAndSwap(nil, f)
+			if unfit.Load() == f {
 				return Unfit("it is behind")
 			}
 			return nil
@@ -151,7 +154,8 @@ func TestSlowRefusalsUseUpThePatience(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		open := func(context.Context) (grpc.ServerStreamingClient[int], error) { return slowRefusal{}, nil }
-		if receive(ctx, DefaultPatience, open, func(*int, error) bool { return false }); ctx.Err() != nil {
+		receive(ctx, DefaultPatience, open, func(*int, error) bool { return false })
+		if ctx.Err() != nil {
 			t.Error("the client has tried for an hour")
 		}
 	})

@@ -141,7 +141,8 @@ func (t *transfer) begin(first any) error {
 		of, _ = cas.ParseReadName(name)
 		t.request = q
 	case *bspb.WriteRequest:
-		if name, _ := cas.PlainName(q.ResourceName); q.WriteOffset == 0 && !t.from.turns.keepsUploads() {
+		name, _ := cas.PlainName(q.ResourceName)
+		if q.WriteOffset == 0 && !t.from.turns.keepsUploads() {
 			of, _ = cas.ParseWriteName(name)
 		}
 	}

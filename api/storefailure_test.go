@@ -18,7 +18,8 @@ func TestStreamsLeaveACoordinatorWhoseStoreFails(t *testing.T) {
 	var full atomic.Pointer[fakeFarm] // the first that is asked
 	for _, f := range farms {
 		f.logs = func(int, grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
-			if full.CompareAndSwap(nil, f); full.Load() == f {
+			full.CompareAndSwap(nil, f)
+			if full.Load() == f {
 				return errFullStore
 			}
 			return nil

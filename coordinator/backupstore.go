@@ -87,7 +87,8 @@ func copyActions(ctx context.Context, from, to *kv.DB) error {
 func eachAction(ctx context.Context, from, to *kv.DB, change func(b *kv.Batch, key, value []byte)) error {
 	b := new(kv.Batch)
 	err := from.Scan(ctx, kv.Actions, nil, func(key, value []byte) (err error) {
-		if change(b, key, value); b.Len() >= backupBatchRows {
+		change(b, key, value)
+		if b.Len() >= backupBatchRows {
 			err, b = to.Write(b), new(kv.Batch)
 		}
 		return err

@@ -283,7 +283,8 @@ func (k *knowledge) run(ctx context.Context, complete func() bool) {
 			return
 		case <-k.asked:
 		}
-		if began := time.Now(); complete() {
+		began := time.Now()
+		if complete() {
 			k.set(began)
 			if os.WriteFile(k.path, nil, 0o600) == nil { // if this fails, eviction only starts later after a restart
 				_ = os.Chtimes(k.path, began, began)

@@ -199,7 +199,8 @@ func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err err
 // while it runs. Call it before the node serves.
 func (n *node) repairStore() {
 	s, aside := n.stores, filepath.Join(n.stores.dir, asideName)
-	if n.losses.store.Store(exists(aside)); exists(filepath.Join(aside, incompleteName)) {
+	n.losses.store.Store(exists(aside))
+	if exists(filepath.Join(aside, incompleteName)) {
 		s.mirror.Emptied()
 	}
 	n.begin(func(ctx context.Context) {

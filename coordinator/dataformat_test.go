@@ -13,7 +13,8 @@ func TestANewStoreIsPrivate(t *testing.T) {
 		n := &node{config: Config{Name: "one", Dir: filepath.Join(dir, "coordinator"), Store: filepath.Join(dir, "store"), Mirror: mirror}}
 		check(t, n.markFormat())
 		info, err := os.Stat(n.config.StoreDir())
-		if check(t, err); info.Mode().Perm() != 0o700 {
+		check(t, err)
+		if info.Mode().Perm() != 0o700 {
 			t.Errorf("%s has mode %v", n.config.StoreDir(), info.Mode())
 		}
 	}

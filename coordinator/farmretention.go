@@ -31,7 +31,8 @@ func (s *stores) retained() keeping.Periods { return s.keeper.Now() }
 
 // shelfRetained is mirror.Mirror.Retain.
 func (s *stores) shelfRetained(shelf string) time.Duration {
-	switch p := s.retained(); shelf {
+	p := s.retained()
+	switch shelf {
 	case "blobs", "names", "actions", "assets":
 		return p.Blobs
 	case "jobs":
@@ -58,7 +59,8 @@ func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool
 	var agreed build.Retention
 	var ruled bool
 	read := func(s *raftfsm.State) { agreed, ruled = s.Retention(), s.Rules().Has(build.RuleRetention) }
-	if n.fsm.Read(read); ruled {
+	n.fsm.Read(read)
+	if ruled {
 		statement, err := n.stores.keeper.Follow(agreed)
 		if statement == nil {
 			return err
@@ -107,10 +109,12 @@ func (n *node) beginRetaining(duties *duty.Duties) {
 				continue
 			}
 			ask := !logged.Known || time.Since(asked) > askRetentionEvery
-			if wait = membersRest; ask {
+			wait = membersRest
+			if ask {
 				asked = time.Now()
 			}
-			if err := n.learnRetention(ctx, duties, ask); ctx.Err() == nil {
+			err := n.learnRetention(ctx, duties, ask)
+			if ctx.Err() == nil {
 				trouble(err)
 			}
 			if now := n.stores.retained(); now != logged {

@@ -204,8 +204,11 @@ func (s *script) directory() {
 		var properties *repb.NodeProperties
 		if kind == symlinks {
 			target = s.path()
-		} else if d = s.digest(); kind == datedFiles {
-			properties = &repb.NodeProperties{Mtime: &timestamppb.Timestamp{Seconds: tree.EpochSeconds + s.number()}}
+		} else {
+			d = s.digest()
+			if kind == datedFiles {
+				properties = &repb.NodeProperties{Mtime: &timestamppb.Timestamp{Seconds: tree.EpochSeconds + s.number()}}
+			}
 		}
 		for i := range min(n, 1<<20/(len(prefix)+len(target)+1)) {
 			name := prefix

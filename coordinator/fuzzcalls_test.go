@@ -112,7 +112,8 @@ func (s *script) step() {
 	case callEvents:
 		s.events()
 	case callRename:
-		if d := s.digest(); choose(s, true, false) {
+		d := s.digest()
+		if choose(s, true, false) {
 			s.call(renameRPC, &gavelv1.RenameRequest{Action: spelled(d)})
 		} else {
 			s.call(renameRPC, &gavelv1.RenameRequest{Result: s.encode(s.actionResult())})
@@ -231,7 +232,8 @@ func (s *script) upload() {
 		s.sent += len(raw)
 		s.send(streamRPC+"Write", s.encode(&bspb.WriteRequest{ResourceName: "uploads/whole/compressed-blobs/zstd/" + s.named(d), Data: compressor.EncodeAll(raw, nil), FinishWrite: true}))
 	}
-	if s.uploaded = len(s.blobs); len(batch.Requests) > 0 {
+	s.uploaded = len(s.blobs)
+	if len(batch.Requests) > 0 {
 		s.send(storageRPC+"BatchUpdateBlobs", s.encode(batch))
 	}
 }

@@ -37,7 +37,8 @@ func TestStatusWarnsOfCallersWithoutAKey(t *testing.T) {
 		t.Errorf("the coordinator on loopback warns %q, and the other %q", nodes[0].Warnings, nodes[1].Warnings)
 	}
 	asked, closed := *second, *second
-	if asked.Keyless, closed.LocalKey = true, ""; asked.warnings() != nil || closed.warnings() != nil {
+	asked.Keyless, closed.LocalKey = true, ""
+	if asked.warnings() != nil || closed.warnings() != nil {
 		t.Errorf("with keyless: %q; without local_key: %q", asked.warnings(), closed.warnings())
 	}
 }

@@ -157,7 +157,8 @@ func TestUsersOfTheMachineAreApart(t *testing.T) {
 	}
 	check(t, err)
 	answer := new(repb.ExecuteResponse)
-	if check(t, op.GetResponse().UnmarshalTo(answer)); !lacks(answer, action) {
+	check(t, op.GetResponse().UnmarshalTo(answer))
+	if !lacks(answer, action) {
 		t.Errorf("WaitExecution of the second user: %v", answer)
 	}
 	// A digest gives no right: the second user must upload each part.

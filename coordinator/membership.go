@@ -158,7 +158,8 @@ func (m *membership) changing() (what string) {
 	if own := m.copying.Load(); own != nil {
 		return *own
 	}
-	if c := &m.node.config; !m.chain.Names(m.self) && !m.node.catchUp.reached.Load() {
+	c := &m.node.config
+	if !m.chain.Names(m.self) && !m.node.catchUp.reached.Load() {
 		return c.Name + " waits for Raft's log, which the leader sends to " + c.self().RaftAddress
 	}
 	m.node.fsm.Read(func(s *raftfsm.State) {

@@ -37,7 +37,8 @@ func (n *node) moveOldStore(ctx context.Context, s *stores) error {
 	to := n.moveTarget(&s.here)
 	to.Progress = func(files int, path string) {
 		step := fmt.Sprintf("it converts its store: %d files are done since this start, and the next is in %s", files, filepath.Dir(path))
-		if n.starting.begin(step); files == 0 {
+		n.starting.begin(step)
+		if files == 0 {
 			n.progress.Set(daemon.Starting, step)
 		}
 	}
@@ -100,7 +101,8 @@ func (n *node) leaveOldStore(ctx context.Context) {
 	said := ""
 	for pause := leaveEvery; n.config.sharedDir() != "" && oldstore.Present(n.config.Store) && retry.Pause(ctx, pause); {
 		awaited, err := n.leave(ctx)
-		if pause = leaveEvery; err != nil && ctx.Err() == nil {
+		pause = leaveEvery
+		if err != nil && ctx.Err() == nil {
 			n.log.Warn("the old files of the store stay for now", "why", err)
 			pause = leaveAgain
 		} else if who := strings.Join(awaited, ", "); who != said && who != "" {

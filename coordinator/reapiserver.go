@@ -74,7 +74,8 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	})
 	n.onStop(d.Close)
 	n.answers.Keyless, n.answers.Judged = d.Keyless, d.Cache.Judged
-	if n.begin(d.Run); n.in.Opened != nil {
+	n.begin(d.Run)
+	if n.in.Opened != nil {
 		n.in.Opened(d.Parts)
 	}
 	return d, nil

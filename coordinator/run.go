@@ -314,7 +314,8 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 	for _, p := range c.Peers {
 		config.Peers = append(config.Peers, consensus.Peer{Name: p.Name, RaftAddr: p.RaftAddress, GRPCAddr: p.Address})
 	}
-	if self, _ := links.Now(); config.Joins {
+	if config.Joins {
+		self, _ := links.Now()
 		own, _ := links.find(self.RaftID)
 		config.Peers = []consensus.Peer{own}
 	}

@@ -89,7 +89,8 @@ func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 		return err
 	}
 	c := s.budget.Config()
-	if r.BudgetBytes = c.Bytes; !remote.Is(n.config.Store) {
+	r.BudgetBytes = c.Bytes
+	if !remote.Is(n.config.Store) {
 		r.LeaseMillis = c.Lease().Milliseconds()
 	}
 	r.UsedBytes, r.FreeBytes, r.ReserveBytes = census.Used, census.Free, n.config.reserved()

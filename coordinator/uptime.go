@@ -17,7 +17,8 @@ const (
 // tickDoubt is consensus.Config.Doubt.
 func (n *node) tickDoubt() (millis, recentMillis int64) {
 	var ruled bool
-	if n.fsm.Read(func(s *raftfsm.State) { ruled = s.Rules().Has(build.RuleJumpsEndNothing) }); !ruled {
+	n.fsm.Read(func(s *raftfsm.State) { ruled = s.Rules().Has(build.RuleJumpsEndNothing) })
+	if !ruled {
 		return 0, 0
 	}
 	recent := n.uptime.Doubt(jobsBelieveAfter)

@@ -64,7 +64,8 @@ func (s *session) describe(with strategy) string {
 	case s.Shade > 0:
 		parts = append(parts, fmt.Sprintf("%s bids its value less %.4g %%", who, 100*s.Shade))
 	}
-	switch names := s.Sybils + 1; {
+	names := s.Sybils + 1
+	switch {
 	case s.Sybils == 0:
 	case s.market.contest != nil:
 		parts = append(parts, fmt.Sprintf("%s %s %d names", who, s.market.contest.over, names))

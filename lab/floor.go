@@ -28,7 +28,8 @@ func solveAttestedFloor(g *Game) (*Outcome, error) {
 	}
 	s := sellTop(g)
 	out, burned := s.outcome(g), 0.0
-	if out.Burned = &burned; !s.sold {
+	out.Burned = &burned
+	if !s.sold {
 		return out, nil
 	}
 	out.Bids[s.winner] = s.price

@@ -141,7 +141,8 @@ func TestSolveAtTheLimits(t *testing.T) {
 				if _, err := json.Marshal(out); err != nil {
 					t.Errorf("%s: %v", m.Name, err)
 				}
-				if g.Units = 1; out.Pure {
+				g.Units = 1
+				if out.Pure {
 					checkSums(t, g, out)
 				}
 			}

@@ -106,7 +106,8 @@ func (c *contest) logit(d float64) float64 {
 			next = (low + high) / 2
 		}
 		done := math.Abs(next-y) <= rounding*(1+math.Abs(y))
-		if y = next; done {
+		y = next
+		if done {
 			break
 		}
 	}

@@ -37,7 +37,8 @@ func (a *agenda) set(b *build.Build, awake bool) {
 	for _, id := range now {
 		a.byParty[id] = listed(a.byParty[id], b, true)
 	}
-	if a.parties[b.ID] = now; !awake {
+	a.parties[b.ID] = now
+	if !awake {
 		delete(a.parties, b.ID)
 	}
 }

@@ -30,7 +30,8 @@ func (f *farm) runAnnexed(id ID, status build.Status, stdout func(a *build.Attem
 func (f *farm) judgedAgain(log *certified, id ID) {
 	f.t.Helper()
 	f.tick(5_000)
-	if f.duties(); log.find(id) == nil {
+	f.duties()
+	if log.find(id) == nil {
 		f.t.Fatal("the build has no certificate")
 	}
 	f.same()

@@ -25,7 +25,8 @@ func TestAskBondsAreReturnedToThoseWhoLeave(t *testing.T) {
 	leave := func(draining bool) {
 		f.must(f.command(f.workers[1], build.TypeUpdate, &build.Update{Platforms: []string{"host"}, Draining: draining}))
 	}
-	if leave(true); held(1) {
+	leave(true)
+	if held(1) {
 		t.Error("a draining worker's bond is still held")
 	}
 	leave(false)

@@ -71,7 +71,8 @@ func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 	if out.Code != build.Done {
 		return out
 	}
-	if s.attendance.offered(w.ID, m.Draining); m.Draining {
+	s.attendance.offered(w.ID, m.Draining)
+	if m.Draining {
 		s.withdrawAsks(w)
 	}
 	return out

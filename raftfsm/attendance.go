@@ -117,10 +117,12 @@ func (at *attendance) drainUnleased() {
 }
 
 func (at *attendance) indexPresence(p *Presence) {
-	if delete(at.due, p.Worker); p.Due > 0 {
+	delete(at.due, p.Worker)
+	if p.Due > 0 {
 		at.due[p.Worker] = p.Due
 	}
-	if delete(at.away, p.Worker); p.Leaving || p.Gone {
+	delete(at.away, p.Worker)
+	if p.Leaving || p.Gone {
 		at.away[p.Worker] = true
 	}
 	at.touch(kindPresence, p.Worker)
@@ -205,7 +207,8 @@ func (at *attendance) depart(worker ID) {
 			p.Gone = true
 			return
 		}
-		if p.Gone, p.Since, p.Due = true, at.now, 0; p.ForgetMillis > 0 {
+		p.Gone, p.Since, p.Due = true, at.now, 0
+		if p.ForgetMillis > 0 {
 			p.Due = at.now + p.ForgetMillis
 		}
 	})

@@ -98,10 +98,12 @@ func TestRollCallSparesWhoAnswers(t *testing.T) {
 	if !f.takesWork(0) || f.takesWork(1) || !f.takesWork(2) {
 		t.Error("after a second only the silent one of those that closed their connections must be gone")
 	}
-	if f.tick(f.genesis.Params.LeaseMillis); f.takesWork(2) {
+	f.tick(f.genesis.Params.LeaseMillis)
+	if f.takesWork(2) {
 		t.Error("a worker that no coordinator knows of still gets work")
 	}
-	if f.must(f.hello(1)); !f.takesWork(1) {
+	f.must(f.hello(1))
+	if !f.takesWork(1) {
 		t.Error("a worker that is back gets no work")
 	}
 	f.same()
@@ -114,19 +116,23 @@ func TestGoodbyeLastsUntilTheNextStart(t *testing.T) {
 	f.must(f.command(f.workers[w], build.TypeArrive, &build.Arrive{Process: [16]byte{1}}))
 	f.refusedFor("another process", f.leaves(w, build.LeaveGoodbye))
 	f.must(f.command(f.workers[w], build.TypeLeave, &build.Leave{Process: [16]byte{1}, Step: build.LeaveGoodbye}))
-	if f.must(f.hello(w)); f.takesWork(w) {
+	f.must(f.hello(w))
+	if f.takesWork(w) {
 		t.Error("a late command has ended a goodbye")
 	}
-	if f.must(f.registers(0, v)); !f.takesWork(w) {
+	f.must(f.registers(0, v))
+	if !f.takesWork(w) {
 		t.Error("a worker that has started again gets no work")
 	}
 	f.must(f.manages(w, build.ManageDrain))
 	f.must(f.hello(w))
-	if f.must(f.registers(0, v)); f.takesWork(w) {
+	f.must(f.registers(0, v))
+	if f.takesWork(w) {
 		t.Error("a worker has ended the admin's drain")
 	}
 	f.refusedFor("only the admin", f.command(f.workers[w], build.TypeManage, &build.Manage{Worker: build.AccountID(f.workers[w]), Act: build.ManageUndrain}))
-	if f.must(f.manages(w, build.ManageUndrain)); !f.takesWork(w) {
+	f.must(f.manages(w, build.ManageUndrain))
+	if !f.takesWork(w) {
 		t.Error("the admin cannot end its drain")
 	}
 	f.same()
@@ -160,7 +166,8 @@ func TestLeavingSteersNoDrawAndEscapesNoFine(t *testing.T) {
 		"drop":    func(f *farm, w int) { f.must(f.calls(true, w)) },
 	} {
 		got, paid := play(func(f *farm, w int) {
-			if leave(f, w); w == len(f.workers)-1 {
+			leave(f, w)
+			if w == len(f.workers)-1 {
 				f.tick(closedAnswerMillis)
 			}
 		})
@@ -175,12 +182,14 @@ func TestPrivateBuildDoesNotWaitForTheGone(t *testing.T) {
 	id := f.submit(0, f.terms(build.LaneHouse))
 	f.duties()
 	first := f.build(id).Builder().Worker
-	if f.drops(f.workerIndex(first)); f.build(id).Builder() == nil || f.build(id).Builder().Worker == first {
+	f.drops(f.workerIndex(first))
+	if f.build(id).Builder() == nil || f.build(id).Builder().Worker == first {
 		t.Fatal("the build waits for a builder that is gone")
 	}
 	f.firstRunEnds(id)
 	seat := len(f.build(id).Attempts) - 1
-	if f.must(f.leaves(f.workerIndex(f.build(id).Attempts[seat].Worker), build.LeaveGoodbye)); f.build(id).Attempts[seat].Active() {
+	f.must(f.leaves(f.workerIndex(f.build(id).Attempts[seat].Worker), build.LeaveGoodbye))
+	if f.build(id).Attempts[seat].Active() {
 		t.Fatal("the build waits for a validator that has said goodbye")
 	}
 	f.run(id, honest)
@@ -188,7 +197,8 @@ func TestPrivateBuildDoesNotWaitForTheGone(t *testing.T) {
 	if b := f.build(id); b.Attempts[b.Uploader].Seat == 0 {
 		t.Fatal("the build waits for an uploader that is gone")
 	}
-	if f.deliver(id); f.build(id).Verdict != build.Agreed {
+	f.deliver(id)
+	if f.build(id).Verdict != build.Agreed {
 		t.Errorf("the build ended %v", f.build(id).Verdict)
 	}
 	f.same()
@@ -201,11 +211,13 @@ func TestIrreplaceableWorkerMayComeBack(t *testing.T) {
 	f.duties()
 	f.firstRunEnds(id)
 	w := f.workerIndex(f.build(id).Attempts[1].Worker)
-	if f.must(f.leaves(w, build.LeaveDraining)); f.state().Needing(build.AccountID(f.workers[w])) != 1 {
+	f.must(f.leaves(w, build.LeaveDraining))
+	if f.state().Needing(build.AccountID(f.workers[w])) != 1 {
 		t.Error("a validator is told that no build needs it")
 	}
 	f.drops(w)
-	if f.run(id, honest); f.build(id).Verdict != build.Agreed {
+	f.run(id, honest)
+	if f.build(id).Verdict != build.Agreed {
 		t.Errorf("the build ended %v", f.build(id).Verdict)
 	}
 }
@@ -216,13 +228,15 @@ func TestNewcomersValidateWhenTheFleetIsReplaced(t *testing.T) {
 	id := f.submit(0, f.terms(build.LaneHouse))
 	f.duties()
 	for w := range 3 {
-		if f.comes(w, v); w != f.workerIndex(f.build(id).Builder().Worker) {
+		f.comes(w, v)
+		if w != f.workerIndex(f.build(id).Builder().Worker) {
 			f.must(f.leaves(w, build.LeaveGoodbye))
 		}
 	}
 	f.firstRunEnds(id)
 	f.run(id, honest)
-	if f.deliver(id); f.build(id).Verdict != build.Agreed || len(f.build(id).Agreeing()) != 3 {
+	f.deliver(id)
+	if f.build(id).Verdict != build.Agreed || len(f.build(id).Agreeing()) != 3 {
 		t.Errorf("the build ended %v: %s", f.build(id).Verdict, f.build(id).Reason)
 	}
 	f.same()
@@ -246,7 +260,8 @@ func TestBuildsAwaitWorkers(t *testing.T) {
 	if b := f.build(id); b.Dispatched || b.AuctionNumber > 0 || !f.state().LacksWorkers(b) || f.state().SlotsWanted(map[string]uint64{"pool": 4})["pool"] != 7 {
 		t.Errorf("a build that lacks workers must rest in the queue, and want 3 slots: %+v", f.state().SlotsWanted(nil))
 	}
-	if f.tick(waitMillis); f.build(id).Reason != build.ReasonNoWorkers || f.state().SlotsWanted(nil)["pool"] != 0 {
+	f.tick(waitMillis)
+	if f.build(id).Reason != build.ReasonNoWorkers || f.state().SlotsWanted(nil)["pool"] != 0 {
 		t.Fatalf("after the stated time the build is %v", f.build(id).State)
 	}
 	var ids []ID
@@ -255,10 +270,12 @@ func TestBuildsAwaitWorkers(t *testing.T) {
 	}
 	f.comes(1, v)
 	f.comes(2, v)
-	if f.tick(waitMillis); slices.ContainsFunc(ids, func(id ID) bool { return f.build(id).State != build.Queued }) {
+	f.tick(waitMillis)
+	if slices.ContainsFunc(ids, func(id ID) bool { return f.build(id).State != build.Queued }) {
 		t.Fatal("a build has ended although its workers have come")
 	}
-	if f.duties(); f.build(ids[0]).State != build.Awarded {
+	f.duties()
+	if f.build(ids[0]).State != build.Awarded {
 		t.Errorf("with its workers the build is %v", f.build(ids[0]).State)
 	}
 	f.same()
@@ -291,10 +308,12 @@ func TestEarlierRulesKnowNoAttendance(t *testing.T) {
 func TestGoneWorkerGetsNoWorkAfterItsLease(t *testing.T) {
 	f := leaseFarm(t, 6, 9)
 	w := f.buyLease(0, 1, 2*credit)
-	if f.must(f.leaves(w, build.LeaveGoodbye)); f.worker(w).Draining {
+	f.must(f.leaves(w, build.LeaveGoodbye))
+	if f.worker(w).Draining {
 		t.Error("a goodbye has ended the duty to the lease's holder")
 	}
-	if f.tick(60_000); f.worker(w).LeasedTo != (ID{}) || !f.worker(w).Draining {
+	f.tick(60_000)
+	if f.worker(w).LeasedTo != (ID{}) || !f.worker(w).Draining {
 		t.Errorf("after its lease the gone worker is %+v", f.worker(w))
 	}
 	f.restored()

@@ -132,7 +132,8 @@ func TestOldRebuildsComeBeforeFirstRuns(t *testing.T) {
 		for w := range f.workers {
 			f.rebuild(w)
 		}
-		if f.duties(); f.build(first).State != build.Queued {
+		f.duties()
+		if f.build(first).State != build.Queued {
 			t.Fatal("a first run has overtaken rebuilds that are due")
 		}
 	}

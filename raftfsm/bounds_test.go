@@ -53,7 +53,8 @@ func TestSnapshotHoldsMoreRequestsThanRules8(t *testing.T) {
 		seeded{f.rng}.Read(m.Request[:])
 		f.state().requests.byKey[ID(append(m.Request[:], m.Request[:]...))] = new(request)
 	}
-	if f.snapshotRestore(0); len(f.state().requests.byKey) != MaxRequests+1 {
+	f.snapshotRestore(0)
+	if len(f.state().requests.byKey) != MaxRequests+1 {
 		t.Errorf("%d requests are restored", len(f.state().requests.byKey))
 	}
 }
@@ -107,7 +108,8 @@ func TestOddResultIsAskedForWhileOtherBuildsSettle(t *testing.T) {
 	for range evidenceBuilds + 1 {
 		play(none)
 	}
-	if f.snapshotRestore(0); len(f.state().Assignments(odd).Uploads) != 1 {
+	f.snapshotRestore(0)
+	if len(f.state().Assignments(odd).Uploads) != 1 {
 		t.Fatal("the odd result is not asked for")
 	}
 	play(none)

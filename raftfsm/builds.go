@@ -82,7 +82,8 @@ func (bs *builds) dropLists(b *build.Build) {
 	var kinds, classes []string
 	for i, c := range b.Eligible {
 		if slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == c.Worker }) {
-			if eligible = append(eligible, c); i < len(b.Kinds.Of) {
+			eligible = append(eligible, c)
+			if i < len(b.Kinds.Of) {
 				kinds = append(kinds, b.Kinds.Of[i])
 			}
 			if n := len(b.Classes.Of); n > 0 {

@@ -101,7 +101,8 @@ func (f *tooledFarm) awarded(changes ...func(*build.Terms)) ID {
 		f.tick(max(1, f.market("pool").Epoch.Deadline-f.state().Now()))
 		open()
 	}
-	if f.duties(); f.lane.Auctions() {
+	f.duties()
+	if f.lane.Auctions() {
 		bids := make([]escrow.Credits, len(f.workers))
 		for _, c := range f.build(id).Eligible {
 			w := f.workerIndex(c.Worker)
@@ -242,7 +243,8 @@ func TestTwoLargeClassesBothWork(t *testing.T) {
 	for _, tools := range []string{"aaaaaaaaaaabbbbbbbbb", "bbbbbbbbbaaaaaaaaaaa"} {
 		f.install(tools)
 		b := f.ends(f.awarded(four), f.compiles)
-		if stake = b.Stake; b.Verdict != build.Agreed || b.Domains != 20 || f.classesIn(b) != tools[19:] {
+		stake = b.Stake
+		if b.Verdict != build.Agreed || b.Domains != 20 || f.classesIn(b) != tools[19:] {
 			t.Errorf("%s: %v among %d domains, with the tools %s", tools, b.Verdict, b.Domains, f.classesIn(b))
 		}
 	}
@@ -347,7 +349,8 @@ func TestDirectAnswerOfASmallClass(t *testing.T) {
 	}
 	id := f.submit(0, f.namedTerms(0))
 	f.duties()
-	if f.finishedShift(id, allHave("right")); f.classesIn(f.build(id)) != "a" {
+	f.finishedShift(id, allHave("right"))
+	if f.classesIn(f.build(id)) != "a" {
 		t.Errorf("the tools %s took part", f.classesIn(f.build(id)))
 	}
 	f.refused(build.CodeRefused, f.refute(id, nil))
@@ -357,10 +360,12 @@ func TestDirectAnswerOfASmallClass(t *testing.T) {
 func TestLeasedWorkerKeepsItsTools(t *testing.T) {
 	f := newTooledFarm(t, build.LaneLease, "aaaaaaaaa", 0)
 	w := f.buyLease(0, 2, 3*credit)
-	if f.install(f.tools); f.worker(w).LeasedTo == (ID{}) {
+	f.install(f.tools)
+	if f.worker(w).LeasedTo == (ID{}) {
 		t.Fatal("the worker is not leased")
 	}
-	if f.install(f.tools[:w] + "b" + f.tools[w+1:]); f.worker(w).LeasedTo != (ID{}) {
+	f.install(f.tools[:w] + "b" + f.tools[w+1:])
+	if f.worker(w).LeasedTo != (ID{}) {
 		t.Error("the lease goes on with tools for which the holder gets no builds")
 	}
 }

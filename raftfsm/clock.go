@@ -17,7 +17,8 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	}
 	back := m.WallMillis < s.wall
 	s.now += m.ElapsedMillis
-	if s.wall = m.WallMillis; back && guarded {
+	s.wall = m.WallMillis
+	if back && guarded {
 		s.jobs.shortenGrace()
 	}
 	// Commands are refused by s.wall. Records are removed by the wall time that has surely passed.

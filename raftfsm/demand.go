@@ -15,7 +15,8 @@ import (
 func (s *State) SlotsWanted(queued map[string]uint64) map[string]uint64 {
 	runs, machines := map[string]uint64{}, map[string]uint64{} // runs are counted in millionths, because only a share of the builds is sampled
 	for _, b := range s.builds.liveInOrder() {
-		if pool, _ := s.markets.pool(b.Terms.Pool); b.Verdict == 0 {
+		pool, _ := s.markets.pool(b.Terms.Pool)
+		if b.Verdict == 0 {
 			runs[pool.Name] += b.RunsLeftPPM()
 			machines[pool.Name] = max(machines[pool.Name], uint64(pool.LeastDomains(b.Terms.Validators)))
 		}
@@ -27,7 +28,8 @@ func (s *State) SlotsWanted(queued map[string]uint64) map[string]uint64 {
 			slots = max(slots, w.Slots)
 		}
 		n := max((runs[pool.Name]+draw.PPM-1)/draw.PPM+queued[pool.Name], machines[pool.Name]*uint64(slots))
-		if wanted[pool.Name] += n; pool.Shares != "" {
+		wanted[pool.Name] += n
+		if pool.Shares != "" {
 			wanted[pool.Shares] += n
 		}
 	}

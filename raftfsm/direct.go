@@ -51,7 +51,8 @@ func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) b
 	profile, _ := s.Profile(pool.Name)
 	for _, o := range s.participants.everyWorker() { // the usual answer needs only a few workers
 		if o.In(pool) && !o.Absent && !o.Draining && !s.Suspended(o.ID) && s.Sandbox(o.ID).Gives(profile, build.PlatformHost, pool.Lane) && build.ToolClass(o.Class) == class {
-			if domains[o.DomainIn(pool)] = true; len(domains) > int(validators) {
+			domains[o.DomainIn(pool)] = true
+			if len(domains) > int(validators) {
 				return true
 			}
 		}

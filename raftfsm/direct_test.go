@@ -95,7 +95,8 @@ func TestBuildWithANamedBuilderEndsWithoutAResult(t *testing.T) {
 func TestWhereTermsMayNameABuilder(t *testing.T) {
 	submit := func(f *farm, lane build.Lane, provisional, named bool) build.Command {
 		terms := f.terms(lane)
-		if terms.Provisional = provisional; named {
+		terms.Provisional = provisional
+		if named {
 			terms.Builder = build.AccountID(f.workers[0])
 		}
 		return f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms})

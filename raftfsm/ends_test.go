@@ -195,7 +195,8 @@ func TestForgerHidesBehindNoEnd(t *testing.T) {
 			name := fmt.Sprintf("validators %v, again %v, panel %v: %v, the forger gains %v", validators, second, panel, b.Verdict, gain)
 			switch b.Verdict {
 			case build.Judged:
-				if caught++; b.Delivered != result2("right") && !limitedResult(b.Delivered) || b.Delivered == result2("right") && gain > -prices(20)[1] {
+				caught++
+				if b.Delivered != result2("right") && !limitedResult(b.Delivered) || b.Delivered == result2("right") && gain > -prices(20)[1] {
 					f.t.Error(name)
 				}
 			case build.Unverified, build.TooFew: // no price; at most the fee for building again

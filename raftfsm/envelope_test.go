@@ -63,7 +63,8 @@ func TestEnvelopeOpensWhole(t *testing.T) {
 	if !reflect.DeepEqual(&read, g) {
 		t.Errorf("%+v is read as %+v", g, read)
 	}
-	if read.Pools[0].Rate.ValidatorRate++; read.Validate() == nil {
+	read.Pools[0].Rate.ValidatorRate++
+	if read.Validate() == nil {
 		t.Error("the admin's signature does not cover the enclosed pool")
 	}
 }
@@ -97,7 +98,8 @@ func TestEnvelopeOfLaterRulesStaysClosed(t *testing.T) {
 	later.Founders = []Founder{{Key: append(binary.BigEndian.AppendUint32(nil, uint32(build.NewestRules+1)), "unknown fields"...), Name: "any words"}}
 	var read Genesis
 	check(t, wire.Decode(wire.Encode(signedGenesis(t, later)), &read))
-	if check(t, read.Validate()); read.Digest() != later.Digest() {
+	check(t, read.Validate())
+	if read.Digest() != later.Digest() {
 		t.Errorf("the cluster is %x, want %x", read.Digest(), later.Digest())
 	}
 	if _, err := NewReplay(&read); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("rules %d need a newer release", build.NewestRules+1)) {
@@ -108,7 +110,8 @@ func TestEnvelopeOfLaterRulesStaysClosed(t *testing.T) {
 // A released farm's id is the digest of these bytes.
 func TestRules9HaveNoEnvelope(t *testing.T) {
 	g := newestGenesis(t)
-	if g.Rules = build.RulesAssured; !bytes.Equal(wire.Encode(g), wire.Encode(&asReleased{*g})) {
+	g.Rules = build.RulesAssured
+	if !bytes.Equal(wire.Encode(g), wire.Encode(&asReleased{*g})) {
 		t.Error("a genesis of rules 9 has another encoding than in its release")
 	}
 }

@@ -116,7 +116,8 @@ func (at *attendance) displaced(operator *build.Admit, name string, reusable boo
 		if at.participants.name(m.Account) == name && at.yields(m.Account) && (passing || !reusable) {
 			return m.Account
 		}
-		if all = append(all, m.Account); passing {
+		all = append(all, m.Account)
+		if passing {
 			short = append(short, m.Account)
 		}
 	}
@@ -210,7 +211,8 @@ func (ps *participants) payOff(worker, payee ID) {
 	}
 	ps.repay(worker)
 	ps.books.takeOverpaid(worker)
-	if a, _ = ps.ledger.Account(worker); payee != (ID{}) {
+	a, _ = ps.ledger.Account(worker)
+	if payee != (ID{}) {
 		ps.move("worker's earnings", worker, payee, a.Available)
 	} else if a.Stake > 0 {
 		ps.stake(ID(ps.nextTransferID("expiry", worker, worker)), worker, -a.Stake) // if this is refused, the stake can still be withdrawn with the worker's key

@@ -138,7 +138,8 @@ func TestSuspendedWorkerKeepsItsPlace(t *testing.T) {
 	f.passes(2 * forgetMillis)
 	f.refusedFor("at once", f.workerJoins(1, v, nil))
 	f.must(f.command(f.admin, build.TypeReinstate, &build.Reinstate{Worker: build.AccountID(f.workers[w])}))
-	if f.passes(forgetMillis + closeMillis); f.records() != before {
+	f.passes(forgetMillis + closeMillis)
+	if f.records() != before {
 		t.Errorf("the records are %s, want %s", f.records(), before)
 	}
 }
@@ -182,7 +183,8 @@ func comeAndGo(t *testing.T, lane build.Lane, seed uint64, steps int) {
 			m, ok = c.calls(true, w), true
 		case p < 22 && c.state().builds.liveCount() < 6:
 			terms := c.terms(lane)
-			if terms.DeadlineMillis = c.state().Now() + 60_000; lane == build.LaneRate {
+			terms.DeadlineMillis = c.state().Now() + 60_000
+			if lane == build.LaneRate {
 				pool, _ := c.state().Pool("pool")
 				terms.TimeoutMillis, terms.Size = 10_000, build.Size{Millis: 500, CPUMillis: 1000}
 				terms.Reserve = pool.Rate.Most(&terms)
@@ -221,7 +223,8 @@ func comeAndGo(t *testing.T, lane build.Lane, seed uint64, steps int) {
 		c.tick(5000)
 		c.duties()
 	}
-	if c.same(); c.records() != before || came < leastWorkers || c.state().builds.settlements == 0 {
+	c.same()
+	if c.records() != before || came < leastWorkers || c.state().builds.settlements == 0 {
 		t.Errorf("seed %d: after %d workers and %d builds the records are %s, want %s", seed, came, c.state().builds.settlements, c.records(), before)
 	}
 }

@@ -62,14 +62,16 @@ func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (wo
 			if rng.IntN(4) == 0 {
 				f.sealBid(id, 2, credit, 0) // it stalls for 40 s
 			}
-			if f.openBids(id, opens...); f.build(id).State == build.Revealing {
+			f.openBids(id, opens...)
+			if f.build(id).State == build.Revealing {
 				f.tick(30_000)
 			}
 		}
 		millis, stalls, flaky := int64(1)<<rng.IntN(10), uint32(rng.IntN(8)), rng.IntN(2) == 0
 		b := f.runTimed(id, 4*millis, func(a *build.Attempt) timedRun {
 			run := timedRun{millis: millis * int64(1+f.workerIndex(a.Worker)%4), silent: stalls == 0}
-			if stalls--; flaky && rng.IntN(4) == 0 {
+			stalls--
+			if flaky && rng.IntN(4) == 0 {
 				run.content = "failed"
 			}
 			return run
@@ -80,7 +82,8 @@ func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (wo
 		}
 		for w, k := range f.workers {
 			slashed := func(a build.Attempt) bool { return a.Slashed && a.Worker == build.AccountID(k) }
-			if lost := before[w] - f.balance(build.AccountID(k)); !slices.ContainsFunc(b.Attempts, slashed) {
+			lost := before[w] - f.balance(build.AccountID(k))
+			if !slices.ContainsFunc(b.Attempts, slashed) {
 				worst = max(worst, (lost+max(1, bill)-1)/max(1, bill))
 			}
 		}
@@ -126,7 +129,8 @@ func TestLapseInACancelledBuild(t *testing.T) {
 		tell := func(w int, what build.Type) {
 			f.must(f.command(f.workers[w], what, &build.LeaseRef{Build: id, Lease: f.build(id).Builder().Lease(id)}))
 		}
-		if tell(0, build.TypeAbandon); awarded {
+		tell(0, build.TypeAbandon)
+		if awarded {
 			tell(1, build.TypeStart)
 			f.tick(3_000)
 		} else {

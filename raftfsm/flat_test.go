@@ -114,7 +114,8 @@ func TestBiddingWaitsForASecondBid(t *testing.T) {
 	}
 	f.snapshotRestore(1)
 	second := f.sealBid(id, 1, prices(2)[1], 0)
-	if f.tick(250); !f.build(id).BiddingDone {
+	f.tick(250)
+	if !f.build(id).BiddingDone {
 		t.Error("bidding goes on after the second bid")
 	}
 	f.openBids(id, first, second)

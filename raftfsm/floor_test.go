@@ -53,7 +53,8 @@ func hostileAuctioneer(t *testing.T, f *farm, rng *rand.Rand) {
 			Commitment: build.BidCommitment(f.state().Cluster(), a, build.AccountID(f.workers[w]), b.price, b.finish, ID{}, ID{byte(w)})})
 	}
 	for w := range 8 {
-		if b := (finishedBid{escrow.Credits(rng.IntN(80)) * credit / 10, -int64(rng.IntN(12_000)), nil}); rng.IntN(4) > 0 {
+		b := (finishedBid{escrow.Credits(rng.IntN(80)) * credit / 10, -int64(rng.IntN(12_000)), nil})
+		if rng.IntN(4) > 0 {
 			f.must(bid(w, b))
 			bids[w] = b
 			meddle(f, id, 0)

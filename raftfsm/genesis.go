@@ -69,7 +69,8 @@ func (g *Genesis) Code(c *wire.Coder) {
 	} else {
 		unsigned{g}.Code(c)
 	}
-	if c.Blob(&g.Signature, build.MaxSignatureBytes); c.Decoding() && c.Err() == nil {
+	c.Blob(&g.Signature, build.MaxSignatureBytes)
+	if c.Decoding() && c.Err() == nil {
 		if err := g.open(); err != nil {
 			c.Refuse("%v", err)
 		}

@@ -63,7 +63,8 @@ func TestRules10ReachTheReleasedStates(t *testing.T) {
 		f.promise = true
 		done := map[build.Type]int{}
 		for f.applied < 12_000 {
-			if f.step(); f.rng.IntN(8) == 0 {
+			f.step()
+			if f.rng.IntN(8) == 0 {
 				if m := f.ofRules10(); f.send(m)[0].Code == build.Done {
 					done[m.Type]++
 				}

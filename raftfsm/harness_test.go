@@ -466,7 +466,8 @@ func (f *farm) vouch(t build.Type, b, lease, digest ID, n int) build.Command {
 	msg := build.VouchBytes(t, f.state().Cluster(), b, lease, digest)
 	signers := f.genesis.Coordinators[:n]
 	if f.dead != nil {
-		if _, signers = f.state().RosterOf(b); t == build.TypeStored {
+		_, signers = f.state().RosterOf(b)
+		if t == build.TypeStored {
 			signers = f.state().Coordinators()
 		}
 		signers = f.living(signers)

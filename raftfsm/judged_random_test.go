@@ -132,7 +132,8 @@ func (c *oddities) turn() {
 			c.send(m)
 		}
 	case 6:
-		if w := c.rng.IntN(len(c.workers)); c.state().participants.kindLookup() != nil {
+		w := c.rng.IntN(len(c.workers))
+		if c.state().participants.kindLookup() != nil {
 			kind := usualKind(w)
 			if c.rng.IntN(6) == 0 {
 				kind = []string{"", "rare"}[c.rng.IntN(2)]

@@ -56,7 +56,8 @@ func TestNamesRunOutForARunThatHitALimit(t *testing.T) {
 	f.duties()
 	outcome := script("aaT", "aaT", "")
 	b := f.finished(id, func(w int, a *build.Attempt) (string, build.Status) {
-		if b := f.build(id); a.Round == build.RoundFirst && a.Seat == 2 {
+		b := f.build(id)
+		if a.Round == build.RoundFirst && a.Seat == 2 {
 			for _, c := range b.Names[b.NextName:] {
 				away, _ := f.state().Worker(c.Worker)
 				f.state().participants.setAbsent(away, true)
@@ -126,7 +127,8 @@ func TestSilentPanel(t *testing.T) {
 		for range 20 {
 			f.duties()
 			for _, a := range f.build(id).Clone().Attempts {
-				if w, ref := f.workerIndex(a.Worker), (&build.LeaseRef{Build: id, Lease: a.Lease(id)}); a.Active() && a.Round != build.RoundPanel {
+				w, ref := f.workerIndex(a.Worker), (&build.LeaseRef{Build: id, Lease: a.Lease(id)})
+				if a.Active() && a.Round != build.RoundPanel {
 					f.must(f.command(f.workers[w], build.TypeStart, ref))
 					f.must(f.commitCommand(w, id, ref.Lease, result(first[a.Seat:][:1], build.StatusExited)))
 				}

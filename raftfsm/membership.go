@@ -83,7 +83,8 @@ func newMembership(b *basis) membership {
 
 // Code is the canonical encoding.
 func (ms *membership) Code(c *wire.Coder) {
-	if c.Bool(&ms.edited); !ms.edited {
+	c.Bool(&ms.edited)
+	if !ms.edited {
 		return
 	}
 	wire.Records(c, &ms.members, MaxCoordinators*(1+maxOldGroups))

@@ -135,7 +135,8 @@ func (gs *oldGroups) answered(o *oldGroup) {
 func (gs *oldGroups) watch(asked map[*oldGroup]bool) {
 	for _, o := range gs.groups {
 		deadline, certifying := o.Deadline, o.Certifying
-		switch o.certifyNext(); {
+		o.certifyNext()
+		switch {
 		case !asked[o] && o.Certifying == 0:
 			o.Deadline = 0
 		case o.Deadline == 0:

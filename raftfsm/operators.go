@@ -26,7 +26,8 @@ func (ps *participants) setMembers(m *build.Admit) {
 		ps.owners.remove(old)
 	}
 	ps.operators[m.Operator], ps.operatorBy[operatorID(m.Operator)] = m, m
-	if ps.owners.add(m); ps.owners.shared {
+	ps.owners.add(m)
+	if ps.owners.shared {
 		ps.findOwners()
 	}
 	ps.touch(kindOperator, operatorID(m.Operator))

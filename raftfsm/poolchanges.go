@@ -96,7 +96,8 @@ func (ms *markets) setChange(name string, x *poolChange) ID {
 func (os *standingOrders) ceilings(had map[ID]build.Prices, prices build.Prices) map[ID]build.Prices {
 	all := map[ID]build.Prices{}
 	for id := range os.byID { // the loop only fills a map, so the order does not matter
-		if all[id] = prices; had[id].Set {
+		all[id] = prices
+		if had[id].Set {
 			all[id] = had[id]
 		}
 	}

@@ -60,7 +60,8 @@ func TestQueuedBuildKeepsItsRate(t *testing.T) {
 		ids = append(ids, f.submit(0, f.sized(1_000)))
 	}
 	last := ids[6]
-	if f.duties(); f.build(last).State != build.Queued {
+	f.duties()
+	if f.build(last).State != build.Queued {
 		t.Fatalf("the last build is %v", f.build(last).State)
 	}
 	f.must(f.setPool(build.SetPool{Prices: build.Prices{Set: true, ValidatorRate: 1}}))

@@ -42,7 +42,8 @@ func (ps *profiles) sandbox(worker ID) build.Sandbox {
 }
 
 func (ps *profiles) state(worker ID, s build.Sandbox) {
-	if delete(ps.stated, worker); len(s.Profiles) > 0 {
+	delete(ps.stated, worker)
+	if len(s.Profiles) > 0 {
 		ps.stated[worker] = &s
 	}
 	ps.touch(kindSandbox, worker)
@@ -164,7 +165,8 @@ func (s *State) followFirstWorkers(newcomer bool) {
 func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	was := s.poolProfile(pool.Name)
 	k, _ := s.markets.market(pool.Name)
-	if s.profiles.choose(k.ID, p, fixed); was.Fixed || was.Profile == p {
+	s.profiles.choose(k.ID, p, fixed)
+	if was.Fixed || was.Profile == p {
 		return
 	}
 	for _, b := range slices.Clone(s.builds.underWay()) {
@@ -182,7 +184,8 @@ func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
 	if _, has := s.lacking(pool, now); left >= min(has, pool.LeastDomains(2)) && (left > 0 || len(names) == 0) {
 		return build.Outcome{}
 	}
-	if slices.Sort(names); len(names) > 8 {
+	slices.Sort(names)
+	if len(names) > 8 {
 		names = append(names[:8], "…")
 	}
 	return build.Refuse(build.CodeTooFew, "the sandbox profile %v would leave pool %q only %d %ss, and a build needs %d. These workers do not give it: %s. Upgrade them, run them as root, or drain them first",

@@ -137,7 +137,8 @@ func TestWaitingBuildTakesTheProfileOfTheFirstWorkers(t *testing.T) {
 	f := newTooledFarm(t, build.LaneHouse, "aaa", build.RulesTolerant)
 	f.must(f.rulesCommand(build.RulesShared, 3))
 	id := f.submit(0, f.terms(build.LaneHouse))
-	if f.restart("uuu"); f.build(id).Profile != oneUser1 {
+	f.restart("uuu")
+	if f.build(id).Profile != oneUser1 {
 		t.Errorf("the build has the profile %v, which no worker gives", f.build(id).Profile)
 	}
 }
@@ -223,7 +224,8 @@ func TestLeasedWorkerKeepsItsProfile(t *testing.T) {
 	if w < 3 || f.worker(w).LeasedTo == (ID{}) {
 		t.Fatalf("worker %d is leased to %x", w, f.worker(w).LeasedTo)
 	}
-	if f.must(f.statement(w, 'u')); f.worker(w).LeasedTo != (ID{}) {
+	f.must(f.statement(w, 'u'))
+	if f.worker(w).LeasedTo != (ID{}) {
 		t.Error("a worker that no longer gives the profile keeps its rent")
 	}
 }

@@ -384,7 +384,8 @@ func (c *chaos) oracle() {
 	for i := len(s.builds.settled) - int(s.builds.settlements-c.checked); i < len(s.builds.settled); i++ {
 		b := s.builds.byID[s.builds.settled[i]]
 		c.ends[b.Verdict]++
-		if pool, _ := s.Pool(b.Terms.Pool); b.Posted || b.Slot != 0 {
+		pool, _ := s.Pool(b.Terms.Pool)
+		if b.Posted || b.Slot != 0 {
 			c.placed[pool.Lane]++
 		}
 		if err := settlementOracle(s, b); err != nil {

@@ -18,7 +18,8 @@ func (f *farm) finishedShift(id ID, of outcome) ID {
 	f.t.Helper()
 	for f.build(id).Verdict == 0 {
 		for _, a := range append([]build.Attempt(nil), f.build(id).Attempts...) {
-			if w := f.workerIndex(a.Worker); a.Active() {
+			w := f.workerIndex(a.Worker)
+			if a.Active() {
 				content, status := of(w, &a)
 				o := result(content, status)
 				if !status.ResourceLimit() {

@@ -301,7 +301,8 @@ func resellTickets(t *testing.T, rule auction.TicketRule, seed uint64) {
 		switch what := m.rng.IntN(10); {
 		case what == 0:
 			m.must(m.ticketCommand(who, count))
-			if tickets[who] += count; rule == auction.TicketAllPay {
+			tickets[who] += count
+			if rule == auction.TicketAllPay {
 				m.paid[who] += ticketPrice * escrow.Credits(count)
 			}
 		case what == 1 && tickets[who] > 0:
@@ -324,7 +325,8 @@ func resellTickets(t *testing.T, rule auction.TicketRule, seed uint64) {
 			m.withdraw(who)
 		default:
 			n, o := m.anyOffer()
-			if count = 1 + count/3; o != nil && what < 9 {
+			count = 1 + count/3
+			if o != nil && what < 9 {
 				price = o.Price
 			}
 			if m.try(m.takeOffer(who, n, count, price), o != nil && m.requesterIndex(o.Seller) != who && price == o.Price && count <= o.Units) {
@@ -343,7 +345,8 @@ func resellTickets(t *testing.T, rule auction.TicketRule, seed uint64) {
 		var held [4]escrow.Credits
 		for _, h := range m.market("pool").Lottery.Holders {
 			i := m.requesterIndex(h.Owner)
-			if got[i] = h.Tickets; rule == auction.TicketWinnerPays {
+			got[i] = h.Tickets
+			if rule == auction.TicketWinnerPays {
 				held[i] = ticketPrice * escrow.Credits(tickets[i])
 			}
 		}

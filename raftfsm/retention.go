@@ -47,7 +47,8 @@ func (r *retention) codeAll(c *wire.Coder) {
 	if !c.More(r.record() != nil) {
 		return
 	}
-	if r.agreed.Code(c); c.Err() == nil && r.record() == nil {
+	r.agreed.Code(c)
+	if c.Err() == nil && r.record() == nil {
 		c.Refuse("a retention without a statement must be omitted")
 	}
 }

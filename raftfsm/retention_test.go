@@ -20,7 +20,8 @@ func TestRetentionOutlastsTheCoordinatorThatSetIt(t *testing.T) {
 	}
 	then := func(what string, m build.Command, want int64) {
 		t.Helper()
-		if f.must(m); f.state().Retention().InForce != (build.Periods{want}) {
+		f.must(m)
+		if f.state().Retention().InForce != (build.Periods{want}) {
 			t.Fatalf("%s: the retention is %v, want %d", what, f.state().Retention().InForce, want)
 		}
 		f.restored()

@@ -86,7 +86,8 @@ func (at *attendance) isReusable(invitation ID) bool { return at.reusable[invita
 func (at *attendance) workersOf(invitation ID) (all, holding int) {
 	for _, p := range at.byWorker { // the loop only counts, so the order does not matter
 		if p.Invitation == invitation && !p.Expired {
-			if all++; !p.Gone || at.participants.suspended(p.Worker) {
+			all++
+			if !p.Gone || at.participants.suspended(p.Worker) {
 				holding++
 			}
 		}
@@ -146,7 +147,8 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 		for _, w := range at.participants.serving(pool) {
 			if p := at.presenceOf(w.ID); !p.Expired && !at.keyrings.revoked(w.ID) {
 				registered[p.Invitation]++
-				if o.Empty = false; (at.away[w.ID] || w.Absent && p.Invitation != ID{}) && !p.Drains && !p.Held {
+				o.Empty = false
+				if (at.away[w.ID] || w.Absent && p.Invitation != ID{}) && !p.Drains && !p.Held {
 					o.Away = append(o.Away, w)
 				}
 			}

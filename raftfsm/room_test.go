@@ -42,7 +42,8 @@ func TestABuildGoesToWorkersWithRoom(t *testing.T) {
 			f := newTooledFarm(t, lane, "aaaaaaaa", 0)
 			f.stateRooms(c.rooms)
 			id := f.awarded(func(t *build.Terms) {
-				if t.InputBytes = c.mebibytes << 20; c.image {
+				t.InputBytes = c.mebibytes << 20
+				if c.image {
 					inImage(t)
 				}
 				if lane == build.LaneRate {
@@ -74,10 +75,12 @@ func TestALeasedWorkerKeepsItsRoom(t *testing.T) {
 	f := newTooledFarm(t, build.LaneLease, strings.Repeat("a", 10), build.RulesTolerant)
 	w := f.buyLease(0, 2, credit)
 	f.must(f.rulesCommand(build.RulesShared, 3))
-	if f.stateRooms(strings.Repeat("L", 10)); f.worker(w).LeasedTo == (ID{}) {
+	f.stateRooms(strings.Repeat("L", 10))
+	if f.worker(w).LeasedTo == (ID{}) {
 		t.Error("the first statement of a room costs the worker its rent")
 	}
-	if f.stateRooms(strings.Repeat("s", 10)); f.worker(w).LeasedTo != (ID{}) {
+	f.stateRooms(strings.Repeat("s", 10))
+	if f.worker(w).LeasedTo != (ID{}) {
 		t.Error("a worker that has lowered its room keeps its rent")
 	}
 }

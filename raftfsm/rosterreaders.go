@@ -68,7 +68,8 @@ type ServingGroup struct {
 // ServingGroups lists the replaced groups that still serve builds, oldest first.
 func (s *State) ServingGroups() (out []ServingGroup) {
 	for _, o := range s.oldGroups.all() {
-		if members := s.membership.at(o.Roster); !o.Lost {
+		members := s.membership.at(o.Roster)
+		if !o.Lost {
 			out = append(out, ServingGroup{s.ceremonyOf(&o.Keys, members), &o.Keys, members, len(o.Builds) + o.uncertified()})
 		}
 	}

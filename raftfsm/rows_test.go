@@ -55,7 +55,8 @@ func (f *farm) runRows(id ID, of func(a *build.Attempt, l Lease) string) (delive
 			f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: l.Lease}))
 			run := of(&a, l)
 			var leftOut build.RowPlan
-			if truth, _, _ := strings.Cut(run, "/"); l.MayLeaveOut {
+			truth, _, _ := strings.Cut(run, "/")
+			if l.MayLeaveOut {
 				for row := range strings.LastIndexByte(truth, 't') + 1 {
 					leftOut += map[bool]build.RowPlan{true: "t", false: "."}[truth[row] == 't']
 				}
@@ -277,7 +278,8 @@ func (s *randomShift) run(a *build.Attempt, l Lease) string {
 			rows[row] = s.first[a.Seat][row]
 			continue
 		}
-		switch ran = append(ran, row); kind {
+		ran = append(ran, row)
+		switch kind {
 		case 's':
 			s.clock++
 			rows[row] = 128 + s.clock

@@ -33,7 +33,8 @@ func (r *marketRules) newer() bool { return r.inUse.Has(build.RuleNumberStored) 
 
 // Code is the canonical encoding.
 func (r *marketRules) Code(c *wire.Coder) {
-	if r.inUse.Code(c); r.inUse.Has(build.RuleWorkerTimeout) {
+	r.inUse.Code(c)
+	if r.inUse.Has(build.RuleWorkerTimeout) {
 		c.I64(&r.leaseMillis)
 	}
 }

@@ -100,10 +100,12 @@ func TestFirstRulesLeaveNoTrace(t *testing.T) {
 	}
 	g := *f.genesis
 	digest := g.Digest()
-	if g.Rules = 0; g.Digest() != digest {
+	g.Rules = 0
+	if g.Digest() != digest {
 		t.Error("naming the first rules changes the genesis")
 	}
-	if g.Rules = build.RulesRepeat; g.Digest() == digest {
+	g.Rules = build.RulesRepeat
+	if g.Digest() == digest {
 		t.Error("newer rules do not change the genesis")
 	}
 }
@@ -112,7 +114,8 @@ func TestFirstRulesLeaveNoTrace(t *testing.T) {
 func TestSnapshotChangesNothing(t *testing.T) {
 	f, _ := spotUnder(t, build.RulesFirst)
 	before := f.state().rules.stored()
-	if f.replicas[0].Snapshot(); f.state().rules.stored() != before {
+	f.replicas[0].Snapshot()
+	if f.state().rules.stored() != before {
 		t.Errorf("a snapshot has changed the state's rules from %d to %d", before, f.state().rules.stored())
 	}
 }

@@ -72,7 +72,8 @@ func TestWhoLackedTheBytesIsFinedAndConfirmsNothing(t *testing.T) {
 				t.Errorf("%+v, agreeing %v: %v, want %v", a, b.Agreeing(), err, c.two)
 			}
 			terms := b.Terms
-			if terms.Cached = true; b.Answers(&terms, false) != (c.two == nil) {
+			terms.Cached = true
+			if b.Answers(&terms, false) != (c.two == nil) {
 				t.Errorf("the cache answers: %t", c.two != nil)
 			}
 			f.judgedAgain(log, id)

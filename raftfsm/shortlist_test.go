@@ -57,7 +57,8 @@ func TestTheLastWorkersOfALargePoolCount(t *testing.T) {
 	if out := f.state().CheckSubmit(requester, &terms); out.Code != build.Done {
 		t.Errorf("with just enough workers: %s", out.Detail)
 	}
-	if drain(all[needed]); f.state().CheckSubmit(requester, &terms).Code != build.CodeTooFew {
+	drain(all[needed])
+	if f.state().CheckSubmit(requester, &terms).Code != build.CodeTooFew {
 		t.Error("a build is taken with one worker too few")
 	}
 }

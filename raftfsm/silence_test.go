@@ -79,12 +79,14 @@ func eachStalledLane(t *testing.T, test func(t *testing.T, f *farm, id ID, lane 
 // The host of all workers stood still for 22 s, and the build failed for good.
 func TestSilentBuildersAreTriedAgain(t *testing.T) {
 	eachStalledLane(t, func(t *testing.T, f *farm, id ID, lane build.Lane, tolerant bool) {
-		if f.stalls(60_000); !tolerant {
+		f.stalls(60_000)
+		if !tolerant {
 			f.ended(id, build.Failed, true)
 			return
 		}
 		f.snapshotRestore(1)
-		if f.wakes(); lane == build.LaneSpot {
+		f.wakes()
+		if lane == build.LaneSpot {
 			f.auctioned(id, prices(8)...)
 		}
 		if a := f.build(id).Builder(); a == nil || a.Ordinal != 1 {
@@ -135,11 +137,13 @@ func TestEachBuilderHasThreeTries(t *testing.T) {
 		f, id := awarded(t, build.NewestRules, lane)
 		for range 3 {
 			f.stalls(60_000)
-			if f.wakes(); f.build(id).State == build.Bidding {
+			f.wakes()
+			if f.build(id).State == build.Bidding {
 				f.auctioned(id, prices(8)...)
 			}
 		}
-		if f.ended(id, build.Failed, true); len(f.build(id).Attempts) != 3*len(f.workers) {
+		f.ended(id, build.Failed, true)
+		if len(f.build(id).Attempts) != 3*len(f.workers) {
 			t.Errorf("%v: %d workers had %d tries", lane, len(f.workers), len(f.build(id).Attempts))
 		}
 	}
@@ -172,7 +176,8 @@ func TestSilentValidatorsAreTriedAgain(t *testing.T) {
 		for _, c := range before.Names {
 			had[c.Worker] = f.balance(c.Worker)
 		}
-		if f.stalls(60_000); !tolerant {
+		f.stalls(60_000)
+		if !tolerant {
 			f.ended(id, build.TooFew, true)
 			return
 		}
@@ -229,7 +234,8 @@ func TestSeatsWaitForWorkersThatAreAbsentAtTheDraw(t *testing.T) {
 		f.tick(3000)
 		f.must(f.command(f.workers[f.workerIndex(a.Worker)], build.TypeHeartbeat, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
 		f.tick(2000)
-		if f.firstRunEnds(id); !tolerant {
+		f.firstRunEnds(id)
+		if !tolerant {
 			f.ended(id, build.TooFew, true)
 			return
 		}
@@ -242,7 +248,8 @@ func TestSeatsWaitForWorkersThatAreAbsentAtTheDraw(t *testing.T) {
 func TestSeatsDoNotWaitForEver(t *testing.T) {
 	f, id := awarded(t, build.NewestRules, build.LaneHouse)
 	f.firstRunEnds(id)
-	if f.stalls(10_000 + 119_000); f.build(id).State == build.Settled { // two leases, and nearly two minutes
+	f.stalls(10_000 + 119_000)
+	if f.build(id).State == build.Settled { // two leases, and nearly two minutes
 		t.Error("the build did not wait for two minutes")
 	}
 	f.stalls(1000)
@@ -261,7 +268,8 @@ func TestLastUploaderMayBeSilent(t *testing.T) {
 	eachTolerance(t, func(t *testing.T, rules build.Rules, tolerant bool) {
 		f, id := awarded(t, rules, build.LaneHouse)
 		f.run(id, honest)
-		if f.stalls(60_000); tolerant {
+		f.stalls(60_000)
+		if tolerant {
 			f.agrees(id)
 			f, id = awarded(t, rules, build.LaneHouse)
 			f.run(id, honest)
@@ -298,15 +306,18 @@ func TestAdminChangesTheWorkerTimeout(t *testing.T) {
 		t.Errorf("the worker is told %d ms, and the farm has %d ms", l.LeaseMillis, f.state().LeaseMillis())
 	}
 	silent := func(id ID) bool { return f.build(id).Attempts[0].State == build.AttemptSilent }
-	if f.tick(5_000); !silent(before) {
+	f.tick(5_000)
+	if !silent(before) {
 		t.Error("the earlier build has the new timeout")
 	}
 	f.wakes()
 	f.agrees(before)
-	if f.tick(f.build(after).AwardedAt + 29_999 - f.state().Now()); silent(after) {
+	f.tick(f.build(after).AwardedAt + 29_999 - f.state().Now())
+	if silent(after) {
 		t.Error("the later build's worker is given up before 30 s")
 	}
-	if f.tick(1); !silent(after) {
+	f.tick(1)
+	if !silent(after) {
 		t.Error("the later build's worker is not given up after 30 s")
 	}
 	f.wakes()

@@ -93,7 +93,8 @@ func TestOutsidersWorkersStayOutOfThePrivatePool(t *testing.T) {
 	f.must(register(0, "vendor", "spare"))
 	f.refusedFor("is an outsider", f.command(key("new worker", 0), build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))
 	id := f.submit(0, f.terms(build.LaneHouse))
-	if f.duties(); len(f.build(id).Eligible) != 6 {
+	f.duties()
+	if len(f.build(id).Eligible) != 6 {
 		t.Errorf("%d workers may get a private build, want the farm's 6", len(f.build(id).Eligible))
 	}
 	f.must(join(3, "op-000", "spare")) // one of the farm's own stays so

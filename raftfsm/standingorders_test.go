@@ -119,8 +119,11 @@ func TestOrderNeverExceedsItsTotal(t *testing.T) {
 					out := f.send(f.submitFor(order, f.terms(build.LaneSpot)))[0]
 					if out.Code == build.Done {
 						live = append(live, out.Subject)
-					} else if refusals++; out.Code != build.CodeFunds || drop-f.balance(owner)+terms.Budget <= total {
-						t.Fatalf("step %d: refused although the total has room: %s", step, out.Detail)
+					} else {
+						refusals++
+						if out.Code != build.CodeFunds || drop-f.balance(owner)+terms.Budget <= total {
+							t.Fatalf("step %d: refused although the total has room: %s", step, out.Detail)
+						}
 					}
 				case n == 4:
 					f.snapshotRestore(1)

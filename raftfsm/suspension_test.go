@@ -97,7 +97,8 @@ func TestSuspendedUntilReinstated(t *testing.T) {
 	if f.suspend(forges) == 0 {
 		t.Error("the reinstated worker got no work")
 	}
-	if f.must(reinstate); !f.state().Suspended(forger) {
+	f.must(reinstate)
+	if !f.state().Suspended(forger) {
 		t.Error("a recorded command reinstates the worker again")
 	}
 	f.snapshotRestore(1)

@@ -37,7 +37,8 @@ func (t *Team) Code(c *wire.Coder) {
 	if t.Logs {
 		flags |= teamLogs
 	}
-	if c.U8(&flags); flags > teamUploads|teamLogs {
+	c.U8(&flags)
+	if flags > teamUploads|teamLogs {
 		c.Refuse("a team has the unknown flags %#x", flags)
 	} else if c.Decoding() {
 		t.Uploads, t.Logs = flags&teamUploads != 0, flags&teamLogs != 0

@@ -70,7 +70,8 @@ func TestBatchVerifiesUnknownBeacons(t *testing.T) {
 		check(t, err)
 		for i := range sigs {
 			forged := append([]beacon.Signature(nil), sigs...)
-			if forged[i] = sigs[(i+1)%len(sigs)]; batch(group.Key, msgs, forged) == nil {
+			forged[i] = sigs[(i+1)%len(sigs)]
+			if batch(group.Key, msgs, forged) == nil {
 				t.Errorf("%d signatures are known, and a batch passes with a forgery at %d", known+1, i)
 			}
 		}

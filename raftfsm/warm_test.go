@@ -84,10 +84,12 @@ func TestWarmResultAnswersNoColdSubmission(t *testing.T) {
 	f := houseFarm(t, 0, 4)
 	b := f.warmBuild(build.LaneHouse, honest)
 	terms := b.Terms
-	if terms.Cached = true; !b.Assurance().Warm || f.submit(0, terms) != b.ID {
+	terms.Cached = true
+	if !b.Assurance().Warm || f.submit(0, terms) != b.ID {
 		t.Error("a warm result is not marked, or does not answer a warm submission")
 	}
-	if terms.Warm = nil; f.submit(0, terms) == b.ID {
+	terms.Warm = nil
+	if f.submit(0, terms) == b.ID {
 		t.Error("a warm result answers a cold submission")
 	}
 }

@@ -65,7 +65,8 @@ func (s *State) collectConcerned() {
 
 // concernMarket adds the workers whose duties a changed record of a market may affect.
 func (s *State) concernMarket(k recordKey) {
-	switch c := s.concerned; k.part {
+	c := s.concerned
+	switch k.part {
 	case build.PartAsk, build.PartNext:
 		c.add(k.name)
 	case build.PartClearing:

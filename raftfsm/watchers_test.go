@@ -121,7 +121,8 @@ func TestAdmissionsAndPricesWakeNoBystander(t *testing.T) {
 	}
 	sell := func() {
 		before := quotes()
-		if f.auctioned(f.submit(0, f.terms(build.LaneSpot)), credit, credit, credit); quotes() == before {
+		f.auctioned(f.submit(0, f.terms(build.LaneSpot)), credit, credit, credit)
+		if quotes() == before {
 			t.Fatal("the auction has left no price")
 		}
 	}

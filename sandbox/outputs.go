@@ -83,7 +83,8 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	if s.outputBase() != "" {
 		fd, err := openEnterable(base, s.WorkDir)
 		if err != nil {
-			if res.Missing = slices.Clone(s.Outputs); !s.Optional || !errors.Is(err, unix.ENOENT) {
+			res.Missing = slices.Clone(s.Outputs)
+			if !s.Optional || !errors.Is(err, unix.ENOENT) {
 				res.Detail = fmt.Sprintf("working directory %q is gone", s.WorkDir)
 			}
 			return nil

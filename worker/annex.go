@@ -36,8 +36,11 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 	actions := []*action.Action{p.Action}
 	if p.shift == nil {
 		results = []*build.Manifest{p.Manifest}
-	} else if actions = p.shift.actions; results == nil {
-		results = annex.Failed(len(actions))
+	} else {
+		actions = p.shift.actions
+		if results == nil {
+			results = annex.Failed(len(actions))
+		}
 	}
 	var err error
 	if l.sealTo != nil && !l.again { // the farm never asks for a recheck's annex, so it needs no encryption

@@ -155,7 +155,8 @@ func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis 
 	if err != nil {
 		return 0, 0, err
 	}
-	if price, err = b.price.Price(priced); !c.rules.Has(build.RuleNegativePrices) {
+	price, err = b.price.Price(priced)
+	if !c.rules.Has(build.RuleNegativePrices) {
 		price = max(0, price)
 	}
 	return price, millis + int64(c.inputBytes/fetchBytesPerMilli), err

@@ -291,7 +291,8 @@ func TestNegativePriceNeedsItsRule(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.Price = new(Amount(-escrow.One)) })
 	for rules, want := range map[build.Rules]escrow.Credits{build.NewestRules: -escrow.One, build.RuleNegativePrices.Since() - 1: 0} {
 		a := auction(fmt.Sprint(rules))
-		if a.Rules = uint32(rules); b.bidOn(a).Price != want {
+		a.Rules = uint32(rules)
+		if b.bidOn(a).Price != want {
 			t.Errorf("under rules %d it bids %v, want %v", rules, b.bidOn(a).Price, want)
 		}
 	}

@@ -161,7 +161,8 @@ func TestPoolRefusesTheNewClass(t *testing.T) {
 	if u := b.farm.of(build.TypeUpdate)[0].(*build.Update); len(u.Platforms) != 0 || !u.Draining {
 		t.Errorf("it says %+v", u)
 	}
-	if b.build("refused"); len(b.commits()) != 0 || len(b.farm.of(build.TypeAbandon)) != 1 {
+	b.build("refused")
+	if len(b.commits()) != 0 || len(b.farm.of(build.TypeAbandon)) != 1 {
 		t.Error("a result of the new tools is not given up")
 	}
 	b.tools.Store(&oldTools)

@@ -68,7 +68,8 @@ func (d *answerer) run(ctx context.Context) error {
 		for _, stop := range served {
 			stop()
 		}
-		if served = now; !retry.Pause(ctx, directMembersEvery) {
+		served = now
+		if !retry.Pause(ctx, directMembersEvery) {
 			return ctx.Err()
 		}
 	}

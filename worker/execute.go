@@ -133,7 +133,8 @@ type sandboxExecutor struct {
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
 func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error) {
 	own := *s
-	if s = &own; j.from != nil {
+	s = &own
+	if j.from != nil {
 		s.blobs = j.from
 	}
 	if j.idle != nil {
@@ -197,7 +198,8 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	lost := s.neighbours.total()
 	begun := time.Now()
 	res, err := engine.Perform(ctx, s.runner, a, spec, spool)
-	if cool(err == nil); err != nil {
+	cool(err == nil)
+	if err != nil {
 		return nil, err
 	}
 	p.Manifest, p.Finished, p.Lost = res.Manifest, begun.Add(res.Took), min(res.Took, s.neighbours.total()-lost)

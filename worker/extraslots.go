@@ -93,7 +93,8 @@ func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, sta
 			start()
 			return e.p, nil
 		case <-granted:
-			if granted = nil; place.ready() {
+			granted = nil
+			if place.ready() {
 				kept = true
 				leave()
 				start()

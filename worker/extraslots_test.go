@@ -155,7 +155,8 @@ func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
 				begun := time.Now()
 				for i, s := range append([]seat{{host, host, nil}}, c.seats...) {
 					l := b.parsed(b.assignment(fmt.Sprint(i), false))
-					if l.build = l.id; s.change != nil {
+					l.build = l.id
+					if s.change != nil {
 						s.change(&l)
 					}
 					takes.Store(l.id, s.takes)

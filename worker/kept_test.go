@@ -81,7 +81,8 @@ func TestAShiftOfShortActionsLeavesOneFile(t *testing.T) {
 				t.Errorf("the result has the mode %v, takes %d bytes and counts as %d; %d work directories are left", info.Mode(), taken, counted, b.workDirs())
 			}
 			kept, err := b.w.kept.readParcel(l.id)
-			if b.put(err); len(kept.manifest.Outputs) != 1+len(b.rows) || (kept.dir == "") != (c.files == 1) {
+			b.put(err)
+			if len(kept.manifest.Outputs) != 1+len(b.rows) || (kept.dir == "") != (c.files == 1) {
 				t.Fatalf("%d outputs, in the directory %q", len(kept.manifest.Outputs), kept.dir)
 			}
 			b.deliverKept(l, kept.manifest)

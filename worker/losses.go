@@ -69,14 +69,16 @@ func (w *worker) hearStanding(s *gavelv1.Standing, draining bool) {
 	}
 	needed := escrow.Credits(s.StakeNeeded)
 	if short := needed > 0 && stake < needed && !draining; short != now.understaked {
-		if now.understaked = short; short {
+		now.understaked = short
+		if short {
 			w.log.Warn("its stake is too small, so it gets no builds with default terms", "stake", stake, "needed", needed,
 				"add_with", w.command("worker", "stake", w.config.Name, "CREDITS"))
 		} else if !draining {
 			w.log.Info("its stake is large enough for builds", "stake", stake)
 		}
 	}
-	if now.refill = min(r.Lacks, escrow.Credits(s.Earnings)); draining || !*w.config.RefillStake {
+	now.refill = min(r.Lacks, escrow.Credits(s.Earnings))
+	if draining || !*w.config.RefillStake {
 		now.refill = 0
 	}
 	w.mu.Lock()
@@ -93,7 +95,8 @@ func (w *worker) logLosses(r *lossRecord, s *gavelv1.Standing, first bool) {
 		}
 		amount := escrow.Credits(l.Amount)
 		fields := []any{"credits", amount, "kind", l.Kind, "why", l.Reason}
-		if id := hex.EncodeToString(l.Build); l.Differs {
+		id := hex.EncodeToString(l.Build)
+		if l.Differs {
 			fields = append(fields, "build", id, "see", w.command("diff", fmt.Sprintf("%.12s", id)))
 		} else if id != "" {
 			fields = append(fields, "build", id, "see", w.command("status", fmt.Sprintf("%.12s", id)))
@@ -126,10 +129,12 @@ func (w *worker) logLosses(r *lossRecord, s *gavelv1.Standing, first bool) {
 
 func (w *worker) logSuspension(r *lossRecord, raw []byte) {
 	var by build.ID
-	if copy(by[:], raw); by == r.SuspendedBy {
+	copy(by[:], raw)
+	if by == r.SuspendedBy {
 		return
 	}
-	if r.SuspendedBy = by; by == (build.ID{}) {
+	r.SuspendedBy = by
+	if by == (build.ID{}) {
 		w.log.Info("no longer suspended")
 		return
 	}

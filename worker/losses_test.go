@@ -57,7 +57,8 @@ func TestRefill(t *testing.T) {
 			}
 			b.w.hearStanding(m, false)
 			b.restart()
-			if b.w.hearStanding(m, false); b.w.stakeState.refill != s.refill {
+			b.w.hearStanding(m, false)
+			if b.w.stakeState.refill != s.refill {
 				t.Errorf("%s, step %d: it refills %d, want %d", name, i+1, b.w.stakeState.refill, s.refill)
 			}
 		}
@@ -84,7 +85,8 @@ func TestRefillIsSentUnlessItIsOff(t *testing.T) {
 
 	off := newBench(t, func(c *Config) { c.RefillStake = new(false) })
 	off.w.hearStanding(full, false)
-	if off.w.hearStanding(fined, false); len(off.w.askedRefill(nil)) > 0 {
+	off.w.hearStanding(fined, false)
+	if len(off.w.askedRefill(nil)) > 0 {
 		t.Error("it refills although refill_stake is false")
 	}
 }

@@ -63,7 +63,8 @@ func TestRowsTakeOnlyFreeMemory(t *testing.T) {
 	}
 	for _, c := range []struct{ most, others, want int }{{7, 0, 4}, {7, 1, 3}, {2, 1, 2}, {7, 4, 0}, {0, 0, 0}} {
 		n, release := m.takeFree(each, c.most, c.others)
-		if release(); n != c.want {
+		release()
+		if n != c.want {
 			t.Errorf("of %d rows %d have memory beside %d other builds, want %d", c.most, n, c.others, c.want)
 		}
 	}

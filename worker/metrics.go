@@ -76,7 +76,8 @@ func (m metrics) watch(w *worker, inputs func() int64) {
 func (m metrics) ended(r *attemptRecord) {
 	outcome := r.Opening.Summary.Status.String()
 	if r.Opening.Summary.Status == build.StatusExited {
-		if outcome = endDone; r.Opening.Summary.ExitCode != 0 {
+		outcome = endDone
+		if r.Opening.Summary.ExitCode != 0 {
 			outcome = endFailed
 		}
 	}

@@ -53,7 +53,8 @@ func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build
 		if results, err = p.parcel(j).split(len(p.shift.actions)); err != nil {
 			return "", fmt.Errorf("reading the shift's row results: %w", err)
 		}
-		if o.Rows = action.RowDigests(p.shift.actions, results); j.rows.mayLeaveOut {
+		o.Rows = action.RowDigests(p.shift.actions, results)
+		if j.rows.mayLeaveOut {
 			leftOut = build.LeavingOut(results)
 		}
 	}
@@ -73,7 +74,8 @@ func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.End
 		k.log.Warn("a recheck runs all rows of its shift", "lease", short(assignment), "why", err)
 	}
 	for i, m := range results {
-		if out = append(out, engine.EndedRow{Result: m}); p.annex != nil && i < len(p.annex.Runs) {
+		out = append(out, engine.EndedRow{Result: m})
+		if p.annex != nil && i < len(p.annex.Runs) {
 			out[i].Run = p.annex.Runs[i]
 		}
 	}

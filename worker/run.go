@@ -185,7 +185,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
 	closeToolbox, err := w.openToolbox(ctx, runner)
-	if *closers = append(*closers, closeToolbox); err != nil {
+	*closers = append(*closers, closeToolbox)
+	if err != nil {
 		return nil, err
 	}
 	if w.caches, err = w.openWarm(); err != nil {

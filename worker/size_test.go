@@ -130,7 +130,8 @@ func TestWaitingEndsBeforeTheFarmsBound(t *testing.T) {
 		heldUp: func() time.Duration { return 0 }, ran: map[string]time.Duration{}}
 	var limit time.Duration
 	b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
-		if limit = s.Limits.Timeout() + s.Lost(); s.Started == nil {
+		limit = s.Limits.Timeout() + s.Lost()
+		if s.Started == nil {
 			t.Error("nobody watches the command")
 		}
 		return sandbox.Result{Status: sandbox.Exited, RunNanos: int64(time.Second), CPUNanos: int64(6 * time.Second)}, nil

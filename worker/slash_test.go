@@ -49,7 +49,8 @@ func TestAWorkerDrainsOnceForEachSlash(t *testing.T) {
 
 	off := newBench(t, func(c *Config) { c.DrainAfterSlash = new(false) })
 	off.w.hearSlashes(standingAt(1, false))
-	if off.w.hearSlashes(standingAt(10, false, slash)); off.w.slash.now().Stopped {
+	off.w.hearSlashes(standingAt(10, false, slash))
+	if off.w.slash.now().Stopped {
 		t.Error("it stops although drain_after_slash is false")
 	}
 }

@@ -69,7 +69,8 @@ func (b *toolbox) look() tools {
 func (b *toolbox) watch(ctx context.Context) {
 	gap := toolsSettle
 	for quiet := time.Now(); b.wait(ctx); quiet = time.Now() {
-		if gap = min(2*gap, toolsSettleMost); time.Since(quiet) >= toolsQuiet {
+		gap = min(2*gap, toolsSettleMost)
+		if time.Since(quiet) >= toolsQuiet {
 			gap = toolsSettle
 		}
 		if retry.Pause(ctx, gap) {

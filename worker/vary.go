@@ -291,7 +291,8 @@ func (s *search) find(f *build.Findings) error {
 	}
 	// If the fixed environment gives another result now, the difference comes from
 	// something that changes by itself, such as a clock that was not varied.
-	if f.Finding = build.FindTogether; again != s.fixed {
+	f.Finding = build.FindTogether
+	if again != s.fixed {
 		f.Finding = build.FindUnstable
 	}
 	return nil

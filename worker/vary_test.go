@@ -139,7 +139,8 @@ func TestADateIsFoundWithoutStoppingTheClock(t *testing.T) {
 	} {
 		builds := 0
 		s := search{environments: fourCPUs(now), tried: build.VaryClock, able: build.VaryAll, build: func(v sandbox.Variation) (build.ID, error) {
-			if builds++; v.Clock != nil && v.Clock.StepSeconds > 0 {
+			builds++
+			if v.Clock != nil && v.Clock.StepSeconds > 0 {
 				return build.ID{}, errLimit
 			}
 			return wire.NewHasher("result").Text(fmt.Sprint(c.result(v.Clock, builds))).Sum(), nil

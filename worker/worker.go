@@ -340,7 +340,8 @@ func (w *worker) readRoots(ctx context.Context) error {
 	if w.images != nil {
 		roots = append(roots, build.PlatformImages)
 	}
-	if slices.Sort(roots); w.disk.Failure() != nil {
+	slices.Sort(roots)
+	if w.disk.Failure() != nil {
 		roots = nil
 	}
 	if len(roots) > build.MaxPlatforms {

@@ -163,7 +163,8 @@ func (a *Action) Encode() (action, command []byte, err error) {
 		CommandDigest: a.Command.Proto(), InputRootDigest: a.InputRoot.Proto(), Platform: a.platform(),
 		Timeout: durationpb.New(time.Duration(a.TimeoutMillis) * time.Millisecond),
 	}
-	if m.Salt = []byte(a.Silo); a.Salt != nil {
+	m.Salt = []byte(a.Silo)
+	if a.Salt != nil {
 		m.Salt = append([]byte(withheldSalt), a.Salt[:]...)
 	}
 	if action, err = marshal.Marshal(m); err != nil {

@@ -60,7 +60,8 @@ func TestTheVectorOfAShift(t *testing.T) {
 	const file = "../../testdata/shift.json"
 	v := shiftVector(t)
 	got, err := json.MarshalIndent(v, "", "  ")
-	if got = append(got, '\n'); err == nil && *updateVector {
+	got = append(got, '\n')
+	if err == nil && *updateVector {
 		err = os.WriteFile(file, got, 0o644)
 	}
 	if err != nil {

@@ -56,7 +56,8 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 		return nil, refusal.NoFarm(kept.Advise(refusal.Plain(err)))
 	}
 	f := &Farm{Client: c, Dir: kept, File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID, signer: key}
-	if f.logKey = key.File + access.LogKeySuffix; strings.Contains(key.File, "://") {
+	f.logKey = key.File + access.LogKeySuffix
+	if strings.Contains(key.File, "://") {
 		f.logKey = f.Dir.Node("log-" + hex.EncodeToString(key.ID[:8]))
 		if err := os.MkdirAll(string(f.Dir), 0o700); err != nil {
 			return nil, errors.Join(err, c.Close())

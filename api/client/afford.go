@@ -25,7 +25,8 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	t := fitted.within(balance)
 	if other := sizing.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
 		fitted.pool, _ = choosePool(d.info.Pools, other)
-		if fitted.rules = sizing.Rules(fitted.pool); f.estimate(ctx, &fitted) != nil {
+		fitted.rules = sizing.Rules(fitted.pool)
+		if f.estimate(ctx, &fitted) != nil {
 			return false
 		}
 		t = fitted.within(balance)

@@ -54,7 +54,8 @@ func NewBill(b *gavelv1.Build) *Bill {
 			}
 		}
 		earned, err := escrow.Credits(l.Rate).MulDivFloor(bill.CPUMillis*(bill.FixedMillis+l.PaidMillis), 1_000_000)
-		if l.Earned = int64(earned); err == nil && (l.Paid != 0 || a.WorkedMillis > 0) {
+		l.Earned = int64(earned)
+		if err == nil && (l.Paid != 0 || a.WorkedMillis > 0) {
 			bill.Lines = append(bill.Lines, l)
 		}
 	}

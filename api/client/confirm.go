@@ -207,7 +207,8 @@ func (f *Farm) verdictOf(ctx context.Context, b *gavelv1.Build) (*gavelv1.Build,
 		if err != nil {
 			return nil, refusal.Plain(err)
 		}
-		if b = now; ended() {
+		b = now
+		if ended() {
 			return b, nil
 		}
 	}

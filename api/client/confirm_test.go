@@ -88,7 +88,8 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 	if marked("withdrawn") {
 		b.WithdrawnBy = []byte{9}
 	}
-	if first := b.Attempts[0]; marked("swept") {
+	first := b.Attempts[0]
+	if marked("swept") {
 		delete(h, cas.OfSum([32]byte(first.Manifest), int64(first.ManifestBytes)))
 	}
 	if marked("gone") {
@@ -248,7 +249,8 @@ func TestAWithdrawnUploadIsFollowed(t *testing.T) {
 func TestAContradictedShiftIsKeptBack(t *testing.T) {
 	for number, want := range map[int]bool{-1: false, 0: true} {
 		b := heap{}.build(t, 1, told{build.EnvironmentDependent, "xaa/xaa", 'x', 0, ""})
-		if b.actions = []numberedAction{{number: number}}; b.keptBack(number) != want {
+		b.actions = []numberedAction{{number: number}}
+		if b.keptBack(number) != want {
 			t.Errorf("its action has the number %d, and it is kept back: %v", number, !want)
 		}
 	}

@@ -47,14 +47,16 @@ func (c *confirmation) follow(ask survey, given []*givenBuild, hits []lineage.St
 		for i, m := range b.results {
 			a := b.actions[i]
 			s := lineage.Step{Build: build.ID(b.Id), Row: a.number}
-			switch judged[s] = c.varies(a.Digest); {
+			judged[s] = c.varies(a.Digest)
+			switch {
 			case !succeeded(m), b.refuted(a.number):
 				continue
 			case b.State == build.Pricing.String():
 				unfollowed = fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6])
 				continue
 			}
-			if steps = append(steps, s); b.assurance.Warm {
+			steps = append(steps, s)
+			if b.assurance.Warm {
 				warm = append(warm, filesOf(m)...)
 			}
 		}

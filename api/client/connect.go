@@ -133,7 +133,8 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 	if err != nil {
 		return nil, err
 	}
-	if f.atWorker = at.WorkerKey != ""; at.Dir != "" || at.Named {
+	f.atWorker = at.WorkerKey != ""
+	if at.Dir != "" || at.Named {
 		f.again = " --farm " + shellquote.Join(at.String())
 	}
 	if key != "" {

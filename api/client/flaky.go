@@ -102,7 +102,8 @@ func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []fla
 		} else {
 			*l, added = append(*l, x), append(added, flakyRow{x, a.number})
 		}
-		if x.Convicted = x.Convicted && how == overview.ForgerCaught; !counted[x] {
+		x.Convicted = x.Convicted && how == overview.ForgerCaught
+		if !counted[x] {
 			x.Builds, counted[x] = x.Builds+1, true
 		}
 	}

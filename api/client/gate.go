@@ -51,7 +51,8 @@ func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, er
 	var unsampled []lineage.Sum
 	builds := map[build.ID]bool{}
 	for _, a := range answers {
-		if builds[a.step.Build] = true; a.unknown != nil {
+		builds[a.step.Build] = true
+		if a.unknown != nil {
 			out.Unfollowed = cmp.Or(out.Unfollowed, refusal.Plain(a.unknown).Error())
 			continue
 		}

@@ -76,7 +76,8 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		a.step = lineage.Step{Build: build.ID(b.Id), Row: lineage.Alone}
 	}
 	result := b.resultOf(a.step.Row)
-	if a.view = b.Build; len(a.Manifest) > 0 {
+	a.view = b.Build
+	if len(a.Manifest) > 0 {
 		a.differs = !bytes.Equal(a.Manifest, new(cas.Of(result.Bytes()).Sum())[:])
 	}
 	if result != nil && b.weak() {
@@ -193,7 +194,8 @@ func (v *verdicts) submit(ctx context.Context, a action.Action, pool, kind strin
 		return id, err
 	}
 	domains := in.Domains
-	if terms.Kind = kind; kind != "" {
+	terms.Kind = kind
+	if kind != "" {
 		domains = in.KindDomains[kind]
 	}
 	terms.Validators = min(terms.Validators, max(2, domains)-1)

@@ -22,7 +22,8 @@ func (r *Report) noteGuessable(ctx context.Context, store cas.Store, m *build.Ma
 		}
 		ends = attest.FindEnds(digest, raw)
 	}
-	if runs := attest.Guessable(m, ends); ends == "" {
+	runs := attest.Guessable(m, ends)
+	if ends == "" {
 		r.Guessable = len(runs) > 0
 	} else {
 		r.GuessableRows = runs

@@ -35,7 +35,8 @@ func TestImagesSurroundingsComeBehindTheRequesters(t *testing.T) {
 	}
 	o.Action.Argv, o.Action.Env = []string{"./build.sh"}, []attest.EnvVar{{Name: "HOME", Value: "/root"}}
 	said.Reset()
-	if o.take(s, say); o.Action.Argv[0] != "./build.sh" || said.Len() != 0 {
+	o.take(s, say)
+	if o.Action.Argv[0] != "./build.sh" || said.Len() != 0 {
 		t.Errorf("%v, and says %q", o.Action.Argv, said.String())
 	}
 }

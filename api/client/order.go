@@ -236,8 +236,11 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	receipt, err := f.submit(ctx, d.terms, d.pool, send)
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.afford(ctx, d) {
 		receipt, err = f.submit(ctx, d.terms, d.pool, send)
-	} else if fees := terms.Budget - terms.Reserve; ok && refused.Code == build.CodeFunds && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
-		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
+	} else {
+		fees := terms.Budget - terms.Reserve
+		if ok && refused.Code == build.CodeFunds && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
+			err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
+		}
 	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
@@ -386,7 +389,8 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		return nil, err
 	}
 	t.Reserve, t.Value = price, auction.Constant(price)
-	if t.Budget = rules.LeastBudget(sizing.Params(info), t); o.Budget != nil {
+	t.Budget = rules.LeastBudget(sizing.Params(info), t)
+	if o.Budget != nil {
 		t.Budget = *o.Budget
 	}
 	coverRisk(t, info, caps)

@@ -56,7 +56,8 @@ func TestCommitsUnderOlderRules(t *testing.T) {
 		if c.says == "" && err != nil || c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)) {
 			t.Errorf("%+v: %v", c, err)
 		}
-		if packages := 0; err == nil {
+		packages := 0
+		if err == nil {
 			if got != nil {
 				packages = len(got.set.Packages)
 			}

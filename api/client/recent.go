@@ -57,7 +57,8 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r.Overview, r.Command, r.Outputs = facts.Whole(), []string{}, []string{}; facts.Action != nil {
+		r.Overview, r.Command, r.Outputs = facts.Whole(), []string{}, []string{}
+		if facts.Action != nil {
 			r.Command, r.Outputs = facts.Action.Argv, facts.Action.Outputs
 		}
 		out = append(out, r)

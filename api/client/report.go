@@ -231,13 +231,15 @@ func NewReport(b *gavelv1.Build) *Report {
 	if err := assured.Contradicted(b); err != nil {
 		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". The farm does not hand out this result")
 	}
-	if r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b); r.Stopped() {
+	r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b)
+	if r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
 	if b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled {
 		r.Reason = sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
 	}
-	if r.noteWarm(b); !b.House {
+	r.noteWarm(b)
+	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}
 	return r
@@ -308,7 +310,8 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 			return nil, f.explainHiddenBlob(b, err)
 		}
 	}
-	if r.Tell(b); r.Failed() {
+	r.Tell(b)
+	if r.Failed() {
 		r.explainLog(ctx, f, b)
 		r.Reason = sentences(r.Reason, emptySubmodules(ctx, store, b))
 	}
@@ -336,7 +339,8 @@ func notWritable(err error) bool {
 // Tell adds explanations to r.Reason: how the command failed, advice if nobody bid, and which settings of the
 // environment changed the result. It also compares the outputs with the digests that were given with --expect.
 func (r *Report) Tell(b *gavelv1.Build) {
-	if r.expect(b.Expected); r.Stopped() {
+	r.expect(b.Expected)
+	if r.Stopped() {
 		return
 	}
 	r.explainEnd(b)

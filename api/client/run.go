@@ -53,7 +53,8 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			return nil, err
 		}
 		r.Reused, r.Poisoned = placed.Reused, append(r.Poisoned, poisoned...)
-		if id, _ := hex.DecodeString(r.Build); r.Contradicted && !t.order.Cached {
+		id, _ := hex.DecodeString(r.Build)
+		if r.Contradicted && !t.order.Cached {
 			_ = f.Record(ctx, id, false) // record the result as unused; otherwise gavel confirm assumes it was used
 		}
 		if t.order.ranCold(r) {
@@ -134,7 +135,8 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 	for replaces := []*Report(nil); ; t.live = true {
 		var last *gavelv1.Build
 		r, err := f.Wait(ctx, id, func(b *gavelv1.Build) {
-			if last, t.live = b, t.live || b.Verdict == ""; seen != nil {
+			last, t.live = b, t.live || b.Verdict == ""
+			if seen != nil {
 				seen(b)
 			}
 		})
@@ -157,7 +159,8 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		if err != nil {
 			return nil, notAgain, err
 		}
-		if cost := overview.Cost(last); why == againStopped {
+		cost := overview.Cost(last)
+		if why == againStopped {
 			f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost, id)
 		} else if cost > 0 {
 			f.Tell("build %s cost %s credits", ShortID(r.Build), cost)

@@ -118,7 +118,8 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	d.earlier = slices.DeleteFunc(slices.Clone(list.Builds), func(b *gavelv1.Build) bool { return b.Pool != d.pool.Name })
 	for _, builds := range [][]*gavelv1.Build{d.earlier, list.Builds} {
 		if e, known := sizing.Expect(builds, sizing.Of(a, nil).CPUMillis); known {
-			if d.estimate = e; !e.Guess {
+			d.estimate = e
+			if !e.Guess {
 				d.basis = basisEarlier
 			}
 			break

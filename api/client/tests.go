@@ -81,7 +81,8 @@ func readTests(ctx context.Context, from cas.Store, files []build.Output) *Tests
 		if errors.Is(r.err, junit.ErrOther) {
 			continue
 		}
-		if found = true; r.err != nil || err != nil {
+		found = true
+		if r.err != nil || err != nil {
 			t.Unread = append(t.Unread, diff.QuoteWhole(r.Path)+": "+diff.Quote(cmp.Or(r.err, err).Error()))
 		} else {
 			t.Add(r.Counts)
@@ -144,7 +145,8 @@ func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	case !o.Action.Test && !private:
 		return refusal.Malformed("pool %s is not private, so it allows --verify=never only for a test (a command without --output). To verify only a sample of your builds, give a share such as --verify 5%%", t.Pool)
 	}
-	if t.SamplePPM, t.Once = 0, !o.Action.Test; private { // a pool with prices keeps t.Validators, which sizes the stake and a challenge's panel
+	t.SamplePPM, t.Once = 0, !o.Action.Test
+	if private { // a pool with prices keeps t.Validators, which sizes the stake and a challenge's panel
 		t.Validators = 1
 	}
 	return nil

@@ -31,7 +31,8 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 		if err != nil {
 			return nil, cutOff(following, err)
 		}
-		if last = b; seen != nil {
+		last = b
+		if seen != nil {
 			seen(b)
 		}
 		if b.State == build.Pricing.String() {

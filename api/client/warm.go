@@ -84,7 +84,8 @@ func slowestWarm(earlier []*gavelv1.Build) (millis int64) {
 	warm := false
 	for _, b := range earlier {
 		for _, a := range b.Attempts {
-			if warm = warm || a.Warm; a.Agreed && b.Status == build.StatusExited.String() {
+			warm = warm || a.Warm
+			if a.Agreed && b.Status == build.StatusExited.String() {
 				millis = max(millis, a.WorkedMillis)
 			}
 		}

@@ -36,7 +36,8 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 		return v
 	}
 	zero := new(big.Int).Mul(big.NewInt(int64(most)), big.NewInt(60_000))
-	if zero.Add(zero, big.NewInt(int64(perMinute)-1)).Div(zero, big.NewInt(int64(perMinute))); zero.Cmp(big.NewInt(lastMillis)) < 0 {
+	zero.Add(zero, big.NewInt(int64(perMinute)-1)).Div(zero, big.NewInt(int64(perMinute)))
+	if zero.Cmp(big.NewInt(lastMillis)) < 0 {
 		lastMillis = zero.Int64()
 	}
 	const n = auction.MaxSteps - 1

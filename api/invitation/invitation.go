@@ -88,7 +88,8 @@ func (b body) Code(c *wire.Coder) {
 	c.Strings(&b.v.Addresses, maxAddresses, maxAddressBytes)
 	c.Bytes32(&b.v.seed)
 	if c.More(b.v.Recovery != build.ID{}) {
-		if c.Bytes32(&b.v.Recovery); b.v.Recovery == (build.ID{}) {
+		c.Bytes32(&b.v.Recovery)
+		if b.v.Recovery == (build.ID{}) {
 			c.Refuse("an empty recovery must be omitted")
 		}
 	}

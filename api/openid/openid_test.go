@@ -31,7 +31,8 @@ func TestCheckRule(t *testing.T) {
 		"a long life":               func(r *build.CIRule) { r.LifeMillis = build.MaxJobMillis + 1 },
 	} {
 		r := rule(build.GitLab)
-		if change(r); CheckRule(r) == nil {
+		change(r)
+		if CheckRule(r) == nil {
 			t.Errorf("a rule with %s is accepted", what)
 		}
 	}

@@ -13,7 +13,8 @@ func Pages(logURL string) string {
 		return ""
 	}
 	if u.Scheme == "http" && !Loopback(net.JoinHostPort(u.Hostname(), "0")) {
-		if u.Scheme = "https"; u.Port() == "" {
+		u.Scheme = "https"
+		if u.Port() == "" {
 			u.Host += ":80"
 		}
 	}

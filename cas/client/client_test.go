@@ -140,7 +140,8 @@ func (f *fake) Read(q *bspb.ReadRequest, s bspb.ByteStream_ReadServer) error {
 		_ = s.Send(&bspb.ReadResponse{})
 		return errDown
 	}
-	if b = b[q.ReadOffset:]; zstd {
+	b = b[q.ReadOffset:]
+	if zstd {
 		b, _ = io.ReadAll(transit.Pack(bytes.NewReader(b))) // the source cannot fail
 	}
 	broken := f.cut > 0 && len(b) > f.cut

@@ -19,7 +19,8 @@ func (s *Store) Collect(ctx context.Context, unwanted func(hash string, info fs.
 		if !unwanted(d.Hash, blobInfo{d, used}) {
 			return nil
 		}
-		if blobs, bytes = blobs+1, bytes+d.Size; dry {
+		blobs, bytes = blobs+1, bytes+d.Size
+		if dry {
 			return nil
 		}
 		return s.remove(d)

@@ -60,14 +60,16 @@ func TestAStoreWithAnEngineIsAMapOfUses(t *testing.T) {
 				size, found, _ := s.SizeOf(d.Hash)
 				ok = s.Has(d) == there && found == there && (size == d.Size) == there && missing[0] == wrong && (len(missing) == 1) == there
 			case 5, 6:
-				if ok, err = s.UsedAt(d, day(n)); there {
+				ok, err = s.UsedAt(d, day(n))
+				if there {
 					want[d] = max(last, n)
 				}
 				ok = ok == there
 			case 7:
 				var gone []cas.Digest
 				gone, err = s.Evict(ctx, []cas.Digest{d, d}, before)
-				if ok = len(gone) == 0; there && last < n {
+				ok = len(gone) == 0
+				if there && last < n {
 					ok = slices.Equal(gone, []cas.Digest{d})
 					delete(want, d)
 				}

@@ -22,7 +22,8 @@ func (o Options) useEvery() time.Duration {
 
 // SetRecordUse changes Options.RecordUse, but not that of Options.Packs.
 func (s *Store) SetRecordUse(every time.Duration) {
-	if s.useEvery.Store(int64(every)); s.rows != nil {
+	s.useEvery.Store(int64(every))
+	if s.rows != nil {
 		s.rows.SetRecordUse(every)
 	}
 }

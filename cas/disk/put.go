@@ -120,7 +120,8 @@ func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error,
 		noted := make(chan error, 1)
 		go func() { noted <- note() }()
 		defer func() {
-			if nerr := <-noted; err == nil {
+			nerr := <-noted
+			if err == nil {
 				err = nerr
 			}
 		}()
@@ -130,7 +131,8 @@ func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error,
 		// cut. A cache takes that risk, because Open verifies.
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
+	cerr := f.Close()
+	if err == nil {
 		err = cerr
 	}
 	if times, routine := lastuse.From(ctx); err == nil && routine {

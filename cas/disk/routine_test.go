@@ -35,7 +35,8 @@ func TestRoutineWorkIsNoUse(t *testing.T) {
 	}
 	listed := 0
 	err = s.Each(t.Context(), func(d cas.Digest, used time.Time) error {
-		if listed++; !used.Equal(source) {
+		listed++
+		if !used.Equal(source) {
 			t.Errorf("the blob of %d bytes was last used at %v, want %v", d.Size, used, source)
 		}
 		return nil

@@ -168,7 +168,8 @@ func (w *Writer) content(mode uint16, seconds, size int64, from io.Reader) uint6
 		w.copy(from, size-tail)
 		w.align(blockBytes)
 	}
-	if w.align(slotBytes); w.at%blockBytes+inodeBytes+tail > blockBytes {
+	w.align(slotBytes)
+	if w.at%blockBytes+inodeBytes+tail > blockBytes {
 		w.align(blockBytes)
 	}
 	number := uint64(w.at / slotBytes)
@@ -200,7 +201,8 @@ func (w *Writer) Close(seconds int64) error {
 		return w.err
 	}
 	w.Leave(seconds)
-	if w.fail(w.out.Flush()); w.err != nil {
+	w.fail(w.out.Flush())
+	if w.err != nil {
 		return w.err
 	}
 	super := w.head[superAt:]

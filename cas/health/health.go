@@ -94,7 +94,8 @@ func (w *Watch) Failed(err error) error {
 // The next probe writes, and decides whether the store works.
 func (w *Watch) Refused(err error) error {
 	named := w.Named(err)
-	if w.refused.Store(true); named.Full {
+	w.refused.Store(true)
+	if named.Full {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.full = time.Now().Add(fullLasts)

@@ -44,7 +44,8 @@ func TestABusyStoreWorksForAWhile(t *testing.T) {
 			lasts       time.Duration
 		}{{true, true, busyLasts}, {false, true, probeEvery}, {true, true, busyLasts}, {true, false, probeEvery}, {false, true, probeEvery}} {
 			store.busy.Store(step.busy)
-			if time.Sleep(step.lasts); (w.Trouble() == nil) != step.works {
+			time.Sleep(step.lasts)
+			if (w.Trouble() == nil) != step.works {
 				t.Errorf("step %d: the trouble is %v", i, w.Trouble())
 			}
 		}

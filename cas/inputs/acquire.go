@@ -212,7 +212,8 @@ func (c *Cache) oldestUnused() (oldest, oldestSmall *cachedTree, small int) {
 			oldest = t
 		}
 		if t.bytes <= smallTreeBytes {
-			if small++; oldestSmall == nil || t.last.Before(oldestSmall.last) {
+			small++
+			if oldestSmall == nil || t.last.Before(oldestSmall.last) {
 				oldestSmall = t
 			}
 		}

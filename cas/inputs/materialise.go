@@ -145,7 +145,8 @@ func (w writer) write(ctx context.Context, t *tree.Tree) error {
 				grafted = append(grafted, e)
 			}
 		case e.Type == tree.Dir:
-			if dirs = append(dirs, e); !w.graft.move(e.Path, w.path(e.Path)) {
+			dirs = append(dirs, e)
+			if !w.graft.move(e.Path, w.path(e.Path)) {
 				return w.directory(e.Path)
 			}
 			moved = e.Path + "/"

@@ -40,7 +40,8 @@ func (c *Cache) mounts() bool {
 			return
 		}
 		err := c.tryVolume()
-		if c.volumes = err == nil; err != nil {
+		c.volumes = err == nil
+		if err != nil {
 			c.config.Volumes.NoVolumes(err)
 		}
 	})

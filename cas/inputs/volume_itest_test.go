@@ -28,7 +28,8 @@ func manyFiles(t *testing.T, r *remote, seed uint64) cas.Digest {
 		name := fmt.Sprint([]string{"", "-", ".", ".wh.", " ", "ä", "+", strings.Repeat("n", 250)}[random.IntN(8)], i)
 		p := filepath.Join(dirs[random.IntN(1+random.IntN(len(dirs)))], name)
 		var err error
-		switch at := filepath.Join(src, p); random.IntN(20) {
+		at := filepath.Join(src, p)
+		switch random.IntN(20) {
 		case 0:
 			dirs, err = append(dirs, p), os.Mkdir(at, 0o755)
 		case 1:

@@ -92,7 +92,8 @@ func (t *Table) Add(other, own cas.Digest) error {
 		return nil
 	}
 	err := errors.Join(other.Validate(), own.Validate())
-	if now := time.Now(); err == nil {
+	now := time.Now()
+	if err == nil {
 		err = t.names.Put(rows.Blake3.Name(other, own, now), rows.SHA256.Name(own, other, now))
 	}
 	if err != nil {

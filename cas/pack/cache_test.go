@@ -70,7 +70,8 @@ func TestCacheIsAMapThatMayForget(t *testing.T) {
 					t.Fatal(err)
 				}
 				_, err = f.WriteAt(make([]byte, 100), r.Int64N(1000))
-				if f.Close(); err != nil {
+				f.Close()
+				if err != nil {
 					t.Fatal(err)
 				}
 				clear(there)

@@ -120,7 +120,8 @@ func (s *Store) Get(d cas.Digest) (content []byte, err error) {
 // Each calls visit for every blob with the time of its last recorded use, until visit fails. visit may use the store.
 func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
 	var all *smallblobs.Store
-	if err := s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) error { all = rows; return nil }); all == nil {
+	err := s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) error { all = rows; return nil })
+	if all == nil {
 		return err
 	}
 	return all.Each(visit)

@@ -191,7 +191,8 @@ func TestARefusedBlobIsNoFailure(t *testing.T) {
 			if watch.LatelyFull() != (refusal == health.ErrFull) {
 				t.Errorf("after %q the store was lately full: %v", refusal, watch.LatelyFull())
 			}
-			if behind.full.Store(true); send() == nil {
+			behind.full.Store(true)
+			if send() == nil {
 				t.Error("a store that takes nothing counts as working")
 			}
 		})

@@ -78,7 +78,8 @@ func TestBatchesWithinTheOfferFitTwiceTheOffer(t *testing.T) {
 		for i := range c.blobs {
 			b := c.blob(i)
 			d := cas.Of(b).Proto()
-			if down.Digests = append(down.Digests, d); want[d.Hash] == nil {
+			down.Digests = append(down.Digests, d)
+			if want[d.Hash] == nil {
 				up.Requests, want[d.Hash] = append(up.Requests, &repb.BatchUpdateBlobsRequest_Request{Digest: d, Data: b}), b
 			}
 		}
@@ -180,7 +181,8 @@ func TestUploadsAtOnceWait(t *testing.T) {
 					err = w.Send(&bspb.WriteRequest{ResourceName: name, Data: data[:10]})
 				}
 				begun.Done()
-				if begun.Wait(); err == nil {
+				begun.Wait()
+				if err == nil {
 					_ = w.Send(&bspb.WriteRequest{WriteOffset: 10, Data: data[10:], FinishWrite: true}) // the answer has its error
 					var a *bspb.WriteResponse
 					if a, err = w.CloseAndRecv(); a.GetCommittedSize() == int64(len(data)) {
@@ -218,14 +220,16 @@ func TestTurns(t *testing.T) {
 		}
 		brief, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if wait(brief, 2); <-ended == nil {
+		wait(brief, 2)
+		if <-ended == nil {
 			t.Error("an account has more than its share")
 		}
 		first()
 		if err := <-ended; err != nil {
 			t.Errorf("behind its own upload: %v", err)
 		}
-		if other(); len(turns.by) > 0 || len(turns.all) > 0 {
+		other()
+		if len(turns.by) > 0 || len(turns.all) > 0 {
 			t.Errorf("%d accounts and %d turns are left", len(turns.by), len(turns.all))
 		}
 	})

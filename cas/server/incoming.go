@@ -35,7 +35,8 @@ func (in *incoming) next() ([]byte, error) {
 
 // Read implements io.Reader.
 func (in *incoming) Read(to []byte) (int, error) {
-	if in.fill(); len(in.data) == 0 {
+	in.fill()
+	if len(in.data) == 0 {
 		return 0, in.end
 	}
 	n := copy(to, in.data)

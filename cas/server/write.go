@@ -60,7 +60,8 @@ func (s *Server) store(ctx context.Context, t target, offset int64, from *incomi
 	}
 	if t.packed && offset == 0 && d.Size <= wholeBytes {
 		// A small blob of which all has come waits for no other upload.
-		if from.gather(2 * wholeBytes); from.end == io.EOF {
+		from.gather(2 * wholeBytes)
+		if from.end == io.EOF {
 			content, err := unpackWhole(from.data, d)
 			if err != nil {
 				return 0, err

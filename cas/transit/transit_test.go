@@ -72,7 +72,8 @@ func TestCompressionHasToPay(t *testing.T) {
 	var sent int
 	for buffer := make([]byte, chunkBytes); ; {
 		n, err := slow.Read(buffer)
-		if sent += n; err == io.EOF {
+		sent += n
+		if err == io.EOF {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)

@@ -144,7 +144,8 @@ func (w *download) file(e Entry, r io.Reader) error {
 		return err
 	}
 	err = sparse.Copy(f, r) // leave out long runs of zeros
-	if when := time.Unix(EpochSeconds+e.OffsetSeconds, 0); err == nil && w.dated {
+	when := time.Unix(EpochSeconds+e.OffsetSeconds, 0)
+	if err == nil && w.dated {
 		err = w.root.Chtimes(temp, when, when)
 	}
 	if err == nil {

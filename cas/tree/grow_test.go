@@ -42,7 +42,8 @@ func TestWithDirectoriesIsTheTreeOfAllEntries(t *testing.T) {
 			entries[e.Path] = e
 		}
 		for range random.IntN(6) {
-			switch p := some(); random.IntN(3) {
+			p := some()
+			switch random.IntN(3) {
 			case 0:
 				add(Entry{Path: p, Type: Dir})
 			case 1:

@@ -52,7 +52,8 @@ func TestModificationTimesThatMatter(t *testing.T) {
 	if err := loaded.Walk(func(e Entry) error { walked = append(walked, e); return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if sortEntries(walked); !reflect.DeepEqual(walked, entries) {
+	sortEntries(walked)
+	if !reflect.DeepEqual(walked, entries) {
 		t.Errorf("loaded  %v\nscanned %v", walked, entries)
 	}
 	got := map[string]int64{}

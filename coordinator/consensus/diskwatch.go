@@ -31,7 +31,8 @@ func (d *watchedDisk) write(do func() error) error {
 	err := do()
 	d.mu.Lock()
 	d.writing--
-	if d.moved = time.Now(); err != nil {
+	d.moved = time.Now()
+	if err != nil {
 		d.failure, d.failedAt = err, d.moved
 	}
 	d.mu.Unlock()

@@ -49,7 +49,8 @@ func (u *stallTimer) begin() {
 func (u *stallTimer) end(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.ended = time.Now(); err == nil {
+	u.ended = time.Now()
+	if err == nil {
 		u.since = time.Time{}
 	}
 }

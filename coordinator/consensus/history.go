@@ -76,8 +76,11 @@ func (s *store) setAside(log hclog.Logger) error {
 	for i := 0; i < len(all) && whole == nil; i++ {
 		if _, r, err := s.files.Open(all[i].ID); err != nil { // Open checks every byte
 			damaged, why = append(damaged, all[i].ID), append(why, fmt.Errorf("%s: %w", filepath.Join(s.files.dir, all[i].ID, "state.bin"), err))
-		} else if whole = all[i]; r.Close() != nil {
-			return fmt.Errorf("closing the snapshot %s", whole.ID)
+		} else {
+			whole = all[i]
+			if r.Close() != nil {
+				return fmt.Errorf("closing the snapshot %s", whole.ID)
+			}
 		}
 	}
 	if len(damaged) == 0 {

@@ -58,7 +58,8 @@ func (s *store) readLog(from uint64, self string) (v survey, err error) {
 	if err != nil {
 		return v, fmt.Errorf("listing the snapshots: %w", err)
 	}
-	if v.others = -1; len(kept) > 0 {
+	v.others = -1
+	if len(kept) > 0 {
 		v.covered, v.end, v.others = kept[0].Index, position{kept[0].Term, kept[0].Index}, otherVoters(kept[0].Configuration, self)
 	}
 	if v.first, v.last, err = bounds(log); err != nil {
@@ -85,7 +86,8 @@ func (s *store) readLog(from uint64, self string) (v survey, err error) {
 		case !errors.Is(err, errEntry):
 			return v, fmt.Errorf("reading the raft log: %w", err)
 		}
-		if v.why = err; i <= v.covered {
+		v.why = err
+		if i <= v.covered {
 			v.old = i
 			continue
 		}

@@ -256,7 +256,8 @@ func (n *Node) Status() Status {
 	s := Status{Term: n.raft.CurrentTerm(), Leader: leader}
 	switch n.raft.State() {
 	case raft.Leader:
-		if s.State = "leader"; n.gate.silent() {
+		s.State = "leader"
+		if n.gate.silent() {
 			s.State = "follower" // this node will step down once its disk responds
 		}
 	case raft.Follower:

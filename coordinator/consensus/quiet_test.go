@@ -60,15 +60,18 @@ func TestAnIdleWeekAddsFewLeaves(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	leaves := unbonding(t, build.NewestRules, week, func(b *tickBench, paid func() bool) {
 		b.leading <- true
-		if pass(week - time.Millisecond); paid() {
+		pass(week - time.Millisecond)
+		if paid() {
 			t.Error("the stake is paid early")
 		}
-		if pass(time.Millisecond); !paid() {
+		pass(time.Millisecond)
+		if !paid() {
 			t.Error("the stake is not paid on time")
 		}
 		pass(time.Hour)
 	})
-	if t.Logf("an idle week adds %d leaves", leaves); leaves > 100 {
+	t.Logf("an idle week adds %d leaves", leaves)
+	if leaves > 100 {
 		t.Error("want at most 100")
 	}
 }
@@ -79,7 +82,8 @@ func TestUnderRules10AWithdrawalTicksTwiceASecond(t *testing.T) {
 		var ticks atomic.Int64
 		propose := b.ticker.propose
 		b.ticker.propose = func(tick build.Tick) error {
-			if ticks.Add(1); tick.ElapsedMillis > 500 {
+			ticks.Add(1)
+			if tick.ElapsedMillis > 500 {
 				t.Errorf("a tick adds %d ms", tick.ElapsedMillis)
 			}
 			return propose(tick)
@@ -87,7 +91,8 @@ func TestUnderRules10AWithdrawalTicksTwiceASecond(t *testing.T) {
 		b.leading <- true
 		pass(time.Minute)
 		before := ticks.Load()
-		if pass(time.Minute); ticks.Load()-before != 120 {
+		pass(time.Minute)
+		if ticks.Load()-before != 120 {
 			t.Errorf("%d ticks in a minute, want 120", ticks.Load()-before)
 		}
 	})

@@ -158,7 +158,8 @@ func (t *ticker) markLost() {
 func split(t build.Tick) (parts []build.Tick) {
 	for part := t; ; t.ElapsedMillis -= part.ElapsedMillis {
 		part.ElapsedMillis = min(t.ElapsedMillis, maxTickMillis)
-		if parts = append(parts, part); part == t {
+		parts = append(parts, part)
+		if part == t {
 			return parts
 		}
 	}

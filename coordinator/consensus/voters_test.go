@@ -45,8 +45,11 @@ func TestMovesKeepAMajorityAndArrive(t *testing.T) {
 			}
 			if m == yield {
 				leader = s.ID
-			} else if have = slices.DeleteFunc(have, func(h Seat) bool { return h.ID == s.ID }); m != drop {
-				have = append(have, Seat{ID: s.ID, Votes: m == promote})
+			} else {
+				have = slices.DeleteFunc(have, func(h Seat) bool { return h.ID == s.ID })
+				if m != drop {
+					have = append(have, Seat{ID: s.ID, Votes: m == promote})
+				}
 			}
 			if own, _ := serverOf(have, leader); !own.Votes || !works(have) || steps > 9 || m == promote && !follows(s.ID) {
 				t.Fatalf("case %d: %s %s leaves %v", code, m, s.ID, have)
@@ -100,7 +103,8 @@ func (c growing) setVoters(ctx context.Context, voters ...int) {
 			if n == nil {
 				continue
 			}
-			if _, err := n.Reseat(func() []Seat { return want }); ctx.Err() != nil {
+			_, err := n.Reseat(func() []Seat { return want })
+			if ctx.Err() != nil {
 				c.t.Fatalf("%s has %v, want %v: %v", p.Name, n.Seats(), want, err)
 			}
 			same := slices.EqualFunc(n.Seats(), want, func(a, b Seat) bool { return a.ID == b.ID && a.Votes })

@@ -49,7 +49,8 @@ func TestArchiveKeepsTheNewestVersions(t *testing.T) {
 		for range 80 {
 			n := random.IntN(builds)
 			b := wordyBuild(n, 1+random.Uint64N(5))
-			if batch = append(batch, b); want[n] == nil || want[n].Version < b.Version {
+			batch = append(batch, b)
+			if want[n] == nil || want[n].Version < b.Version {
 				want[n] = b
 			}
 		}

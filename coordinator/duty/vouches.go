@@ -41,7 +41,8 @@ func (d *Duties) VouchStored(ctx context.Context, buildID, assignment ID) ([]byt
 
 // checkOutputs checks an attempt's stored outputs. All honest nodes get the same result.
 func (d *Duties) checkOutputs(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error) {
-	if a := &b.Attempts[attempt]; d.config.Salts == nil {
+	a := &b.Attempts[attempt]
+	if d.config.Salts == nil {
 		return &build.Checked{Vouched: build.Vouched{Build: b.ID, Lease: a.Lease(b.ID), Digest: a.Result()}}, nil
 	}
 	found, err := d.config.Salts.Check(ctx, b, attempt)

@@ -51,7 +51,8 @@ func TestMirroredRegistriesAreOne(t *testing.T) {
 		if collected() != 0 {
 			t.Fatal("an image is collected that is being used elsewhere")
 		}
-		if time.Sleep(admission); collected() != 1 {
+		time.Sleep(admission)
+		if collected() != 1 {
 			t.Fatal("the unused image stays")
 		}
 		_, err = next().Use(ctx, img.Root())

@@ -116,7 +116,8 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 				failed = failed || a.err != nil
 			}
 		}
-		if r.take(a); wasWhole && a.err == nil {
+		r.take(a)
+		if wasWhole && a.err == nil {
 			wholes += weight(a.from.Member)
 		}
 	}

@@ -35,7 +35,8 @@ func TestConcurrentUploadsShareCalls(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); nodes[1].Calls.Load() > 2 {
+		all.Wait()
+		if nodes[1].Calls.Load() > 2 {
 			t.Errorf("50 uploads have made %d calls", nodes[1].Calls.Load())
 		}
 	})
@@ -44,12 +45,14 @@ func TestConcurrentUploadsShareCalls(t *testing.T) {
 func TestEachCallerGetsItsPartOfASharedAnswer(t *testing.T) {
 	play(t, 2, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
 		go nodes[0].Run(t.Context())
-		if synctest.Wait(); !nodes[0].Compared() {
+		synctest.Wait()
+		if !nodes[0].Compared() {
 			t.Fatal("lookups are merged only after a comparison")
 		}
 		var ds []cas.Digest
 		for i := range 60 {
-			if ds = append(ds, cas.Of(fmt.Append(nil, i))); i%3 == 0 {
+			ds = append(ds, cas.Of(fmt.Append(nil, i)))
+			if i%3 == 0 {
 				put(t, stores[1].here, fmt.Sprint(i))
 			}
 		}

@@ -278,7 +278,8 @@ func TestUseElsewhereKeepsABlob(t *testing.T) {
 			t.Errorf("the blob that another node reads is swept: %v", err)
 		}
 		go nodes[0].Run(t.Context())
-		if synctest.Wait(); stores[0].here.Has(unused) {
+		synctest.Wait()
+		if stores[0].here.Has(unused) {
 			t.Error("the unused blob has stayed, or come back")
 		}
 	})
@@ -294,7 +295,8 @@ func TestMissedWritesArriveAndOutagesAreKnown(t *testing.T) {
 		nodes[2].Stopped.Store(true)
 		d := put(t, stores[0].blobs, "missed")
 		nodes[2].Stopped.Store(false)
-		if time.Sleep(3 * time.Second); copies(stores, d) != 3 {
+		time.Sleep(3 * time.Second)
+		if copies(stores, d) != 3 {
 			t.Error("the node that missed a write has not copied it")
 		}
 		outage := func(want string) {
@@ -331,11 +333,13 @@ func TestComparedMemberOutlastsTheNextRemoval(t *testing.T) {
 		nodes[2].Stopped.Store(false)
 		nodes[1].Stopped.Store(true)
 		mirrortest.Stand(t, nodes, outside, member, member)
-		if time.Sleep(time.Minute); nodes[2].Compared() {
+		time.Sleep(time.Minute)
+		if nodes[2].Compared() {
 			t.Error("compared without the only member that has the blob")
 		}
 		nodes[1].Stopped.Store(false)
-		if time.Sleep(time.Minute); !nodes[2].Compared() {
+		time.Sleep(time.Minute)
+		if !nodes[2].Compared() {
 			t.Error("not compared")
 		}
 		mirrortest.Stand(t, nodes, outside, outside, member)

@@ -192,7 +192,8 @@ func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err erro
 		for i := range newest {
 			newest[i] = max(newest[i], a.value[i])
 		}
-		if from(a.from, a.value); err != nil {
+		from(a.from, a.value)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -200,7 +201,8 @@ func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err erro
 		if v.open[p.ID] == nil {
 			continue
 		}
-		if from(p, newest); err != nil {
+		from(p, newest)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -71,7 +71,8 @@ func (s *Shelf) used(ds ...cas.Digest) {
 func (s *Shelf) copyUnused(ctx context.Context, key string) bool {
 	for _, p := range s.mirror.roster().others {
 		var away bool
-		if s.mirror.peer(p.ID, func(p *peerState) { away = p.away }); away || s.pull(ctx, p, []string{key}, 1) != nil {
+		s.mirror.peer(p.ID, func(p *peerState) { away = p.away })
+		if away || s.pull(ctx, p, []string{key}, 1) != nil {
 			continue
 		}
 		if version, _ := s.local.Version(key, time.Time{}); version > 0 {

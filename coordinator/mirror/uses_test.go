@@ -59,7 +59,8 @@ func TestAComparisonCopiesWhatIsChosenAndOldEvidence(t *testing.T) {
 			},
 		}
 		go nodes[1].Run(t.Context())
-		if synctest.Wait(); listed != 2 || copies(stores, evidence) != 2 || copies(stores, chosen) != 2 || copies(stores, other) != 1 {
+		synctest.Wait()
+		if listed != 2 || copies(stores, evidence) != 2 || copies(stores, chosen) != 2 || copies(stores, other) != 1 {
 			t.Errorf("%d were lacking; copies: %d of evidence, %d chosen, %d others", listed, copies(stores, evidence), copies(stores, chosen), copies(stores, other))
 		}
 	})
@@ -76,7 +77,8 @@ func TestABlobThatIsReadOutlastsItsCoordinator(t *testing.T) {
 		check(t, read(t, stores[0].blobs, stays))
 		check(t, read(t, stores[0].blobs, evicted))
 		time.Sleep(time.Second)
-		if synctest.Wait(); stores[1].unused(t, stays) > 0 || !stores[1].here.Has(evicted) {
+		synctest.Wait()
+		if stores[1].unused(t, stays) > 0 || !stores[1].here.Has(evicted) {
 			t.Errorf("the peer has a use of %v ago, and the evicted blob has %d copies", stores[1].unused(t, stays), copies(stores, evicted))
 		}
 	})

@@ -19,7 +19,8 @@ func TestAnEvictedBlobComesBackOnlyForAReader(t *testing.T) {
 			return func(of mirror.Stamp) bool { return of.Key != evicted.String() }
 		}
 		go nodes[0].Run(t.Context())
-		if synctest.Wait(); copies(stores, evicted) != 1 || copies(stores, lost) != 2 {
+		synctest.Wait()
+		if copies(stores, evicted) != 1 || copies(stores, lost) != 2 {
 			t.Errorf("the evicted blob has %d copies, and the lost one %d", copies(stores, evicted), copies(stores, lost))
 		}
 		check(t, read(t, stores[0].blobs, evicted))

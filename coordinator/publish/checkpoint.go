@@ -278,7 +278,8 @@ func (p *Publisher) await(ctx context.Context, size uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()
 	for p.outbox.position().Leaves < size {
-		if p.hurry(); !retry.Pause(ctx, awaitPause) {
+		p.hurry()
+		if !retry.Pause(ctx, awaitPause) {
 			return fmt.Errorf("cosigning: the checkpoint has %d leaves, but this coordinator's log has only %d so far", size, p.outbox.position().Leaves)
 		}
 	}

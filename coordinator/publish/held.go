@@ -105,7 +105,8 @@ func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, fro
 // completeHeld fetches the beginning of a held epoch in the middle of which this node got a snapshot.
 func (p *Publisher) completeHeld(ctx context.Context) error {
 	e, next, err := p.outbox.beheaded(p.completed)
-	if p.completed = next; e == nil || err != nil {
+	p.completed = next
+	if e == nil || err != nil {
 		return err
 	}
 	leaf, err := evidence.EpochLeaf(e)
@@ -134,7 +135,8 @@ func (o *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, e
 			if err := wire.Decode(raw, e); err != nil {
 				return err
 			}
-			if next = e.Number; tx.Bucket(bucketEntries).Get(number(e.First)) == nil {
+			next = e.Number
+			if tx.Bucket(bucketEntries).Get(number(e.First)) == nil {
 				found = e
 			}
 		}

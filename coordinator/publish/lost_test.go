@@ -44,7 +44,8 @@ func TestALogThatWaitsForALostBlobSaysSo(t *testing.T) {
 
 	// The loop owns n.stalled, so the clock is moved in another publisher.
 	s, other := *n.stalled.Load(), &Publisher{config: n.config}
-	if other.noteStall(s.lost); len(other.Faults()) > 0 {
+	other.noteStall(s.lost)
+	if len(other.Faults()) > 0 {
 		t.Errorf("peers may still bring the blob, and the node says %q", other.Faults())
 	}
 	s.since = s.since.Add(-lostPatience)

@@ -51,7 +51,8 @@ func (p *Publisher) packHistory(ctx context.Context) {
 			err = p.tidy(ctx, published)
 			tidied, published = time.Now(), p.log().Published().Size
 		}
-		if pause = packPause; err != nil && ctx.Err() == nil {
+		pause = packPause
+		if err != nil && ctx.Err() == nil {
 			p.config.Log.Warn("packing the history waits", "error", err)
 			pause = tidyEvery
 		}

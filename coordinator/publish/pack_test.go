@@ -64,7 +64,8 @@ func (f *farm) finished(padding int) (n, peer *node) {
 func (f *farm) reach(n *node, up bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.nodes[n.config.Self] = n; !up {
+	f.nodes[n.config.Self] = n
+	if !up {
 		delete(f.nodes, n.config.Self)
 	}
 }
@@ -93,7 +94,8 @@ func TestAPackedLogIsReadAuditedAndMended(t *testing.T) {
 	f, ctx := newFarm(t), t.Context()
 	n, peer := f.finished(0)
 	want, dir := loose(t, n), LogDir(n.config.Dir)
-	if check(t, n.packRanges(ctx, false)); len(loose(t, n)) != len(want) {
+	check(t, n.packRanges(ctx, false))
+	if len(loose(t, n)) != len(want) {
 		t.Error("a range is packed before it is full or due")
 	}
 	// Damage is not packed: the file comes from a peer, or the range waits.
@@ -158,7 +160,8 @@ func TestAHeldEpochEndsTheBundle(t *testing.T) {
 		t.Errorf("the held epoch: %v; the bundle ends at %d", err, n.packer.bundles.End(0))
 	}
 	check(t, errors.Join(n.log().PutFile(path, []byte(want[path])), n.outbox.shown(last), n.packRanges(ctx, true)))
-	if serves(t, n, want); len(loose(t, n)) > 0 {
+	serves(t, n, want)
+	if len(loose(t, n)) > 0 {
 		t.Error("the bundle has not grown")
 	}
 }
@@ -207,7 +210,8 @@ func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
 		return again
 	}
 	frozen := freeze()
-	if check(t, n.packRanges(ctx, true)); n.packer.bundles.Has(0) {
+	check(t, n.packRanges(ctx, true))
+	if n.packer.bundles.Has(0) {
 		t.Error("a range is packed during a backup")
 	}
 	serves(t, restored(frozen), want)
@@ -216,7 +220,8 @@ func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
 		t.Fatalf("%d leaves: %d full bundles, and %d of %d files are left", n.log().Size(), n.packer.whole.Load(), left, len(want))
 	}
 	serves(t, restored(freeze()), want)
-	if check(t, n.packRanges(ctx, true)); len(loose(t, n)) > 0 {
+	check(t, n.packRanges(ctx, true))
+	if len(loose(t, n)) > 0 {
 		t.Error("files are in neither range")
 	}
 

@@ -20,7 +20,8 @@ func TestRecordsAreWrittenTogether(t *testing.T) {
 		want := func(index uint64, after time.Duration, when string) {
 			t.Helper()
 			time.Sleep(after)
-			if synctest.Wait(); o.position().Index != index {
+			synctest.Wait()
+			if o.position().Index != index {
 				t.Errorf("%s entry %d is on disk, want %d", when, o.position().Index, index)
 			}
 		}
@@ -45,7 +46,8 @@ func TestWhoWaitsForTheLogEndsItsPause(t *testing.T) {
 		for _, c := range []struct{ asked, want time.Duration }{{briefPause / 4, briefPause / 4}, {time.Hour, briefPause}} {
 			began, asks := time.Now(), time.AfterFunc(c.asked, p.hurry)
 			p.linger(t.Context())
-			if asks.Stop(); time.Since(began) != c.want {
+			asks.Stop()
+			if time.Since(began) != c.want {
 				t.Errorf("asked after %v, the log pauses for %v", c.asked, time.Since(began))
 			}
 		}

@@ -20,7 +20,8 @@ func (f *farm) listsAll(n *node) {
 		var got []ID
 		for before, more := uint64(0), true; more; more = before != 0 {
 			page, older, err := n.Settled(before, limit)
-			if before = older; err != nil || len(page) == 0 || len(page) > limit {
+			before = older
+			if err != nil || len(page) == 0 || len(page) > limit {
 				f.t.Fatalf("a page of %d has %d builds: %v", limit, len(page), err)
 			}
 			for _, t := range page {

@@ -23,11 +23,13 @@ func TestAViewHasTheAssuranceOfItsBuild(t *testing.T) {
 		}
 		for i, round := range []build.Round{build.RoundFirst, build.RoundFirst, build.RoundFirst, build.RoundRecheck, build.RoundRecheck, build.RoundRecheck, build.RoundPanel} {
 			a := build.Attempt{Worker: build.ID{byte(i % 3), byte(i / 6)}, Round: round, Seat: uint32(i % 3), State: build.AttemptOpened, Class: "linux/host-" + string(rune('a'+i%3))}
-			if a.Opening.Summary = results[rng.IntN(3)]; i == 0 || rng.IntN(4) > 0 {
+			a.Opening.Summary = results[rng.IntN(3)]
+			if i == 0 || rng.IntN(4) > 0 {
 				b.Attempts = append(b.Attempts, a)
 			}
 		}
-		if b.Delivers, b.Delivered = b.Verdict.Delivering(), b.Attempts[0].Result(); b.Verdict == build.Unsampled {
+		b.Delivers, b.Delivered = b.Verdict.Delivering(), b.Attempts[0].Result()
+		if b.Verdict == build.Unsampled {
 			b.Sampling = build.SampledOut
 		}
 		v := view(b, phonebook{build.LaneHouse}, outsider)

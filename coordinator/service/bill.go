@@ -10,7 +10,8 @@ import (
 // showSize fills in the declared size, and, in a rate pool, the values from which the bill is computed.
 func showSize(v *gavelv1.Build, b *build.Build, pool *build.Pool) {
 	s := b.Terms.Size
-	if v.LimitMillis = pool.LimitMillis(&b.Terms); s.Declared() {
+	v.LimitMillis = pool.LimitMillis(&b.Terms)
+	if s.Declared() {
 		v.Size = &gavelv1.Size{Millis: s.Millis, CpuMillis: s.CPUMillis, MemoryBytes: s.MemoryBytes, Rows: s.Rows}
 	}
 	if pool.Lane != build.LaneRate {

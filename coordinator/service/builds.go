@@ -131,7 +131,8 @@ func (s *Server) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRequest) 
 	if limit == 0 {
 		limit = defaultListed
 	}
-	if limit = min(limit, maxListed); len(in.Command) > 0 {
+	limit = min(limit, maxListed)
+	if len(in.Command) > 0 {
 		return s.earlierBuilds(ctx, in.Command, limit)
 	}
 	out := &gavelv1.ListBuildsResponse{}

@@ -51,7 +51,8 @@ func TestAJobsBlobsAreChargedToItsPayer(t *testing.T) {
 		t.Errorf("without room: %v", err)
 	}
 	fits.Store(true)
-	if upload(t, job, blob); !f.charged(blob) || read(f.requester, t.Context(), blob) == nil {
+	upload(t, job, blob)
+	if !f.charged(blob) || read(f.requester, t.Context(), blob) == nil {
 		t.Error("the payer must be charged, and must not get the right to read")
 	}
 }
@@ -80,7 +81,8 @@ func TestNobodyDeliversInPlaceOfAWorkerThatFoundNoRoom(t *testing.T) {
 			t.Error("the builder is not told that there is no room")
 		}
 		fits.Store(true)
-		if upload(t, workers[0], good.Bytes()); !f.charged(good.Bytes()) {
+		upload(t, workers[0], good.Bytes())
+		if !f.charged(good.Bytes()) {
 			t.Error("a part of a delivery is charged to nobody")
 		}
 		f.must(f.command(signer{}, build.TypeTick, &build.Tick{ElapsedMillis: build.DefaultParams().LeaseMillis}))

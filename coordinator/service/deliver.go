@@ -174,7 +174,8 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		return &gavelv1.DeliverResponse{Stored: true}, nil
 	}
 	inline := len(in.Manifest) > 0
-	if o := &b.Attempts[attempt].Opening; inline {
+	o := &b.Attempts[attempt].Opening
+	if inline {
 		// Every validator has revealed a result, so that alone gives no right to upload. The farm must have asked this worker for the outputs.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {

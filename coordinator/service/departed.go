@@ -25,7 +25,8 @@ func anyDeparted(st *raftfsm.State, b *build.Build) bool {
 // all these workers are still in the farm state, or if the log lacks the transcript.
 func (s *Server) departedOf(b *build.Build) departed {
 	var some bool
-	if s.FSM.Read(func(st *raftfsm.State) { some = anyDeparted(st, b) }); !some {
+	s.FSM.Read(func(st *raftfsm.State) { some = anyDeparted(st, b) })
+	if !some {
 		return nil
 	}
 	var t build.Transcript

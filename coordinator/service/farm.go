@@ -61,7 +61,8 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 			showMachines(st, p, shown)
 			info.Pools = append(info.Pools, shown)
 		}
-		if settings := st.Platforms(); st.Rules().Has(build.RulePlatforms) {
+		settings := st.Platforms()
+		if st.Rules().Has(build.RulePlatforms) {
 			info.Platforms = wire.Encode(&settings)
 		}
 		info.Coordinators, info.RosterChanges = showCoordinators(st), rosterChanges(st, 0)

@@ -130,7 +130,8 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 		_, err = s.checkReserved(ctx, &job.TokenUse)
 	}
 	var proven bool
-	if s.FSM.Read(func(st *raftfsm.State) { proven = st.Rules().Has(build.RuleJobsProven) }); err != nil || !proven {
+	s.FSM.Read(func(st *raftfsm.State) { proven = st.Rules().Has(build.RuleJobsProven) })
+	if err != nil || !proven {
 		return job, err
 	}
 	// `run` holds the token's verified claims. Store them before this node signs their digest, so that the log

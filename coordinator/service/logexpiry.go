@@ -36,7 +36,8 @@ func (l *Logs) RemoveBefore(ctx context.Context, before time.Time) (logs int, er
 		builds, err = dir.Readdirnames(expiryPage)
 		for _, name := range builds {
 			n, failed := l.expire(filepath.Join(l.dir, name), before)
-			if logs += n; failed != nil && !errors.Is(failed, fs.ErrNotExist) {
+			logs += n
+			if failed != nil && !errors.Is(failed, fs.ErrNotExist) {
 				return logs, fmt.Errorf("removing old logs: %w", failed)
 			}
 		}
@@ -73,7 +74,8 @@ func (l *Logs) expire(path string, before time.Time) (logs int, err error) {
 	}
 	for _, f := range files {
 		n, err := l.expire(filepath.Join(path, f.Name()), before)
-		if logs += n; err != nil {
+		logs += n
+		if err != nil {
 			return logs, err
 		}
 	}

@@ -261,7 +261,8 @@ func (r *logReader) next() (offset uint64, data []byte, err error) {
 		return 0, nil, unlessEnd(err) // the chunk is still being written
 	}
 	offset = r.chunks
-	if empty := seal.EmptyLog(data); offset == 0 {
+	empty := seal.EmptyLog(data)
+	if offset == 0 {
 		r.begun = empty
 	} else {
 		r.ended = empty

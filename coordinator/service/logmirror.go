@@ -125,7 +125,8 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 		times, _ := lastuse.From(ctx)
 		comparison := times != nil
 		err = w.extend(item.From, item.Content, comparison)
-		if w.close(); err == nil && comparison {
+		w.close()
+		if err == nil && comparison {
 			_ = os.Chtimes(w.path, time.Time{}, times.Of(item.Key)) // otherwise the copy only stays longer
 		}
 		if err != nil {

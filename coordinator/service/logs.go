@@ -181,7 +181,8 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 		if sent || running {
 			f.quiet = f.server.now()
 		}
-		if pause = min(2*pause, logPoll); sent {
+		pause = min(2*pause, logPoll)
+		if sent {
 			pause = logPollFirst
 		}
 		if !running && f.logFinished(follow) || running && !follow {

@@ -127,7 +127,8 @@ func TestNobodyWaitsForALostWorker(t *testing.T) {
 	// For a minute after a build was cancelled, each load of its page once took ten seconds.
 	lately := time.Now().Add(-2 * logQuiet)
 	check(t, os.Chtimes(l.path(b.ID, assignment), lately, lately))
-	if b.Verdict = build.Cancelled; !f.logFinished(false) {
+	b.Verdict = build.Cancelled
+	if !f.logFinished(false) {
 		t.Error("the rest of a cancelled build's log is waited for")
 	}
 }

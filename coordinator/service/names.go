@@ -97,7 +97,8 @@ func (s *Server) runsNear(b *gavelv1.Build, runs []*Invocation) (near []*Invocat
 func namesByBuild(actions []*gavelv1.InvocationNote) map[string][]*gavelv1.InvocationNote {
 	names := map[string][]*gavelv1.InvocationNote{}
 	for _, n := range actions {
-		if id := string(n.Build); n.Target != "" {
+		id := string(n.Build)
+		if n.Target != "" {
 			names[id] = append(names[id], &gavelv1.InvocationNote{Build: n.Build, Row: n.Row, Target: n.Target, Mnemonic: n.Mnemonic})
 		}
 	}

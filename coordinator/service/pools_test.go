@@ -25,7 +25,8 @@ func TestOlderClientGetsPoolsThatItCanDecode(t *testing.T) {
 		var got []build.Pool
 		for _, v := range answer.Pools {
 			var p build.Pool
-			if check(t, wire.Decode(v.Rules, &p)); p.Shares != "" {
+			check(t, wire.Decode(v.Rules, &p))
+			if p.Shares != "" {
 				got = append(got, p)
 			}
 		}

@@ -56,7 +56,8 @@ func (c *connections) open(worker build.ID) (end func(byWorker bool)) {
 			return
 		}
 		delete(c.said, worker)
-		if delete(c.streams, worker); byWorker && len(c.closed) < maxStreamsAll {
+		delete(c.streams, worker)
+		if byWorker && len(c.closed) < maxStreamsAll {
 			c.closed[worker] = true
 			select {
 			case c.news <- struct{}{}:
@@ -144,7 +145,8 @@ func (s *Server) sweep(ctx context.Context, before map[build.ID]time.Time) (call
 	}
 	var due []build.ID
 	for id := range missing {
-		if called[id] = before[id]; time.Since(before[id]) >= recallAfter {
+		called[id] = before[id]
+		if time.Since(before[id]) >= recallAfter {
 			due, called[id] = append(due, id), time.Now()
 		}
 	}

@@ -29,14 +29,16 @@ func TestSweepCallsWorkersWithoutAConnection(t *testing.T) {
 		t.Fatalf("%d workers are called, want all but the connected one", f.called())
 	}
 	f.apply(f.command(keyOf(workerName(1)), build.TypeUpdate, &build.Update{Platforms: []string{"host"}}))
-	if f.server.sweep(t.Context(), last); f.called() != workersOfFarm-2 {
+	f.server.sweep(t.Context(), last)
+	if f.called() != workersOfFarm-2 {
 		t.Error("a worker that has just answered is called again")
 	}
 	f.server.connected.open(keyOf(workerName(0)).id())(true)
 	if len(f.server.connected.takeClosed()) > 0 {
 		t.Error("a worker counts as closed although it has another stream")
 	}
-	if end(true); len(f.server.connected.takeClosed()) != 1 || len(f.server.connected.list()) > 0 {
+	end(true)
+	if len(f.server.connected.takeClosed()) != 1 || len(f.server.connected.list()) > 0 {
 		t.Error("the end of a worker's last stream is not noted")
 	}
 }
@@ -59,7 +61,8 @@ func TestDemandCountsForAWhile(t *testing.T) {
 	if got := f.server.SlotsWanted(t.Context())["house"]; got != own+12 {
 		t.Errorf("after an empty report %d slots are wanted, want %d", got, own+12)
 	}
-	if now = now.Add(demandLasts); f.server.SlotsWanted(t.Context())["house"] != own {
+	now = now.Add(demandLasts)
+	if f.server.SlotsWanted(t.Context())["house"] != own {
 		t.Error("the report of a front end that has ended still counts")
 	}
 }

@@ -77,7 +77,8 @@ func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, er
 	forget := func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if cancel(); s.passes[key] == p {
+		cancel()
+		if s.passes[key] == p {
 			delete(s.passes, key)
 		}
 	}

@@ -55,7 +55,8 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			}
 		}
 		if last == nil || len(now.Standing.GetLosses()) > 0 || !sameWork(last, now) {
-			if last = now; len(begun) > 0 {
+			last = now
+			if len(begun) > 0 {
 				now = proto.CloneOf(last)
 				now.Inputs = s.Blobs.unsent(ctx, worker, begun)
 			}
@@ -98,7 +99,8 @@ func sameWork(a, b *gavelv1.Assignments) bool {
 
 func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
 	c := proto.CloneOf(a)
-	if c.FarmMillis = 0; c.Standing != nil {
+	c.FarmMillis = 0
+	if c.Standing != nil {
 		c.Standing.Index, c.Standing.Losses = 0, nil
 	}
 	for _, l := range c.Leases {

@@ -268,7 +268,8 @@ type checks struct {
 
 func checksOf(r *run, t invocation.Timing) (c checks) {
 	for _, s := range t.Steps {
-		switch c.Built++; {
+		c.Built++
+		switch {
 		case s.Confirmations > 0:
 			c.Reproduced, c.By = c.Reproduced+1, min(cmp.Or(c.By, s.Confirmations), s.Confirmations)
 		case s.Pending && r.changes():

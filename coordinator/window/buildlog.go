@@ -70,7 +70,8 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 	}
 	err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: p.Id, Team: true}, v.log)
 	if status.Code(err) == codes.PermissionDenied && !p.Own { // the team did not share this log
-		if p.NoLog = status.Convert(err).Message(); len(p.Annex) > 0 {
+		p.NoLog = status.Convert(err).Message()
+		if len(p.Annex) > 0 {
 			return w.showPrinted(v, p)
 		}
 		return nil

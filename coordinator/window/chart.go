@@ -101,7 +101,8 @@ func (c *chart) dots(points ...chartPoint) string {
 func (c *chart) bars(amounts []int64) string {
 	var path strings.Builder
 	for i, n := range amounts {
-		if x := int64(i); n >= 0 {
+		x := int64(i)
+		if n >= 0 {
 			fmt.Fprintf(&path, "M%d %dv-%dH%dV%[2]dz", c.x(x)+1, chartBottom, max(2, scaled(n, c.top, chartHeight)), c.x(x+1)-1)
 		}
 	}

@@ -70,7 +70,8 @@ func TestALoginGetsTheProofOfItsSecondAccount(t *testing.T) {
 		r, out := httptest.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("/check/file/%x", x.step.File), nil), httptest.NewRecorder()
 		r.RemoteAddr = "127.0.0.1:1"
 		r.Header.Set("Cookie", h.cookieName()+"="+secret)
-		if h.ServeHTTP(out, r); out.Code != c.code || !strings.HasPrefix(out.Body.String(), c.begins) {
+		h.ServeHTTP(out, r)
+		if out.Code != c.code || !strings.HasPrefix(out.Body.String(), c.begins) {
 			t.Errorf("got %d %.80q, want %d %q", out.Code, out.Body, c.code, c.begins)
 		}
 	}

@@ -35,7 +35,8 @@ func (p *pen) paint(line string) (spans []span) {
 			class = strings.TrimSpace(class + " kb")
 		}
 		for i, part := range strings.Split(text, "\r") {
-			if returned = returned || i > 0; part == "" {
+			returned = returned || i > 0
+			if part == "" {
 				continue
 			}
 			if returned {
@@ -66,7 +67,8 @@ func (p *pen) set(parameters string) {
 	}
 	for len(codes) > 0 {
 		n := codes[0]
-		switch codes = codes[1:]; {
+		codes = codes[1:]
+		switch {
 		case n == 0:
 			*p = pen{}
 		case n == 1 || n == 22:
@@ -77,7 +79,8 @@ func (p *pen) set(parameters string) {
 			p.colour = ""
 		case n == 38 || n == 48:
 			var ink string
-			if ink, codes = nearestInk(codes); n == 38 {
+			ink, codes = nearestInk(codes)
+			if n == 38 {
 				p.colour = ink
 			}
 		}

@@ -29,7 +29,8 @@ type attachment struct {
 
 // Write implements io.Writer. A download may take any time, as long as it moves.
 func (a *attachment) Write(p []byte) (int, error) {
-	if h := a.out.Header(); !a.begun {
+	h := a.out.Header()
+	if !a.begun {
 		a.begun = true
 		h.Set("Content-Type", "application/octet-stream")
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": a.name}))

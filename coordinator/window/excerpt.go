@@ -45,7 +45,8 @@ func (e *excerpt) Write(p []byte) (int, error) {
 	}
 	for line := range bytes.Lines(p) {
 		line, ended := bytes.CutSuffix(line, []byte("\n"))
-		if e.rest = append(e.rest, line[:min(len(line), maxLineBytes-len(e.rest))]...); ended {
+		e.rest = append(e.rest, line[:min(len(line), maxLineBytes-len(e.rest))]...)
+		if ended {
 			e.endLine()
 		}
 	}
@@ -63,7 +64,8 @@ func (e *excerpt) Cause() [][]span {
 // SoFar returns the excerpt as if the text ended here.
 func (e *excerpt) SoFar() *excerpt {
 	whole := *e
-	if whole.Lines = slices.Clone(e.Lines); len(e.rest) > 0 {
+	whole.Lines = slices.Clone(e.Lines)
+	if len(e.rest) > 0 {
 		whole.endLine()
 	}
 	return &whole
@@ -140,7 +142,8 @@ func (l *textLine) fill(spans []span) {
 		for l.bytes+htmlBytes(s.Text) > limit && s.Text != "" {
 			s.Text, l.Cut, spans = strings.ToValidUTF8(s.Text[:len(s.Text)*3/4], ""), true, nil
 		}
-		if l.Spans, l.bytes = append(l.Spans, s), l.bytes+htmlBytes(s.Text); spans == nil {
+		l.Spans, l.bytes = append(l.Spans, s), l.bytes+htmlBytes(s.Text)
+		if spans == nil {
 			return
 		}
 	}

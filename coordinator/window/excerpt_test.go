@@ -43,7 +43,8 @@ func TestExcerptsCoverTheText(t *testing.T) {
 		var got, want []int
 		for i := range 900 {
 			line := strings.Repeat([]string{"a.", "ab", "A.<"}[random.IntN(3)], random.IntN(5))
-			if text = append(text, line+"\n"...); strings.Contains(strings.ToUpper(line), query) {
+			text = append(text, line+"\n"...)
+			if strings.Contains(strings.ToUpper(line), query) {
 				want = append(want, i+1)
 			}
 		}

@@ -181,7 +181,8 @@ func (h *history) read(path string, code int) string {
 	r.RemoteAddr = "127.0.0.1:1"
 	r.Header.Set("Cookie", h.cookie)
 	r.Header.Set("Accept", "text/html")
-	if h.ServeHTTP(out, r); out.Code != code {
+	h.ServeHTTP(out, r)
+	if out.Code != code {
 		h.tb.Errorf("%s has status %d, want %d: %.2000s", path, out.Code, code, out.Body)
 	}
 	return out.Body.String()

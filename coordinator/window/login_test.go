@@ -29,7 +29,8 @@ func TestLoginToAPrivateFarm(t *testing.T) {
 		for i := 0; i < len(header); i += 2 {
 			r.Header.Set(header[i], header[i+1])
 		}
-		if h.ServeHTTP(out, r); out.Code != want {
+		h.ServeHTTP(out, r)
+		if out.Code != want {
 			t.Fatalf("%s %s: status %d, want %d: %.300s", method, address, out.Code, want, out.Body)
 		}
 		cookie, _, _ = strings.Cut(out.Header().Get("Set-Cookie"), ";")
@@ -146,7 +147,8 @@ func TestALoginEndsDuringASleep(t *testing.T) {
 	}
 	defer s.end(secret)
 	l := s.find(secret, false)
-	if l.ends = sleeptest.Add(t, l.ends, -loginLife); s.find(secret, false) != nil {
+	l.ends = sleeptest.Add(t, l.ends, -loginLife)
+	if s.find(secret, false) != nil {
 		t.Error("the login has outlived its time")
 	}
 }

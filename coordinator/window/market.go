@@ -46,7 +46,8 @@ func (w *Window) sampleLog() (sample []*build.Transcript, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if sample = append(sample, page...); older == 0 {
+		sample = append(sample, page...)
+		if older == 0 {
 			break
 		}
 		before = older - older/left
@@ -67,7 +68,8 @@ func paidChart(builds []loggedBuild) *chart {
 	}
 	last := len(builds) - 1
 	c := newChart("What builders were paid, in credits over time", points[0].x, points[last].x, most)
-	if c.mark(c.from, builds[0].When()); c.to > c.from {
+	c.mark(c.from, builds[0].When())
+	if c.to > c.from {
 		c.mark(c.to, builds[last].When())
 	}
 	c.Lines = []chartLine{{Name: "paid for one build", Class: "line-2", Dots: c.dots(points...)}}

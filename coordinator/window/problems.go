@@ -59,7 +59,8 @@ func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remai
 	for _, n := range r.Rows(without(r.Failures, flaky)) {
 		if shard := n.Target + " " + invocation.ShardOf(n.InvocationNote); n.Mnemonic != testMnemonic || !seen[shard] {
 			p := describe(n)
-			if failed, seen[shard] = append(failed, p), seen[shard] || n.Mnemonic == testMnemonic; n.Mnemonic != testMnemonic && p.Snippet != nil {
+			failed, seen[shard] = append(failed, p), seen[shard] || n.Mnemonic == testMnemonic
+			if n.Mnemonic != testMnemonic && p.Snippet != nil {
 				explained = r.Failed // Bazel's words about these actions would repeat the cards
 			}
 		}
@@ -135,7 +136,8 @@ func (w *Window) remainsOf(v *visit, n *gavelv1.InvocationNote) (e remains) {
 	if b == nil || !w.reads(v, b) {
 		return e
 	}
-	if e.printed, _ = w.printed(v, b, rowOf(n)); n.Mnemonic == testMnemonic && v.Reader.logKey != nil {
+	e.printed, _ = w.printed(v, b, rowOf(n))
+	if n.Mnemonic == testMnemonic && v.Reader.logKey != nil {
 		e.testXML = w.testXML(v, b, rowOf(n))
 	}
 	return e

@@ -227,7 +227,8 @@ func (w *Window) searchLive(v *visit, q *buildindex.Query, p *buildsPage) error 
 		if err != nil {
 			return err
 		}
-		if p.Unsearched--; h != nil {
+		p.Unsearched--
+		if h != nil {
 			p.add(h)
 		}
 	}

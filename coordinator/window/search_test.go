@@ -60,7 +60,8 @@ func (h *history) find(query string) (ids []string, partial int) {
 			ids = append(ids, row[1])
 		}
 		partial += strings.Count(page, `id="partly"`)
-		if query = ""; nextLink.MatchString(page) {
+		query = ""
+		if nextLink.MatchString(page) {
 			query = html.UnescapeString(nextLink.FindStringSubmatch(page)[1])
 		}
 	}

@@ -70,7 +70,8 @@ func matchRun(r *invocation.Run, text buildindex.Text) (hit foundRun, found bool
 		if seen[name] {
 			continue
 		}
-		if seen[name] = true; len(hit.Targets) == foundNotes {
+		seen[name] = true
+		if len(hit.Targets) == foundNotes {
 			hit.More++
 		} else {
 			hit.Targets = append(hit.Targets, noted{InvocationNote: n, Run: hit.Run})

@@ -173,7 +173,8 @@ func newTrends(period trendPeriod, now time.Time, hours []buildindex.Totals, run
 func barChart(title string, steps []trendStep, of func(trendStep) measure) *chart {
 	values, most, known := make([]int64, len(steps)), int64(0), false
 	for i, s := range steps {
-		if values[i] = -1; of(s).whole > 0 {
+		values[i] = -1
+		if of(s).whole > 0 {
 			values[i], known = of(s).value(), true
 		}
 		most = max(most, values[i])

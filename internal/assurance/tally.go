@@ -43,7 +43,8 @@ func (a Assurance) WithoutCopies(runs []Run) Assurance {
 	if !slices.ContainsFunc(runs, func(r Run) bool { return r.Copied }) {
 		return a
 	}
-	if a.Validators = min(a.Validators, a.Confirmations); a.Verdict == Reproduced && a.Confirmations == 0 {
+	a.Validators = min(a.Validators, a.Confirmations)
+	if a.Verdict == Reproduced && a.Confirmations == 0 {
 		a.Verdict = Unsampled
 	}
 	return a

@@ -273,7 +273,8 @@ func TestCancel(t *testing.T) {
 	for code, stderr := client.ExitUsage, ""; code != client.ExitDone; { // refused only in the moment between two auctions' ends
 		if code, _, stderr = farmtest.Call(t.Context(), "cancel", id, "--farm", f.Dir); code != client.ExitDone {
 			r := new(client.Report)
-			if f.Ask(r, "status", id); r.State == "settled" {
+			f.Ask(r, "status", id)
+			if r.State == "settled" {
 				if r.Verdict != "no-bids" {
 					t.Fatalf("cannot be cancelled: %s: %+v", stderr, r)
 				}

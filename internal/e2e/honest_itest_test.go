@@ -221,7 +221,8 @@ func TestRefusalsCostNothing(t *testing.T) {
 	}
 	for _, args := range [][]string{{"account", "mint", "requester", "5"}, {"account", "burn", "worker-3", "2.5"}} {
 		r := new(market.LedgerReport)
-		if f.Ask(r, args...); !r.Balanced() {
+		f.Ask(r, args...)
+		if !r.Balanced() {
 			t.Errorf("%q: %+v", args, r)
 		}
 	}

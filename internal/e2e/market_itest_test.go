@@ -49,7 +49,8 @@ func playCandleAuction(t *testing.T) {
 			reserved["team-1"] += 4 * int64(5+late)
 		}
 		held := f.Balances(teams)
-		if f.Ask(&leases, "lease", "list", "--pool", "ahead"); leases.Closed != nil {
+		f.Ask(&leases, "lease", "list", "--pool", "ahead")
+		if leases.Closed != nil {
 			break
 		}
 		for name, a := range held {

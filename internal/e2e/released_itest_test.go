@@ -87,7 +87,8 @@ func hasMarks(t *testing.T, f *farmtest.Farm) {
 	t.Helper()
 	dirs := []string{".", "store", "store/actions"}
 	for _, n := range f.File().Nodes {
-		if dirs = append(dirs, n.Name); n.Role == "coordinator" {
+		dirs = append(dirs, n.Name)
+		if n.Role == "coordinator" {
 			dirs = append(dirs, n.Name+"/tlog", "store/coordinators/"+n.Name)
 		} else {
 			dirs = append(dirs, n.Name+"/cache", n.Name+"/images")

@@ -82,7 +82,8 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	commit := exec.Command("sh", "-c", "git init -q && git add . && git -c user.name=a -c user.email=a@example.org commit -qm a && git tag v1")
-	if commit.Dir = project; commit.Run() != nil {
+	commit.Dir = project
+	if commit.Run() != nil {
 		t.Fatal("git makes no commit")
 	}
 	t.Chdir(project)

@@ -99,7 +99,8 @@ func (a *api) typeName(o *types.TypeName) {
 func (a *api) fields(name string, of types.Type, own *types.Struct) {
 	direct := map[string]bool{}
 	for f := range own.Fields() {
-		if direct[f.Name()] = true; f.Exported() {
+		direct[f.Name()] = true
+		if f.Exported() {
 			a.add("type %s struct, %s %s", name, f.Name(), typeText(f.Type()))
 		}
 	}
@@ -116,7 +117,8 @@ func (a *api) fields(name string, of types.Type, own *types.Struct) {
 		}
 		seen[s] = true
 		for f := range s.Fields() {
-			if promoted(f); f.Embedded() {
+			promoted(f)
+			if f.Embedded() {
 				if inner, ok := pointee(f.Type()).Underlying().(*types.Struct); ok {
 					walk(inner)
 				}
@@ -138,7 +140,8 @@ func pointee(t types.Type) types.Type {
 func (a *api) members(name string, i *types.Interface) {
 	var all []string
 	for m := range i.Methods() {
-		if all = append(all, m.Name()); m.Exported() {
+		all = append(all, m.Name())
+		if m.Exported() {
 			a.add("type %s interface, %s%s", name, m.Name(), signature(m.Signature()))
 		}
 	}

@@ -138,7 +138,8 @@ func (x *errorTexts) follow(in *types.Func, n ast.Node, parameters bool) {
 	case *ast.CallExpr:
 		if f, _ := x.callee(n); parameters && f != nil && in != nil && f.Pkg() == in.Pkg() {
 			for i, arg := range n.Args {
-				if all := f.Signature().Params(); x.has(arg) {
+				all := f.Signature().Params()
+				if x.has(arg) {
 					x.holders[all.At(min(i, all.Len()-1))] = true
 				}
 			}
@@ -182,7 +183,8 @@ func (x *errorTexts) hasAt(e ast.Expr, index int) bool {
 		if f == nil {
 			return false
 		}
-		if results := f.Signature().Results(); x.givers[result{name, index}] || f.Name() == "Error" || statusMessage.MatchString(name) {
+		results := f.Signature().Results()
+		if x.givers[result{name, index}] || f.Name() == "Error" || statusMessage.MatchString(name) {
 			return results.Len() > index && isText(results.At(index).Type())
 		}
 		return rewriter.MatchString(name) && slices.ContainsFunc(e.Args, func(arg ast.Expr) bool {

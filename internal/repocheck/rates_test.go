@@ -94,7 +94,8 @@ func TestComputedRatesOfTheBounds(t *testing.T) {
 		if r.ofBuild {
 			inShifts *= min(rowsEach, c("api/action.MaxRows"))
 		}
-		if t.Logf("%7.0f alone, %8.0f in shifts: %s", r.rate, inShifts, r.what); r.rate < leastRate {
+		t.Logf("%7.0f alone, %8.0f in shifts: %s", r.rate, inShifts, r.what)
+		if r.rate < leastRate {
 			t.Errorf("%s: %.0f actions a second, want %d", r.what, r.rate, leastRate)
 		}
 	}

@@ -91,7 +91,8 @@ func TestUsersMeetNoReplacedWord(t *testing.T) {
 	for file, lines := range usersTexts(t) {
 		for _, line := range lines {
 			for _, finding := range replacedIn(line) {
-				if needed[file] = true; keptWords[file] == "" {
+				needed[file] = true
+				if keptWords[file] == "" {
 					t.Errorf("%s has %s, in %.200q", file, finding, line)
 				}
 			}

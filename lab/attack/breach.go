@@ -128,7 +128,8 @@ const (
 // examineSome examines the leads, and then the best suspect of each goal. That gets about a third of all plays at most.
 func (s *Search) examineSome() error {
 	for ; len(s.leads) > 0 && 3*s.proving <= s.Plays(); s.leads = s.leads[1:] {
-		if before := s.Plays(); s.explains(s.leads[0].traits, Profit) < 0 {
+		before := s.Plays()
+		if s.explains(s.leads[0].traits, Profit) < 0 {
 			if err := s.prove(s.leads[0], Profit); err != nil {
 				return err
 			}

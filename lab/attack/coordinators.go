@@ -80,7 +80,8 @@ func (p *play) open(b *build.Build, j *job) {
 func (p *play) store(b *build.Build, j *job, uploader *build.Attempt) {
 	m := build.Checked{Vouched: p.vouched(b.ID, uploader.Lease(b.ID), b.Delivered)}
 	for _, i := range b.Salted(&p.pool) {
-		if m.Attempts = uint32(len(b.Attempts)); j.task(int(i)).unfounded {
+		m.Attempts = uint32(len(b.Attempts))
+		if j.task(int(i)).unfounded {
 			m.Lacking = append(m.Lacking, i)
 		}
 	}

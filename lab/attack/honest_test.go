@@ -81,13 +81,15 @@ func (c *career) order(n int) {
 	if c.rng.IntN(100) < flakyPercent {
 		o.job.output, o.job.odds = Chance, 4
 	}
-	if o.declaredMillis = 2 * (c.millis + o.job.sleeps); c.rng.IntN(100) < guessPercent {
+	o.declaredMillis = 2 * (c.millis + o.job.sleeps)
+	if c.rng.IntN(100) < guessPercent {
 		o.declaredMillis = 60_000
 	}
 	c.submit(o, 0)
 	take := c.answers[len(c.answers)-1]
 	c.answers[len(c.answers)-1] = func(out build.Outcome) {
-		if take(out); out.Code == build.Done {
+		take(out)
+		if out.Code == build.Done {
 			c.open = append(c.open, out.Subject)
 		} else {
 			c.refusals = append(c.refusals, out.Detail)
@@ -102,14 +104,16 @@ func (c *career) send() bool {
 	for k, m := range commands {
 		i, isWorker := c.byID[m.Sender]
 		if isWorker && c.state.Now() < c.stalledUntil[i] {
-			if m.Payload = slices.Clone(m.Payload); m.Type != build.TypeHeartbeat {
+			m.Payload = slices.Clone(m.Payload)
+			if m.Type != build.TypeHeartbeat {
 				c.delayed[i] = append(c.delayed[i], m)
 			}
 			continue
 		}
 		c.commands, c.answers = append(c.commands, m), append(c.answers, answers[k])
 		if isWorker && m.Type == build.TypeStart {
-			if c.assignments[i]++; c.rng.IntN(stallOdds) == 0 {
+			c.assignments[i]++
+			if c.rng.IntN(stallOdds) == 0 {
 				c.stall(i)
 			}
 		}

@@ -108,7 +108,8 @@ func (w *world) variants(m Move) (all []Move) {
 			continue
 		}
 		for _, x := range a.some {
-			if made := m; x != a.usual && (a.name != who.name || x == 1) {
+			made := m
+			if x != a.usual && (a.name != who.name || x == 1) {
 				made.Args[i] = x
 				all = append(all, made)
 			}
@@ -132,7 +133,8 @@ func (s *Search) shortOnes() (all []Strategy) {
 			all = append(all, Strategy{scene, m})
 		}
 		for _, t := range s.times {
-			if m.Args[0] = t + timeStep; t > 0 && t < arrivals[1] {
+			m.Args[0] = t + timeStep
+			if t > 0 && t < arrivals[1] {
 				all = append(all, Strategy{m})
 			}
 		}
@@ -201,7 +203,8 @@ func (s *Search) extensions(g Goal) (all []Strategy) {
 	s.known["from "+from.String()] = true
 	for _, m := range s.moves {
 		for _, t := range s.times {
-			if m.Args[0] = t - 3*timeStep; t >= arrivals[0] && t < arrivals[1] {
+			m.Args[0] = t - 3*timeStep
+			if t >= arrivals[0] && t < arrivals[1] {
 				all = append(all, append(slices.Clone(from), m).oneScene())
 			}
 		}

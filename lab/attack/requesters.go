@@ -31,7 +31,8 @@ func (p *play) submit(o buildRequest, until int64) {
 	t := p.termsFor(o.price, o.declaredMillis)
 	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+patienceMillis
 	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
-	if t.ActionDigest = p.random("action", o.job.label, 0); !o.job.needed {
+	t.ActionDigest = p.random("action", o.job.label, 0)
+	if !o.job.needed {
 		binary.BigEndian.PutUint64(t.ActionDigest[:], p.serial)
 	}
 	ticket := o.job.needed

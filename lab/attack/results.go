@@ -57,7 +57,8 @@ func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
 		p.worked[worker] += p.costUntil(p.workers[worker].cost, p.pool.LimitMillis(&b.Terms)) * escrow.Credits(max(1, b.Runs(a)))
 		j.built = j.built || p.workers[worker].ours
 	case guessed:
-		if label = labelRight; p.work.arg("known") == knowsNothing {
+		label = labelRight
+		if p.work.arg("known") == knowsNothing {
 			result = Random
 		}
 		t.unfounded = p.work.arg("known") == knowsDigest

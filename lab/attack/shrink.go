@@ -15,7 +15,8 @@ func (s *Search) simpler(m Strategy, plays int, good func(*Tally) bool) (Strateg
 	try := func(made Strategy) {
 		var t Tally
 		if made.String() != m.String() { // otherwise the value did not matter
-			if failed = cmp.Or(failed, s.measure(made, &t, trialDraws, plays)); !good(&t) {
+			failed = cmp.Or(failed, s.measure(made, &t, trialDraws, plays))
+			if !good(&t) {
 				return
 			}
 		}

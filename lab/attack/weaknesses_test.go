@@ -229,7 +229,8 @@ func TestEveryKnownWeaknessIsReal(t *testing.T) {
 		for _, f.Goal = range Goals() {
 			if f.Tally.Breaks(f.Goal) {
 				name, err := explain(s, f)
-				if names = append(names, name); err != nil {
+				names = append(names, name)
+				if err != nil {
 					t.Errorf("%q, %v: %v", w.example, f.Goal, err)
 				}
 			}
@@ -265,7 +266,8 @@ func TestExcusesAreNarrow(t *testing.T) {
 		if name, err := explain(s, f); name != want {
 			t.Errorf("%q is explained by %q, %v; want %q", text, name, err, want)
 		}
-		if f.Tally.Profit.Total *= 2; withinLimit(s, f, savedRuns) == nil {
+		f.Tally.Profit.Total *= 2
+		if withinLimit(s, f, savedRuns) == nil {
 			t.Errorf("%q: twice the profit is within the limit", text)
 		}
 	}

@@ -135,7 +135,8 @@ func solve(reserves []escrow.Credits, prices [][]escrow.Credits, takes []bool) (
 			continue
 		}
 		total += cost(b, j-1)
-		if worker[b] = j - 1; j > workers {
+		worker[b] = j - 1
+		if j > workers {
 			worker[b] = -1
 		}
 	}

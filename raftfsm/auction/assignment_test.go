@@ -180,7 +180,8 @@ func TestAssignLargest(t *testing.T) {
 			reserves[w], takes[w] = most, true
 			prices[w] = make([]escrow.Credits, MaxAssigned)
 			for b := range prices[w] {
-				if prices[w][b] = most; r.Intn(100) < free {
+				prices[w][b] = most
+				if r.Intn(100) < free {
 					prices[w][b] = 0
 				}
 			}

@@ -154,7 +154,8 @@ func TestBatchLargeAmounts(t *testing.T) {
 			fits = fits && p.Cmp(big.NewInt(int64(escrow.MaxCredits))) <= 0
 		}
 		if !fits {
-			if met["overflow"]++; !errors.Is(err, escrow.ErrOverflow) {
+			met["overflow"]++
+			if !errors.Is(err, escrow.ErrOverflow) {
 				t.Fatalf("%v of %+v, %d units within %d: %v, exactly %v", pricing, entries, units, reserve, err, want)
 			}
 			continue

@@ -204,7 +204,8 @@ func named(name string) (id [32]byte) {
 func TestCandleVectors(t *testing.T) {
 	for _, c := range casesOf[marketCase](t, 6, "candle-winners", "candle-ranges", "candle-bid", "candle-slots") {
 		t.Run(c.ID, func(t *testing.T) {
-			switch k := NewCandleBook(c.Periods); c.Rule {
+			k := NewCandleBook(c.Periods)
+			switch c.Rule {
 			case "candle-winners":
 				candleWinners(t, c, &k)
 			case "candle-ranges":

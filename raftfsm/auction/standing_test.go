@@ -198,7 +198,8 @@ func TestStandingAgainstSlice(t *testing.T) {
 		if s.ladder.root != root {
 			roots++
 		}
-		if most = max(most, s.Len()); n > 20_000 {
+		most = max(most, s.Len())
+		if n > 20_000 {
 			least = min(least, s.Len())
 		}
 		if n%64 == 0 {

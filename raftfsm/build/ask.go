@@ -149,11 +149,13 @@ func (p *Epoch) opened(e *Env) {
 		}
 		a.forfeit(e)
 	}
-	if p.Asks = open; len(open) == 0 {
+	p.Asks = open
+	if len(open) == 0 {
 		p.State = EpochIdle
 		return
 	}
-	if p.State = EpochTied; e.Pool.Lane == LaneRate {
+	p.State = EpochTied
+	if e.Pool.Lane == LaneRate {
 		p.stand(e)
 	}
 }

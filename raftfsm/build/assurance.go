@@ -95,7 +95,8 @@ func (p *Pool) Tools(workers []*Worker, suspended func(worker ID) bool) []string
 	var working, all []string
 	for _, w := range workers {
 		if t := toolsOf(w.Class); t != "" && w.In(p) {
-			if all = append(all, t); !w.Absent && !w.Draining && w.Offers(PlatformHost) && (p.Lane != LaneHouse || !suspended(w.ID)) {
+			all = append(all, t)
+			if !w.Absent && !w.Draining && w.Offers(PlatformHost) && (p.Lane != LaneHouse || !suspended(w.ID)) {
 				working = append(working, t)
 			}
 		}

@@ -89,7 +89,8 @@ func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 		return
 	}
 	b.Unstaked = slices.DeleteFunc(slices.Clone(b.Unstaked), func(i uint32) (staked bool) {
-		if a := &b.Attempts[i]; losses[int(i)] > 0 {
+		a := &b.Attempts[i]
+		if losses[int(i)] > 0 {
 			a.Hold, staked = b.hold(e, a.Worker, seatRound(b.Attempts[:i], a.Worker, a.Round), "seat")
 		}
 		return staked

@@ -131,7 +131,8 @@ func (a *Candle) Code(c *wire.Coder) {
 	wire.Records(c, &a.Bids, maxCandleBids)
 	closed := a.Last != nil
 	if codeFlagged(c, &closed, a.Rent != 0) {
-		if a.Rent.Code(c); c.Decoding() && c.Err() == nil && (a.Rent <= 0 || a.State == CandleIdle) {
+		a.Rent.Code(c)
+		if c.Decoding() && c.Err() == nil && (a.Rent <= 0 || a.State == CandleIdle) {
 			c.Refuse("a rent of %s credits is invalid for an auction in the state %v", a.Rent, a.State)
 		}
 	}

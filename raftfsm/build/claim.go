@@ -69,18 +69,23 @@ func (m *Claim) Code(c *wire.Coder) {
 
 // codeEnd codes the plan, the kind, the size and the profile. It ends with the last of them that is not empty.
 func (m *Claim) codeEnd(c *wire.Coder) {
-	if m.LeftOut.Code(c); !c.More(m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
+	m.LeftOut.Code(c)
+	if !c.More(m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
 		if c.Err() == nil && m.LeftOut == "" {
 			c.Refuse("an empty list of skipped rows must be omitted")
 		}
-	} else if c.String(&m.Kind, MaxNameBytes); c.More(m.Size.Declared() || m.Profile.Number > 0) {
-		if m.Size.codeFields(c); !m.beforeProfiles && c.More(m.Profile.Number > 0) {
-			m.Profile.Code(c)
-		} else {
-			m.Size.refuseEmpty(c)
+	} else {
+		c.String(&m.Kind, MaxNameBytes)
+		if c.More(m.Size.Declared() || m.Profile.Number > 0) {
+			m.Size.codeFields(c)
+			if !m.beforeProfiles && c.More(m.Profile.Number > 0) {
+				m.Profile.Code(c)
+			} else {
+				m.Size.refuseEmpty(c)
+			}
+		} else if c.Err() == nil && m.Kind == "" {
+			c.Refuse("an empty machine kind must be omitted")
 		}
-	} else if c.Err() == nil && m.Kind == "" {
-		c.Refuse("an empty machine kind must be omitted")
 	}
 }
 

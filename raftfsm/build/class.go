@@ -113,7 +113,8 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 			n := sizes[class]
 			if _, known := needs[n]; !known {
 				s, out := e.stakeAmong(rules, t, n, min(colluders, n-1), by)
-				if needs[n] = s; out.Code != Done {
+				needs[n] = s
+				if out.Code != Done {
 					needs[n] = -1
 				}
 			}
@@ -232,7 +233,8 @@ func (b *Build) onlyToolsDiffer() bool {
 	for i, a := range votes {
 		for _, o := range votes[:i] {
 			if a.Result() != o.Result() {
-				if differ = true; b.Rules.alike(a.Class, o.Class) {
+				differ = true
+				if b.Rules.alike(a.Class, o.Class) {
 					return false
 				}
 			}

@@ -219,9 +219,11 @@ type Tick struct {
 // Code is the canonical encoding.
 func (m *Tick) Code(c *wire.Coder) {
 	c.I64(&m.ElapsedMillis)
-	if c.I64(&m.WallMillis); c.More(m.DoubtMillis != 0) {
+	c.I64(&m.WallMillis)
+	if c.More(m.DoubtMillis != 0) {
 		c.I64(&m.DoubtMillis)
-		if c.I64(&m.RecentDoubtMillis); c.Err() == nil && (m.DoubtMillis <= 0 || m.RecentDoubtMillis < 0) {
+		c.I64(&m.RecentDoubtMillis)
+		if c.Err() == nil && (m.DoubtMillis <= 0 || m.RecentDoubtMillis < 0) {
 			c.Refuse("a tick's doubt must be positive, or omitted")
 		}
 	}

@@ -191,7 +191,8 @@ func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Fie
 // fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
 // eligible for all, because they validate for all, and a worker may limit what it puts at risk.
 func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
-	if free := stake; rules.Has(RuleStakeLimit) && e.Accepts != nil {
+	free := stake
+	if rules.Has(RuleStakeLimit) && e.Accepts != nil {
 		stake = func(w *Worker) escrow.Credits { return min(free(w), e.Accepts(w.ID)) }
 	}
 	var offered bool

@@ -244,7 +244,8 @@ func (p *Epoch) expire(e *Env) {
 		}
 		p.Number++
 		p.Asks, p.Next = p.Next, nil
-		if p.dropGone(e); len(p.Asks) == 0 {
+		p.dropGone(e)
+		if len(p.Asks) == 0 {
 			p.State = EpochIdle
 			return
 		}

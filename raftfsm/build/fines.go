@@ -94,7 +94,8 @@ func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
 	}
 	forPrice, err = with(0)
 	must(err) // it is the smaller amount
-	if forRisk = all - forPrice; b.Rules.Has(RuleFinesFollowPay) {
+	forRisk = all - forPrice
+	if b.Rules.Has(RuleFinesFollowPay) {
 		forRisk = min(forRisk, riskTimes*b.Terms.Budget)
 	}
 	return forPrice, forRisk, true

@@ -87,7 +87,8 @@ func (a *Ask) codeFlags(c *wire.Coder) {
 	if a.Passed {
 		flags |= askPassed
 	}
-	if c.U8(&flags); flags > askClosed|askPassed {
+	c.U8(&flags)
+	if flags > askClosed|askPassed {
 		c.Refuse("an offer (ask) has the invalid flags %#x", flags)
 	} else if c.Decoding() {
 		a.Closed, a.Passed = flags&askClosed != 0, flags&askPassed != 0
@@ -100,7 +101,8 @@ func (b *Build) retryBusy(e *Env) {
 	overtaken := slices.ContainsFunc(b.Bids, func(bid Bid) bool { w := e.Peek(bid.Worker); return bid.Skipped && w != nil && !w.Idle() })
 	atOnce := b.Rules.Has(RuleFreeWorkerFirst) && overtaken &&
 		slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return b.free(e, c.Worker, b.Stake) && !b.hasBid(c.Worker) })
-	if b.requeue(e); atOnce && b.State == Queued {
+	b.requeue(e)
+	if atOnce && b.State == Queued {
 		b.NotBefore = 0
 	}
 }

@@ -70,7 +70,8 @@ func codeBoolAndMore(c *wire.Coder, flag *bool, more bool) bool {
 	if more {
 		flags |= flagMore
 	}
-	if c.U8(&flags); flags > 1|flagMore {
+	c.U8(&flags)
+	if flags > 1|flagMore {
 		c.Refuse("bool is %d", flags)
 	}
 	if c.Decoding() {
@@ -84,7 +85,8 @@ func CodeJob(c *wire.Coder, isolated *bool, run *ID) {
 	if !codeBoolAndMore(c, isolated, *run != ID{}) {
 		return
 	}
-	if c.Bytes32(run); c.Err() == nil && *run == (ID{}) {
+	c.Bytes32(run)
+	if c.Err() == nil && *run == (ID{}) {
 		c.Refuse("an empty CI run id must be omitted")
 	}
 }

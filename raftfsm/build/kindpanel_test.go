@@ -19,7 +19,8 @@ func hearing(k, colluders, with, against int, end func(oddResult)) *big.Rat {
 		p, yes, no := new(big.Rat), int64(with+1-o.with), int64(against-o.against)
 		known[o] = p
 		if b.votesMissing(o) == 0 || yes+no == 0 {
-			if end(o); b.confirms(o) {
+			end(o)
+			if b.confirms(o) {
 				p.SetInt64(1)
 			}
 			return p

@@ -35,7 +35,8 @@ func (m *SetKind) Code(c *wire.Coder) {
 
 // codeKind codes the kind that terms name.
 func codeKind(c *wire.Coder, kind *string) {
-	if c.String(kind, MaxNameBytes); c.Err() == nil && *kind == "" {
+	c.String(kind, MaxNameBytes)
+	if c.Err() == nil && *kind == "" {
 		c.Refuse("an empty machine kind must be omitted")
 	}
 }
@@ -167,7 +168,8 @@ type eligibleWithKinds struct{ b *Build }
 // Code is the canonical encoding.
 func (p eligibleWithKinds) Code(c *wire.Coder) {
 	candidates(p.b.Eligible).Code(c)
-	if p.b.Kinds.Code(c); len(p.b.Classes.Of) > 0 {
+	p.b.Kinds.Code(c)
+	if len(p.b.Classes.Of) > 0 {
 		p.b.Classes.Code(c)
 	}
 }

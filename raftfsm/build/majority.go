@@ -115,7 +115,8 @@ func (b *Build) deliverMajority(e *Env) bool {
 		if a.Round == RoundRecheck || a.State != AttemptOpened && a.State != AttemptMismatched {
 			continue
 		}
-		if all++; a.State == AttemptOpened && a.Result() == result {
+		all++
+		if a.State == AttemptOpened && a.Result() == result {
 			with++
 		} else if w := e.Peek(a.Worker); w != nil {
 			outvoted = append(outvoted, w.Name)

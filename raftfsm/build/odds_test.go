@@ -76,7 +76,8 @@ func TestFineIsBearable(t *testing.T) {
 					ways := 1.0
 					for i := range parties {
 						f := first >> i & 1
-						if ways *= chance[f]; again>>i&1 == f {
+						ways *= chance[f]
+						if again>>i&1 == f {
 							ways *= repeats[f]
 						} else {
 							ways *= 1 - repeats[f]

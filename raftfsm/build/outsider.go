@@ -14,7 +14,8 @@ func (m *Admit) codeOperator(c *wire.Coder) {
 	if m.Outside {
 		name = outsidePrefix + name
 	}
-	if c.String(&name, MaxNameBytes); c.Decoding() {
+	c.String(&name, MaxNameBytes)
+	if c.Decoding() {
 		m.Operator, m.Outside = strings.CutPrefix(name, outsidePrefix)
 	}
 }

@@ -137,7 +137,8 @@ func (p *Pool) Code(c *wire.Coder) {
 	if p.Lane == LaneLease && p.Lease.Deposit {
 		lane |= flagDeposit
 	}
-	if c.U8(&lane); c.Decoding() {
+	c.U8(&lane)
+	if c.Decoding() {
 		if p.Lease.Deposit = lane&^flagSettings == uint8(LaneLease)|flagDeposit; p.Lease.Deposit {
 			lane &^= flagDeposit
 		}

@@ -19,7 +19,8 @@ type Prices struct {
 
 // Code is the canonical encoding.
 func (x *Prices) Code(c *wire.Coder) {
-	if c.Bool(&x.Set); x.Set {
+	c.Bool(&x.Set)
+	if x.Set {
 		for _, v := range []*escrow.Credits{&x.AuctioneerFee, &x.ValidatorFee, &x.UploadFee, &x.ValidatorRate} {
 			v.Code(c)
 		}
@@ -41,7 +42,8 @@ func (x Prices) In(pool *Pool) *Pool {
 		return pool
 	}
 	own := *pool
-	if s := &own.Settings; pool.Lane == LaneRate {
+	s := &own.Settings
+	if pool.Lane == LaneRate {
 		own.Rate.ValidatorRate = x.ValidatorRate
 	} else {
 		s.OwnFees, s.AuctioneerFee, s.ValidatorFee, s.UploadFee = true, x.AuctioneerFee, x.ValidatorFee, x.UploadFee

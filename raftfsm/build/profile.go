@@ -45,7 +45,8 @@ func (p *Profile) codeFields(c *wire.Coder) { c.U32(&p.Number); c.Bool(&p.OneUse
 
 // Code is the canonical encoding. The zero Profile has none.
 func (p *Profile) Code(c *wire.Coder) {
-	if p.codeFields(c); c.Err() == nil && p.Number == 0 {
+	p.codeFields(c)
+	if c.Err() == nil && p.Number == 0 {
 		c.Refuse("sandbox profiles are numbered from 1")
 	}
 }
@@ -71,7 +72,8 @@ type Sandbox struct {
 // Code is the canonical encoding.
 func (s *Sandbox) Code(c *wire.Coder) {
 	wire.Records(c, &s.Profiles, maxProfiles)
-	if c.String(&s.Release, maxReleaseBytes); c.Err() == nil && (len(s.Profiles) == 0 || !ValidReason(s.Release)) {
+	c.String(&s.Release, maxReleaseBytes)
+	if c.Err() == nil && (len(s.Profiles) == 0 || !ValidReason(s.Release)) {
 		c.Refuse("a worker must state at least one sandbox profile, and a release without control characters")
 	}
 	s.Room.Code(c)
@@ -127,7 +129,8 @@ func mostlyOneUser[W any](workers []W, stated func(W) Sandbox) bool {
 	lead, some := 0, false
 	for _, w := range workers {
 		if own := stated(w).Profiles; len(own) > 0 {
-			if lead, some = lead-1, true; own[0].OneUser {
+			lead, some = lead-1, true
+			if own[0].OneUser {
 				lead += 2
 			}
 		}

@@ -65,7 +65,8 @@ func codeFlagged(c *wire.Coder, flag *bool, more bool) (follow bool) {
 	if more {
 		flags |= 2
 	}
-	if c.U8(&flags); flags > 3 {
+	c.U8(&flags)
+	if flags > 3 {
 		c.Refuse("unknown flags %#x: this binary knows 0x3", flags)
 		return false
 	}
@@ -240,7 +241,8 @@ func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	}
 	i, _ := l.holder(o.Seller)
 	from := &l.Holders[i]
-	if from.Tickets -= count; len(from.Holds) > 0 {
+	from.Tickets -= count
+	if len(from.Holds) > 0 {
 		e.giveBack(from.Holds[from.Tickets:]...)
 		from.Holds = from.Holds[:from.Tickets]
 	}

@@ -39,7 +39,8 @@ func (r *Reservation) Code(c *wire.Coder) {
 	c.U32(&r.Begun)
 	if codeFlagged(c, &r.Community, r.Deposit != 0) {
 		r.Deposit.Code(c)
-		if c.Bytes32(&r.DepositHold); c.Decoding() && c.Err() == nil && (r.Deposit <= 0 || r.Community) {
+		c.Bytes32(&r.DepositHold)
+		if c.Decoding() && c.Err() == nil && (r.Deposit <= 0 || r.Community) {
 			c.Refuse("a lease has the invalid deposit %s", r.Deposit)
 		}
 	}

@@ -19,7 +19,8 @@ type Periods [4]int64
 // Code is the canonical encoding.
 func (p *Periods) Code(c *wire.Coder) {
 	for i, least := range (Periods{3_600_000, 3_600_000, 3_600_000, 1000}) {
-		if c.I64(&p[i]); c.Decoding() && c.Err() == nil && p[i] != 0 && p[i] < least {
+		c.I64(&p[i])
+		if c.Decoding() && c.Err() == nil && p[i] != 0 && p[i] < least {
 			c.Refuse("a period of %d ms is too short: want at least %d", p[i], least)
 		}
 	}

@@ -20,7 +20,8 @@ type Room struct {
 func (r *Room) Code(c *wire.Coder) {
 	c.U64(&r.InputBytes)
 	c.U64(&r.ImageBytes)
-	if c.U64(&r.MemoryBytes); c.Err() == nil && max(r.InputBytes, r.ImageBytes, r.MemoryBytes) > MaxRoomBytes {
+	c.U64(&r.MemoryBytes)
+	if c.Err() == nil && max(r.InputBytes, r.ImageBytes, r.MemoryBytes) > MaxRoomBytes {
 		c.Refuse("a worker's room must be at most %d bytes", uint64(MaxRoomBytes))
 	}
 }

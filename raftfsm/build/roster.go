@@ -70,7 +70,8 @@ func (r unendorsed) Code(c *wire.Coder) {
 	if r.Recovery != nil {
 		version |= recoveryBit
 	}
-	if c.U64(&version); c.Decoding() {
+	c.U64(&version)
+	if c.Decoding() {
 		r.Version, r.Recovery = version&^recoveryBit, nil
 		if version&recoveryBit != 0 {
 			r.Recovery = new(Recovery)

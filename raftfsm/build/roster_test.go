@@ -58,7 +58,8 @@ func TestChainOfRosters(t *testing.T) {
 		"a member twice":      func(r *Roster) { r.Members[1] = r.Members[0]; sign(r, founders[1:]...) },
 	} {
 		_, chain, _ := sampleRosters(t)
-		if change(&chain[1]); chain.Check(fill(3), founders) == nil {
+		change(&chain[1])
+		if chain.Check(fill(3), founders) == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}

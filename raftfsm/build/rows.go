@@ -83,7 +83,8 @@ func (p *RowPlan) Code(c *wire.Coder) {
 // codeLast codes a plan at the end of a record. An empty plan takes no bytes.
 func (p *RowPlan) codeLast(c *wire.Coder) {
 	if c.More(*p != "") {
-		if p.Code(c); c.Err() == nil && *p == "" {
+		p.Code(c)
+		if c.Err() == nil && *p == "" {
 			c.Refuse("an empty list of skipped rows must be omitted")
 		}
 	}
@@ -110,13 +111,15 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	if o.Warm {
 		first |= flagWarm
 	}
-	if c.U8(&first); c.Decoding() {
+	c.U8(&first)
+	if c.Decoding() {
 		o.Warm = first&flagWarm != 0
 		o.Findings.Finding, o.Rows, o.Annex, o.Work = Finding(first&^(flagRows|flagAnnex|flagWork|flagWarm)), nil, Annexed{}, Work{}
 	}
 	o.Findings.codeDimensions(c)
 	if first&flagRows != 0 {
-		if wire.List(c, &o.Rows, MaxRows, (*wire.Coder).Bytes32); c.Err() == nil && len(o.Rows) == 0 {
+		wire.List(c, &o.Rows, MaxRows, (*wire.Coder).Bytes32)
+		if c.Err() == nil && len(o.Rows) == 0 {
 			c.Refuse("an empty list of rows must be omitted")
 		}
 	}

@@ -45,7 +45,8 @@ func (s *Sales) Add(sale Sale) {
 	own, first := 0, -1
 	for i := range s.List {
 		if s.List[i].Seller == sale.Seller {
-			if own++; first < 0 {
+			own++
+			if first < 0 {
 				first = i
 			}
 		}

@@ -45,11 +45,13 @@ type Checked struct {
 
 // Code is the canonical encoding.
 func (m *Checked) Code(c *wire.Coder) {
-	if m.Vouched.Code(c); !c.More(m.Attempts > 0) {
+	m.Vouched.Code(c)
+	if !c.More(m.Attempts > 0) {
 		return
 	}
 	c.U32(&m.Attempts)
-	if wire.List(c, &m.Lacking, MaxAttempts, (*wire.Coder).U32); c.Err() == nil && m.Attempts == 0 {
+	wire.List(c, &m.Lacking, MaxAttempts, (*wire.Coder).U32)
+	if c.Err() == nil && m.Attempts == 0 {
 		c.Refuse("an empty check of salted digests must be omitted")
 	}
 }
@@ -128,7 +130,8 @@ func (a *Attempt) codeStored(c *wire.Coder) {
 	if a.LackedBytes {
 		flags |= 2
 	}
-	if c.U8(&flags); flags > 3 {
+	c.U8(&flags)
+	if flags > 3 {
 		c.Refuse("an attempt has unknown flags %#x: this binary knows 0x3", flags)
 	} else if c.Decoding() {
 		a.Stored, a.LackedBytes = flags&1 != 0, flags&2 != 0

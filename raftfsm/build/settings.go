@@ -23,7 +23,8 @@ type Settings struct {
 
 // Code is the canonical encoding.
 func (s *Settings) Code(c *wire.Coder) {
-	if c.Bool(&s.OwnFees); s.OwnFees {
+	c.Bool(&s.OwnFees)
+	if s.OwnFees {
 		s.AuctioneerFee.Code(c)
 		s.ValidatorFee.Code(c)
 		s.UploadFee.Code(c)

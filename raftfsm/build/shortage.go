@@ -48,7 +48,8 @@ func (e *Env) patience(t *Terms, operator string, refusal Outcome) int64 {
 			}
 		}
 	}
-	if add(slices.DeleteFunc(slices.Clone(e.Workers()), func(w *Worker) bool { return w.Absent || w.Draining || !e.gives(w, e.Profile, t.Platform) })); enough() {
+	add(slices.DeleteFunc(slices.Clone(e.Workers()), func(w *Worker) bool { return w.Absent || w.Draining || !e.gives(w, e.Profile, t.Platform) }))
+	if enough() {
 		return 0
 	}
 	add(o.Away)

@@ -17,7 +17,8 @@ func (b *Build) mayRetry(worker ID) bool {
 	tries := 0
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Worker == worker {
-			if tries++; a.GaveUp {
+			tries++
+			if a.GaveUp {
 				return false
 			}
 		}

@@ -194,10 +194,12 @@ func (b *Build) CancelAsCoordinator(e *Env, coordinator ID) Outcome {
 
 func (b *Build) codeOrder(c *wire.Coder) {
 	ordered := b.Order != ID{}
-	if c.Bool(&ordered); !ordered {
+	c.Bool(&ordered)
+	if !ordered {
 		return
 	}
-	if c.Bytes32(&b.Order); c.Err() == nil && b.Order == (ID{}) {
+	c.Bytes32(&b.Order)
+	if c.Err() == nil && b.Order == (ID{}) {
 		c.Refuse("an empty standing order id must be omitted")
 	}
 }

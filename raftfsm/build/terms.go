@@ -109,7 +109,8 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 			has |= 1 << i
 		}
 	}
-	if c.U8(&has); has > termsKnown {
+	c.U8(&has)
+	if has > termsKnown {
 		c.Refuse("bool is %d", has) // the words of the releases, which an old log may have as an outcome
 		return
 	}
@@ -117,7 +118,8 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 		t.Value.Code(c)
 	}
 	if has&termsBuilder != 0 {
-		if c.Bytes32(&t.Builder); c.Err() == nil && t.Builder == (ID{}) {
+		c.Bytes32(&t.Builder)
+		if c.Err() == nil && t.Builder == (ID{}) {
 			c.Refuse("an empty builder id must be omitted")
 		}
 	}
@@ -128,7 +130,8 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 		t.Size.Code(c)
 	}
 	if has&termsWarm != 0 {
-		if c.Strings(&t.Warm, maxWarm, maxWarmBytes); c.Err() == nil && len(t.Warm) == 0 {
+		c.Strings(&t.Warm, maxWarm, maxWarmBytes)
+		if c.Err() == nil && len(t.Warm) == 0 {
 			c.Refuse("an empty list of warm directories must be omitted")
 		}
 	}

@@ -19,7 +19,8 @@ func (l *Ledger) Label(label Label) {
 	for i := l.lastOperation; i < len(l.bookings); i++ {
 		b := &l.bookings[i]
 		own := b.Purpose
-		if b.Label = label; b.Kind == Posted {
+		b.Label = label
+		if b.Kind == Posted {
 			b.Purpose = own
 		}
 	}

@@ -78,7 +78,8 @@ func (f *face) showIn(b []byte, wideNanos bool, now time.Time) (changed bool) {
 		}
 		changed = true
 		le.PutUint64(b, uint64(shown[0]))
-		if le.PutUint32(b[8:], uint32(shown[1])); wideNanos {
+		le.PutUint32(b[8:], uint32(shown[1]))
+		if wideNanos {
 			le.PutUint64(b[8:], uint64(shown[1]))
 		}
 	}

@@ -224,7 +224,8 @@ func TestShowTimesByRegisters(t *testing.T) {
 			t.Errorf("%s: %v allocations", c.name, n)
 		}
 		want := kept
-		if want.Mtim = (unix.Timespec{Sec: made, Nsec: 5}); c.changes {
+		want.Mtim = (unix.Timespec{Sec: made, Nsec: 5})
+		if c.changes {
 			want.Mtim = unix.Timespec{Sec: start2040}
 		}
 		if *buffer != want {
@@ -246,9 +247,11 @@ func TestShowInChangesOnlyTimesOfTheRun(t *testing.T) {
 		ran := make([]bool, times)
 		for i := range ran {
 			ran[i] = rapid.Bool().Draw(t, "ran")
-			if at := b[i*timeBytes:]; ran[i] {
+			at := b[i*timeBytes:]
+			if ran[i] {
 				le.PutUint64(at, uint64(f.made.Unix()+60))
-				if le.PutUint32(at[8:], 5); wideNanos {
+				le.PutUint32(at[8:], 5)
+				if wideNanos {
 					le.PutUint64(at[8:], 5)
 				}
 			} else {
@@ -258,14 +261,16 @@ func TestShowInChangesOnlyTimesOfTheRun(t *testing.T) {
 		want := append([]byte(nil), b...)
 		any := false
 		for i, r := range ran {
-			if at := want[i*timeBytes:]; r {
+			at := want[i*timeBytes:]
+			if r {
 				any = true
 				seconds := f.made.Unix() + 60 - f.made.Unix()
 				if f.made.Nanosecond() > 5 {
 					seconds--
 				}
 				le.PutUint64(at, uint64(start2040+seconds/60*60))
-				if le.PutUint32(at[8:], 0); wideNanos {
+				le.PutUint32(at[8:], 0)
+				if wideNanos {
 					le.PutUint64(at[8:], 0)
 				}
 			}

@@ -51,7 +51,8 @@ func NewCourse(s sandbox.Spec, began time.Time) *Course {
 		Log: sandbox.NewEndedLog(s.Log, s.Limits.LogBytes), began: began, spec: s,
 		starts: make(chan time.Time, 1), ends: make(chan time.Time, 1),
 	}
-	if c.Output = c.Log; s.Apart() {
+	c.Output = c.Log
+	if s.Apart() {
 		stdout, stderr := s.Streams(c.Log)
 		c.Output = &pid1.Frames{To: [2]io.Writer{stdout, stderr}}
 	}

@@ -23,7 +23,8 @@ func TestKillIgnoresTheEmptyID(t *testing.T) {
 		}
 		killAmong(func() []int { return []int{child.Process.Pid} }, id, time.Minute)
 		_ = child.Process.Signal(syscall.SIGTERM) // the child may be dead
-		if err := child.Wait(); child.ProcessState.Sys().(syscall.WaitStatus).Signal() != want {
+		err := child.Wait()
+		if child.ProcessState.Sys().(syscall.WaitStatus).Signal() != want {
 			t.Errorf("with the id %q the child ends with %v, want the signal %q", id, err, want)
 		}
 	}

@@ -198,7 +198,8 @@ func TestRetryWaitsForAnEngineThatRestarts(t *testing.T) {
 		begin := time.Now()
 		calls := 0
 		err := r.retry(context.Background(), "asking", func(context.Context) error {
-			if calls++; time.Since(begin) < restartTimeout-time.Second {
+			calls++
+			if time.Since(begin) < restartTimeout-time.Second {
 				return io.ErrUnexpectedEOF
 			}
 			return nil

@@ -274,7 +274,8 @@ func TestCancelledWhileTheSpareIsMade(t *testing.T) {
 	var log bytes.Buffer
 	s.Log = &log
 	s.Argv = []string{"/bin/sh", "-c", "echo ran"}
-	if mustRun(t, r, s); log.String() != "ran\n" {
+	mustRun(t, r, s)
+	if log.String() != "ran\n" {
 		t.Errorf("log %q", log.String())
 	}
 	noLeftovers(t, r)

@@ -70,7 +70,8 @@ func TestSpareIsMadeOfItsKindOnly(t *testing.T) {
 			}
 		}
 		of, spares := container.TreeOf(c, 0), container.TreeOf(ahead, 0)
-		if of.InputDir, of.Epoch = "", 0; of != spares {
+		of.InputDir, of.Epoch = "", 0
+		if of != spares {
 			t.Errorf("%s: tree %+v, the spare's %+v", name, of, spares)
 		}
 	}

@@ -46,7 +46,8 @@ func parseBootstrap(rest string) (bootstrap, error) {
 		if len(list) != 1 {
 			return b, refuse("option %s is given %d times; give it once", key, len(list))
 		}
-		switch value := list[0]; key {
+		value := list[0]
+		switch key {
 		case "include":
 			for p := range strings.SplitSeq(value, ",") {
 				if !packageName.MatchString(p) {

@@ -250,7 +250,8 @@ func TestADirectoryThatOnlyItsOwnerReadsGetsAWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.Close(); strings.Contains(told, "chmod -R go+rX") != want {
+		s.Close()
+		if strings.Contains(told, "chmod -R go+rX") != want {
 			t.Errorf("a file of mode %v: %s", mode, told)
 		}
 	}
@@ -271,7 +272,8 @@ func TestADirectoryThatOthersCannotReadGetsAWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.Close(); warned != c.warned {
+		s.Close()
+		if warned != c.warned {
 			t.Errorf("directory %o, file %o: warned is %v", c.dir, c.file, warned)
 		}
 	}

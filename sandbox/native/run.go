@@ -155,7 +155,8 @@ func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k 
 		}
 	}
 	s, err = c.follow(ctx, s, ready)
-	if c.raise(); err != nil {
+	c.raise()
+	if err != nil {
 		return res, err
 	}
 	c.refused = c.group != nil && c.group.refused() // also without a result, because the box may be kept

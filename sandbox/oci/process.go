@@ -122,7 +122,8 @@ func (p *process) open(uid int) (theirs [3]*os.File, err error) {
 			return
 		}
 		opened = append(opened, r, w)
-		if *ours, *other = w, r; oursReads {
+		*ours, *other = w, r
+		if oursReads {
 			*ours, *other = r, w
 		}
 	}

@@ -119,7 +119,8 @@ func execute(ctx context.Context, s sandbox.Spec, p plan, log *sandbox.CappedLog
 	stop := limits.start(ctx, c.Process, leash)
 	unread := gob.NewDecoder(reports).Decode(&end)
 	stop()
-	if ended := c.Wait(); unread != nil {
+	ended := c.Wait()
+	if unread != nil {
 		return end, fmt.Errorf("the supervisor of the command ended without a report: %w", errors.Join(ended, unread))
 	}
 	if end.Setup != "" {

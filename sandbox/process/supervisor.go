@@ -60,7 +60,8 @@ func supervise() report {
 			r.CPUNanos = cpus.ChildrenNanos()
 			return r
 		case pid == command && !status.Stopped(): // Wait4 also reports stops of a child that called PTRACE_TRACEME
-			if r.Status = status; !inGrace.Load() {
+			r.Status = status
+			if !inGrace.Load() {
 				go killAll()
 			}
 		}

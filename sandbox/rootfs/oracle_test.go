@@ -328,12 +328,14 @@ func TestLayersMeanWhatTheModelSays(t *testing.T) {
 		defer st.discard()
 		err = unpackStaged(t.Context(), sandboxtest.Image(t, archives...), st, Options{})
 		if want != nil {
-			if refused++; !errors.Is(err, sandbox.ErrRefused) {
+			refused++
+			if !errors.Is(err, sandbox.ErrRefused) {
 				rt.Fatalf("unpacked with %v; the model refuses it", err)
 			}
 			return
 		}
-		if taken++; err != nil {
+		taken++
+		if err != nil {
 			rt.Fatalf("refused: %v", err)
 		}
 		if got, want := describe(t, st.root()), m.lines(); !slices.Equal(got, want) {

@@ -81,7 +81,8 @@ func steps(k kind) []step {
 			decided[j.Call], judged[j.Call] = Judged, &all[i]
 		}
 	}
-	if judge(judgements); k == forProcess {
+	judge(judgements)
+	if k == forProcess {
 		judge(processJudgements)
 		for _, n := range machineCalls {
 			decided[n] = Denied

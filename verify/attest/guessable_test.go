@@ -38,7 +38,8 @@ func TestASummarySaysWhatCanBeGuessed(t *testing.T) {
 	if raw, err := s.Statement(); err != nil || bytes.Contains(raw, []byte("guess")) || s.Guessed([]string{"app"}) != "" {
 		t.Errorf("a result with bytes: %s, %v", raw, err)
 	}
-	if s.Guessable = []uint32{0}; !strings.HasPrefix(s.Guessed([]string{"stamp"}), "the command left no output") {
+	s.Guessable = []uint32{0}
+	if !strings.HasPrefix(s.Guessed([]string{"stamp"}), "the command left no output") {
 		t.Errorf("a stamp: %q", s.Guessed([]string{"stamp"}))
 	}
 	s.Ends, s.Subjects = ends, []attest.Subject{{Name: "ends", SHA256: sum(ends)}}

@@ -45,7 +45,8 @@ func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	for row := range MaxRows {
 		line := []byte(succeededLine(row))
 		all = append(all, line...)
-		if h.Write(line); [32]byte(h.Sum(nil)) == digest {
+		h.Write(line)
+		if [32]byte(h.Sum(nil)) == digest {
 			return Ends(all)
 		}
 	}

@@ -174,7 +174,8 @@ func (s *Summary) Shortcoming() string {
 
 // Level returns the verified level: GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED.
 func (s *Summary) Level() string {
-	switch k := s.Reproduced(); {
+	k := s.Reproduced()
+	switch {
 	case s.Shortcoming() != "":
 		return levelFailed
 	case s.onlyWarm():

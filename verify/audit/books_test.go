@@ -19,11 +19,13 @@ func TestBooksAllowNoMinting(t *testing.T) {
 		t.Errorf("a payout: %q; the same again: %q", first, second)
 	}
 	var r Report
-	if l.reportBooks(&r); !r.Clean() || *r.Books != (Books{Deposits: 10, Payouts: 4, Balances: 6}) {
+	l.reportBooks(&r)
+	if !r.Clean() || *r.Books != (Books{Deposits: 10, Payouts: 4, Balances: 6}) {
 		t.Errorf("%v, %v", r.Books, r.Deviations)
 	}
 	post(escrow.Movement{Kind: escrow.Minted, To: alice, Amount: 1})
-	if l.reportBooks(&r); r.Clean() {
+	l.reportBooks(&r)
+	if r.Clean() {
 		t.Errorf("no deviation, although %v", r.Books)
 	}
 }

@@ -115,7 +115,8 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	a.receipts.checkAgainstEntry(a, at, e)
 	applied, err := a.apply(e)
 	if errors.As(err, new(raftfsm.OtherDraft)) {
-		if a.prove(true); a.report.Clean() {
+		a.prove(true)
+		if a.report.Clean() {
 			return nil, false, err
 		}
 	}
@@ -131,7 +132,8 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	}
 	if record := wire.Encode(e); !bytes.Equal(record, applied.Record) {
 		if err := a.checkSwitch(e); err != nil {
-			if a.prove(true); a.report.Clean() {
+			a.prove(true)
+			if a.report.Clean() {
 				return nil, false, fmt.Errorf("%w: the farm switched rules at entry %d: %w", ErrUnusable, e.Index, err)
 			}
 		}

@@ -197,7 +197,8 @@ func TestSavedLedgerKeepsDepositsApart(t *testing.T) {
 	var saved ledger
 	check(t, wire.Decode(wire.Encode(l), &saved))
 	var r Report
-	if saved.reportBooks(&r); r.Clean() || r.Books.Deposits != 10 {
+	saved.reportBooks(&r)
+	if r.Clean() || r.Books.Deposits != 10 {
 		t.Errorf("%v, %v", r.Books, r.Deviations)
 	}
 }

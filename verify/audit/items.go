@@ -140,7 +140,8 @@ func (c *certifiedBuild) expectedSlots() ([]slot, error) {
 // checkProvenance checks the leaf of a worker's provenance. The log has only the statement's digest, which is enough to verify
 // an ECDSA signature (see leaf.forged). An Ed25519 signature is not checked, because that needs the whole statement.
 func (a *auditor) checkProvenance(x *leaf) {
-	if r := x.of.Record; x.forged {
+	r := x.of.Record
+	if x.forged {
 		a.report.deviate(x.index, "signature", "the worker's signature over the digest "+hex.EncodeToString(r.Digest), "a signature that does not match")
 	}
 }

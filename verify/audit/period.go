@@ -66,7 +66,8 @@ func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error)
 func (m periodMemory) start(ctx context.Context, a *auditor, marks []uint64) (err error) {
 	p := a.o.Period
 	a.report.Start = &Start{Source: FromGenesis}
-	if p.Begin(nil, nil); m.whole {
+	p.Begin(nil, nil)
+	if m.whole {
 		a.startAtZero(marks)
 		return nil
 	}

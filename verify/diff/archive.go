@@ -131,7 +131,8 @@ func (s *session) compareArchives(d *Difference, x, y *archive, spans *spans, de
 					return err
 				}
 			}
-			if n := side.of.members[i].size(); side.of == x {
+			n := side.of.members[i].size()
+			if side.of == x {
 				m.SizeA = n
 			} else {
 				m.SizeB = n

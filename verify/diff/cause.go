@@ -54,7 +54,8 @@ func (fs *findings) add(f Finding) {
 				old.More++
 				return
 			}
-			if n++; first < 0 {
+			n++
+			if first < 0 {
 				first = i
 			}
 		}

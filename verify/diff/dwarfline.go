@@ -51,7 +51,8 @@ func (d *debugPair) lineUnit(b *both, offset int) {
 	} else {
 		d.oldTables(head)
 	}
-	if head.rest(); head.err != nil {
+	head.rest()
+	if head.err != nil {
 		b.err = head.err
 		return
 	}

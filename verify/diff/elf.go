@@ -97,7 +97,8 @@ func betweenSections(s *session, b Blob, f *elf.File) (*hidden, error) {
 	gaps := gapsBetween(b.Size(), parts)
 	out, err := gapsBlob(s, b, gaps)
 	if err == nil && len(gaps) > 0 {
-		if out.padded = b.Size(); gaps[len(gaps)-1].to == b.Size() {
+		out.padded = b.Size()
+		if gaps[len(gaps)-1].to == b.Size() {
 			out.padded = gaps[len(gaps)-1].from
 		}
 	}

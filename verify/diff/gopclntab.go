@@ -71,7 +71,8 @@ func (r *roots) compareGoTable(b *both, atA, atB uint64) (*goTable, error) {
 	for _, i := range []int{goFuncNames, goPrograms, goEntries} {
 		part := parts[i]
 		out.moved = append(out.moved, move{atA + p[i], atB + q[i], uint64(min(len(part.x)-part.i, len(part.y)-part.j))})
-		if part.rest(); part.err != nil {
+		part.rest()
+		if part.err != nil {
 			return nil, part.err
 		}
 	}
@@ -103,7 +104,8 @@ func (r *roots) compareGoUnits(b, names *both) error {
 		}
 		text := &both{x: x, y: y, i: int(p), j: int(q)}
 		nameA, nameB := text.text()
-		if left -= len(nameA); text.err != nil {
+		left -= len(nameA)
+		if text.err != nil {
 			b.err = text.err
 		} else if left < 0 {
 			b.fail(true)

@@ -73,7 +73,8 @@ func (s *session) unmask(where, a, b string) (restA, restB string, found finding
 			x.text, y.text = beforeX, beforeY
 			continue
 		}
-		if found = append(found, f); x.text == y.text {
+		found = append(found, f)
+		if x.text == y.text {
 			break
 		}
 	}

@@ -141,7 +141,8 @@ func (s *session) binary(d *Difference, fs *findings, a, b Blob, spans *spans) e
 		if inStrings(x, y, at, int(r.length)) && (lost == nil || s.place(fs, x, y, at, int(r.length), start)) || s.numberAt(fs, x, y, at, int(r.length), start) {
 			continue
 		}
-		if places++; first < 0 {
+		places++
+		if first < 0 {
 			first = r.offset
 		}
 		total += r.length

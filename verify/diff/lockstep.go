@@ -25,7 +25,8 @@ type both struct {
 // fail records an error: the first side is wrong, or only the second differs.
 func (b *both) fail(first bool) {
 	if b.err == nil {
-		if b.err = errOther; first {
+		b.err = errOther
+		if first {
 			b.err = errUnread
 		}
 	}

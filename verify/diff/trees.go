@@ -104,7 +104,8 @@ func (w *treeWalk) unreadable(x, y *Entry) *Difference {
 // alone records the digests of a file that only one tree has. It does not fetch files from a store
 // for that.
 func (w *treeWalk) alone(ctx context.Context, of Tree, e *Entry) error {
-	if sum, err := hex.DecodeString(e.Digest); e.Kind != File || e.Digest != "" {
+	if e.Kind != File || e.Digest != "" {
+		sum, err := hex.DecodeString(e.Digest)
 		if err == nil && len(w.refs.lone) < maxReferences {
 			w.refs.lone[string(sum)] = true
 		}
@@ -245,7 +246,8 @@ func (w *treeWalk) content(ctx context.Context, s *session, x, y *Entry) (d *Dif
 // modes reports two different modes, and whether a umask explains them.
 func modes(x, y int) Finding {
 	f := Finding{Cause: Permission, Where: "mode", A: fmt.Sprintf("%04o", x), B: fmt.Sprintf("%04o", y)}
-	if f.Note = umask(f.A, f.B); (x^y)&^0o777 != 0 {
+	f.Note = umask(f.A, f.B)
+	if (x^y)&^0o777 != 0 {
 		f.Note = "setuid, setgid or sticky differ, which no umask explains"
 	}
 	return f

@@ -96,7 +96,8 @@ func TestFilesThatMayNotBeRead(t *testing.T) {
 		t.Errorf("%d paths differ, want longer and z: %s", len(d), r.Sentence())
 	}
 	var text bytes.Buffer
-	if done(r.Text(&text)); !strings.Contains(text.String(), "  secret: not compared, because you may not read it\n") {
+	done(r.Text(&text))
+	if !strings.Contains(text.String(), "  secret: not compared, because you may not read it\n") {
 		t.Errorf("it says\n%s", &text)
 	}
 }

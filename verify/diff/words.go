@@ -59,7 +59,8 @@ func withoutWords(b []byte) []byte {
 		if run < minWordBytes {
 			out = append(out, b[i-run:i]...)
 		}
-		if run = 0; i < len(b) {
+		run = 0
+		if i < len(b) {
 			out = append(out, b[i])
 		}
 	}

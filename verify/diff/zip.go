@@ -242,7 +242,8 @@ func unixOwner(v []byte) string {
 		for i := n - 1; i >= 0; i-- {
 			number = number<<8 | uint64(v[at+i])
 		}
-		if at += n; text != "" {
+		at += n
+		if text != "" {
 			text += ":"
 		}
 		text += fmt.Sprint(number)

@@ -34,7 +34,8 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 		if r.Level == "FAILED" { // also for an output that does not match the published digest
 			want = "NOT verified"
 		}
-		if seen[want]++; r.Headline() != want || r.Confirmed() != (want == "verified") {
+		seen[want]++
+		if r.Headline() != want || r.Confirmed() != (want == "verified") {
 			t.Errorf("%v, %s: %q, want %q", b.transcript.Build.Verdict, r.Level, r.Headline(), want)
 		}
 		if len(f.Provenances) == 0 {
@@ -46,7 +47,8 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 		}
 		r, err = dossier.Check(&dossier.Files{Artifact: f.Artifact, Bundle: f.Provenances[0]}, &dossier.Trust{Key: signerOf(l, b, 0)})
 		check(t, err)
-		if seen[want]++; r.Headline() != want || !r.Assurance.OwnTools {
+		seen[want]++
+		if r.Headline() != want || !r.Assurance.OwnTools {
 			t.Errorf("a provenance alone: %q, want %q: %+v", r.Headline(), want, r.Assurance)
 		}
 	}
@@ -239,7 +241,8 @@ func TestReportNamesSharedMachines(t *testing.T) {
 		}
 		for _, p := range []policy.Policy{{MinValidators: 1}, {MinValidators: 2}, {MinValidators: 2, Simulated: true}} {
 			r := d.says(file, "verified")
-			if r.Hold(&p, made(t, books(t))); r.Verified() != (p.Simulated || p.MinValidators <= c.rebuilds) {
+			r.Hold(&p, made(t, books(t)))
+			if r.Verified() != (p.Simulated || p.MinValidators <= c.rebuilds) {
 				t.Errorf("hosts %v, policy %+v: %q", c.hosts, p, r.Failures)
 			}
 		}

@@ -38,7 +38,8 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 	}
 	f := &Farm{opened: inquiry{files: &Files{Status: status}, trust: t, report: &Report{}, whole: true}, withdrawals: map[ID][]evidence.Event{}}
 	q := &f.opened
-	if q.openStatus(); !q.report.Verified() {
+	q.openStatus()
+	if !q.report.Verified() {
 		return nil, errors.New(q.report.Failures[0])
 	}
 	f.Status, f.Recovery = q.status, q.members.Rosters().LastRecovery()

@@ -159,11 +159,13 @@ func TestPolicies(t *testing.T) {
 	// This farm is simulated, and a policy must allow that explicitly.
 	strict, err := policy.Parse([]byte(`{"type":"gavel.policy/v1"}`))
 	check(t, err)
-	if r.Hold(strict, settled); len(r.Violations) != 1 || r.Violations[0].Rule != "simulated" {
+	r.Hold(strict, settled)
+	if len(r.Violations) != 1 || r.Violations[0].Rule != "simulated" {
 		t.Errorf("a simulated farm: %v", r.Failures)
 	}
 	r.Failures = nil
-	if r.Hold(p, settled.Add(2*time.Hour)); r.Verified() || len(r.Violations) != 1 || r.Violations[0].Rule != "max_age" {
+	r.Hold(p, settled.Add(2*time.Hour))
+	if r.Verified() || len(r.Violations) != 1 || r.Violations[0].Rule != "max_age" {
 		t.Errorf("two hours later: %v", r.Failures)
 	}
 }

@@ -224,7 +224,8 @@ func CompareSummary(s *attest.Summary, item *raftfsm.CertifiedItem, t *build.Tra
 	want := c.Summary(s.Inputs, s.LeftOut)
 	if m == nil {
 		want.Status, want.ExitCode, want.Signal, want.Subjects, want.Ends = s.Status, s.ExitCode, s.Signal, s.Subjects, s.Ends
-		if agreeing := t.Build.Agreeing(); s.Ends != "" && want.Guessable != nil {
+		agreeing := t.Build.Agreeing()
+		if s.Ends != "" && want.Guessable != nil {
 			want.Guessable = s.Guessable
 		} else if len(agreeing) > 0 && t.Build.Attempts[agreeing[0]].Opening.Summary.OutputBytes > 0 {
 			want.Guessable = nil

@@ -64,7 +64,8 @@ func read(entry []byte) (*Leaf, error) {
 		l.Withdrawal = new(Withdrawal)
 		return l, exactly(entry, l.Withdrawal)
 	case TypeRoster:
-		if l.Roster = new(Roster); bytes.Count(entry, []byte(",")) > maxRosterCommas {
+		l.Roster = new(Roster)
+		if bytes.Count(entry, []byte(",")) > maxRosterCommas {
 			return nil, errors.New("the roster has too many members or signatures")
 		}
 		return l, exactly(entry, l.Roster)

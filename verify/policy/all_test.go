@@ -44,7 +44,8 @@ func TestEachOfSeveralPoliciesCounts(t *testing.T) {
 	if len(p.ReleaseFarms) != 2 || p.Workflow == nil {
 		t.Errorf("got %+v", p)
 	}
-	if p.ReleaseFarms, p.Workflow = nil, nil; len(p.Check(&policy.Evidence{})) > 0 { // as the check of a release does
+	p.ReleaseFarms, p.Workflow = nil, nil
+	if len(p.Check(&policy.Evidence{})) > 0 { // as the check of a release does
 		t.Error(p.Check(&policy.Evidence{}))
 	}
 	for _, pair := range [][]string{{workflow("a.yml"), workflow("b.yml")}, {`"release_farms": ["` + one + `"]`, `"release_farms": ["` + one + "/" + two + `"]`}} {

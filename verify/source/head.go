@@ -116,7 +116,8 @@ func (l *lister) commit(ctx context.Context, top, id, prefix string) error {
 		err := o.each(level, func(dir entry) error {
 			entries, err := l.directory(o, dir)
 			for _, e := range entries {
-				switch e.name = dir.name + e.name; e.kind {
+				e.name = dir.name + e.name
+				switch e.kind {
 				case kindTree:
 					next = append(next, entry{id: e.id, name: e.name + "/"})
 				case kindSubmodule:
@@ -127,7 +128,8 @@ func (l *lister) commit(ctx context.Context, top, id, prefix string) error {
 			}
 			return err
 		})
-		if level = next; err != nil {
+		level = next
+		if err != nil {
 			return err
 		}
 	}

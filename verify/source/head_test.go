@@ -29,7 +29,8 @@ func TestHeadReadsObjectsAndNotTheWorkTree(t *testing.T) {
 	shell("mkdir -p repo/ws repo/module repo/absent plain")
 	want := map[string]File{"ws/link": {SHA256: sum("/etc"), Target: "/etc"}}
 	for path, f := range map[string][2]string{"ws/a.c": {"a\nb\n", "a\r\nb\r\n"}, "copy": {"a\nb\n", "a\r\nb\r\n"}, "large": {large}, "lfs": {pointer, "big"}, "module/m": {"m"}} {
-		if want[path] = (File{SHA256: sum(f[0])}); f[1] != "" {
+		want[path] = (File{SHA256: sum(f[0])})
+		if f[1] != "" {
 			want[path] = File{SHA256: sum(f[0]), Written: sum(f[1])}
 		}
 		if err := os.WriteFile(filepath.Join(top, "repo", path), []byte(f[0]), 0o644); err != nil {

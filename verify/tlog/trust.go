@@ -176,7 +176,8 @@ func SignedBy(signed []byte, origin string, keys [][]byte) []byte {
 		if err != nil || !named[k.hash] || tried[string(pkix)] {
 			continue
 		}
-		if tried[string(pkix)] = true; k.signed(signed) == nil {
+		tried[string(pkix)] = true
+		if k.signed(signed) == nil {
 			return pkix
 		}
 	}

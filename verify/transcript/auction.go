@@ -263,7 +263,8 @@ func (j *judge) ranking() []scored {
 func (j *judge) clear() {
 	b := j.b
 	_, made := j.seed(build.PurposeAward)
-	if p := j.proofs[build.PurposeAward]; made || b.Sigma != ([48]byte{}) {
+	p := j.proofs[build.PurposeAward]
+	if made || b.Sigma != ([48]byte{}) {
 		expect(j, "Build.Sigma", p.Signature, b.Sigma)
 	}
 	if made && (!b.RevealsDone || j.revealed() == 0) {

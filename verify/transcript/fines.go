@@ -186,7 +186,8 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	switch t.Purpose {
 	case "forfeit":
 	case "default":
-		if m.to = j.b.Requester; j.has(build.RuleFinesFollowPay) {
+		m.to = j.b.Requester
+		if j.has(build.RuleFinesFollowPay) {
 			j.deviate(field+".Purpose", "the purpose \"forfeit\" or \"silence\" (under this build's rules, a builder that defaults is fined like a silent worker)", show(t.Purpose))
 		}
 	case "silence":

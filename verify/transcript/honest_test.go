@@ -26,7 +26,8 @@ func TestFirstAwardInTheMillisecondOfAnAuction(t *testing.T) {
 		for _, when := range c.awards {
 			j.attempts.builders = append(j.attempts.builders, at{Attempt: &build.Attempt{AssignedAt: when}})
 		}
-		if j.firstAward(); len(j.report.Deviations) != c.deviations {
+		j.firstAward()
+		if len(j.report.Deviations) != c.deviations {
 			t.Errorf("%s: %v", name, j.report.Deviations)
 		}
 	}

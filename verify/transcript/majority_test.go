@@ -24,7 +24,8 @@ func TestSuspendedSitsOnlyAloneAndAtATie(t *testing.T) {
 		}
 		j.attempts.winner, j.attempts.seats, j.attempts.rechecks = &first[0], first[1:], first
 		j.attempts.panel = []at{{Attempt: &build.Attempt{Worker: suspended}}, {Attempt: &build.Attempt{Worker: build.ID{8}}}}[:c.panel]
-		if j.suspended(); len(j.report.Deviations) != c.deviations {
+		j.suspended()
+		if len(j.report.Deviations) != c.deviations {
 			t.Errorf("%s: %v", name, j.report.Deviations)
 		}
 	}

@@ -288,7 +288,8 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 		bid := &b.Bids[j.awards[len(j.awards)-1].bid]
 		offered, promised := j.offered(bid)
 		reference := max(b.Reference, min(offered-j.counted(bid), j.awards[0].reference))
-		if price = offered - reference; promised {
+		price = offered - reference
+		if promised {
 			price = max(j.value(finish)-reference, min(0, price))
 		}
 	}
@@ -318,7 +319,8 @@ func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 		return rate
 	}
 	took, measured := j.median()
-	if w := j.attempts.winner; j.stopped() {
+	if j.stopped() {
+		w := j.attempts.winner
 		took, measured = min(j.b.VerdictAt-w.StartedAt, j.b.Terms.TimeoutMillis), w.StartedAt > 0
 	}
 	if !measured {

@@ -16,7 +16,8 @@ func (j *judge) salted() {
 	for i := range b.Attempts {
 		a := at{&b.Attempts[i], i}
 		due := j.priced(build.RuleSaltedOutputs) && b.Delivers && a.opened() && a.Round != build.RoundRecheck && a.result() == b.Delivered && a.Opening.Summary.OutputBytes > 0
-		if checked = checked || due; !due || i == int(b.Uploader) {
+		checked = checked || due
+		if !due || i == int(b.Uploader) {
 			expect(j, a.field("LackedBytes"), false, a.LackedBytes)
 		}
 	}
@@ -36,7 +37,8 @@ func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credit
 		if _, loses := losses[a.index]; loses || !a.LackedBytes {
 			continue
 		}
-		if losses[a.index] = 0; j.staked(a.index) { // without a locked stake, the worker owes the fine as a debt
+		losses[a.index] = 0
+		if j.staked(a.index) { // without a locked stake, the worker owes the fine as a debt
 			losses[a.index] = j.lackingFine(a)
 		}
 	}

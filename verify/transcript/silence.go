@@ -15,7 +15,8 @@ func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	had := 0
 	for _, a := range j.b.Attempts[:n] {
 		if a.Worker == worker {
-			if had++; a.GaveUp || a.State != build.AttemptSilent {
+			had++
+			if a.GaveUp || a.State != build.AttemptSilent {
 				return false
 			}
 		}

@@ -102,7 +102,8 @@ func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
 		if e.err != nil {
 			return nil, fmt.Errorf("action %d of the shift: %w", i, e.err)
 		}
-		if x.Runs[i] = e.run; e.last {
+		x.Runs[i] = e.run
+		if e.last {
 			x.Runs[i].EndedShift = true
 			return failed(x, e.result.Status), nil
 		}
@@ -211,7 +212,8 @@ func (r *shiftRun) left() time.Duration {
 func (r *shiftRun) spend(e *rowEnd, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.spent += took; e.err == nil && !e.result.Status.ResourceLimit() {
+	r.spent += took
+	if e.err == nil && !e.result.Status.ResourceLimit() {
 		r.useful += took
 	}
 }
@@ -238,7 +240,8 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 			r.say(next.log.Append(nil, r.logged))
 			next.log.Text = nil
 		}
-		if r.logged++; next.last {
+		r.logged++
+		if next.last {
 			r.logged = len(r.ends)
 		}
 	}

@@ -68,7 +68,8 @@ func (w *Stopwatch) Waited() time.Duration {
 func (w *Stopwatch) Stop(ran, used time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped = true; w.timer != nil {
+	w.stopped = true
+	if w.timer != nil {
 		w.timer.Stop()
 	}
 	if w.last != w.begun && used > 0 { // or else the processor time since the last look is unknown
@@ -121,7 +122,8 @@ func (w *Stopwatch) look(first string) {
 			queue = append(queue, strings.Fields(string(children))...)
 		}
 	}
-	if w.used = max(w.used, all, w.seen); found { // or else the command has ended, or has yet to start
+	w.used = max(w.used, all, w.seen)
+	if found { // or else the command has ended, or has yet to start
 		w.count(now, ready)
 	}
 }

@@ -54,7 +54,8 @@ func ParseFile(text string) (File, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" && u.Scheme != "file" {
 		return bad("it is not a URL that begins with https://")
 	}
-	if f.Path = path.Clean(strings.ReplaceAll(place, `\`, "/")); !given {
+	f.Path = path.Clean(strings.ReplaceAll(place, `\`, "/"))
+	if !given {
 		f.Path = path.Base(u.Path)
 	}
 	if given && place == "" || !fs.ValidPath(f.Path) || f.Path == "." {

@@ -71,7 +71,8 @@ func laidOut(t *testing.T, s *Set) map[string]string {
 			t.Fatal(err)
 		}
 		raw, err := io.ReadAll(f)
-		if f.Close(); err != nil {
+		f.Close()
+		if err != nil {
 			t.Fatal(err)
 		}
 		out[e.Path] = string(raw)
@@ -103,7 +104,8 @@ func TestFormats(t *testing.T) {
 				t.Errorf("the build's lock file is %q", laid["project/"+f.name])
 			}
 			a := &action.Action{Argv: []string{"make"}}
-			if s.Apply(a, nil); (len(a.Argv) > 1) != (rewritten || strings.HasSuffix(f.name, ".wrap")) || !slices.Equal(a.OwnCommand(), []string{"make"}) {
+			s.Apply(a, nil)
+			if (len(a.Argv) > 1) != (rewritten || strings.HasSuffix(f.name, ".wrap")) || !slices.Equal(a.OwnCommand(), []string{"make"}) {
 				t.Errorf("the command is %q", a.Argv)
 			}
 			typedtest.Hold(t, typedtest.Ways(f.text), func(raw []byte) ([]attest.Dependency, error) {

@@ -68,7 +68,8 @@ func TestMirrorOfPnpm(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var locks []string
 			for file, text := range c.project {
-				if c.project[file] = fill(text); strings.Contains(file, "-lock.") {
+				c.project[file] = fill(text)
+				if strings.Contains(file, "-lock.") {
 					locks = append(locks, file)
 				}
 			}

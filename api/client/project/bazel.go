@@ -83,7 +83,8 @@ func lookBazel(t *tree, file string) *Project {
 		Notes: []string{fmt.Sprintf("the job builds %s, and copies the files into %s. Its first line names the targets", targets, out)},
 	}
 	note := func(names []string, format string) {
-		if slices.Sort(names); len(names) > 0 {
+		slices.Sort(names)
+		if len(names) > 0 {
 			p.Notes = append(p.Notes, fmt.Sprintf(format, strings.Join(slices.Compact(names), ", ")))
 		}
 	}
@@ -109,7 +110,8 @@ func (w *workspace) readFile(name string) {
 	readStarlark(w.text(name), w.constants, func(c call) {
 		rule, repository := c.function, c.named["name"].first()
 		if rule == "maybe" {
-			if rule = c.head; repository == "" && len(c.plain) > 1 {
+			rule = c.head
+			if repository == "" && len(c.plain) > 1 {
 				repository = c.plain[1].first()
 			}
 		}

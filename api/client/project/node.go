@@ -55,7 +55,8 @@ func (t *tree) json(name string, into any) {
 
 func lookNode(t *tree, file string) *Project {
 	n := &nodeProject{tree: t}
-	if t.json(file, &n.manifest); t.err != nil {
+	t.json(file, &n.manifest)
+	if t.err != nil {
 		return nil
 	}
 	manager, lock := n.manager()
@@ -102,7 +103,8 @@ func lookNode(t *tree, file string) *Project {
 	default:
 		return nil
 	}
-	if p.Command = strings.Fields(steps[0]); len(steps) > 1 {
+	p.Command = strings.Fields(steps[0])
+	if len(steps) > 1 {
 		p.Command = []string{"sh", "-c", strings.Join(steps, " && ")}
 	}
 	return p

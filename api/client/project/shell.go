@@ -170,7 +170,8 @@ func arguments(args []string) (others []string, target string) {
 		option, value, has := strings.Cut(args[i], "=")
 		switch {
 		case slices.Contains(outputOptions, option):
-			if target = value; !has && i+1 < len(args) {
+			target = value
+			if !has && i+1 < len(args) {
 				i++
 				target = args[i]
 			}

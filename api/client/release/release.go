@@ -78,7 +78,8 @@ func reportOf(r *check.Report, name string) *Report {
 	x := r.Release
 	out.Tag, out.Commit, out.Files, out.Farms, out.Dissent, out.Notes = x.Tag, x.Commit, x.Files, x.Farms, x.Dissent, slices.Concat(x.Notes, r.Revoked)
 	out.Project = x.Project()
-	if out.Machines = r.FewestMachines().Machines; x.Files == nil {
+	out.Machines = r.FewestMachines().Machines
+	if x.Files == nil {
 		out.Files = []string{x.Path}
 	}
 	return out

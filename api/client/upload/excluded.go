@@ -74,7 +74,8 @@ func (s *selection) tellOfGit(say func(format string, args ...any), entries []tr
 	default:
 		say("git ignores these files, but they are uploaded: %s. --git leaves them out", words.Paths(ignored))
 	}
-	if slices.Sort(s.pointers); len(s.pointers) > 0 {
+	slices.Sort(s.pointers)
+	if len(s.pointers) > 0 {
 		say("warning: these files are pointers of Git LFS, so the build does not get their content: %s. `git lfs pull` fetches it", words.Paths(s.pointers))
 	}
 	if s.checkout != nil && len(s.checkout.Empty) > 0 {

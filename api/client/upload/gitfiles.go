@@ -127,7 +127,8 @@ func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setti
 			if inside {
 				g.included[p] = true
 			}
-			if more, _ := read(expand(name, filepath.Dir(file))); inside && always {
+			more, _ := read(expand(name, filepath.Dir(file)))
+			if inside && always {
 				all = append(all, more...)
 			}
 		}

@@ -33,7 +33,8 @@ func (w watchedStore) Upload(ctx context.Context, blobs []cas.Blob, done func(ca
 			return err
 		}
 		content, err := io.ReadAll(r)
-		if r.Close(); err != nil || bytes.Contains(content, []byte("S3CRET")) {
+		r.Close()
+		if err != nil || bytes.Contains(content, []byte("S3CRET")) {
 			w.t.Errorf("uploaded: %q, %v", content, err)
 		}
 	}
@@ -50,7 +51,8 @@ func uploaded(t *testing.T, o Inputs) (build, said string, err error) {
 	defer local.Close()
 	store := watchedStore{cas.InProcess{Store: local}, t}
 	var out bytes.Buffer
-	if o.Say = files.SayTo(&out); o.Action == nil {
+	o.Say = files.SayTo(&out)
+	if o.Action == nil {
 		o.Action = &reapi.Action{}
 	}
 	if _, err := o.Upload(t.Context(), store, true); err != nil {

@@ -34,7 +34,8 @@ func restoreModes(dir string, entries []tree.Entry) {
 		if e.Type != tree.File {
 			continue
 		}
-		switch local := filepath.Join(dir, e.Path); modes[e.Path] {
+		local := filepath.Join(dir, e.Path)
+		switch modes[e.Path] {
 		case "":
 			head := farmdir.Head(local)
 			entries[i].Executable = bytes.HasPrefix(head, []byte("#!")) || bytes.HasPrefix(head, []byte("\x7fELF"))

@@ -35,7 +35,8 @@ func TestModesAreRestored(t *testing.T) {
 	if reflect.DeepEqual(got, want) {
 		t.Fatal("the checkouts do not differ")
 	}
-	if restoreModes(filepath.Join(dir, "windows"), got); !reflect.DeepEqual(got, want) {
+	restoreModes(filepath.Join(dir, "windows"), got)
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 }

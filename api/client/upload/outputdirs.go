@@ -104,7 +104,8 @@ func (m *madeDirs) file(from, name string) {
 		return
 	}
 	if info.IsDir() { // make -C
-		if m.seen[p] = true; p != "." {
+		m.seen[p] = true
+		if p != "." {
 			m.makefiles(p)
 		}
 		return

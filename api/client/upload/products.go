@@ -38,7 +38,8 @@ func (o *Inputs) replaceProducts(s *selection, entries []tree.Entry) []tree.Entr
 	all := map[string]tree.Entry{}
 	var newest int64
 	for _, e := range entries {
-		if newest = max(newest, e.OffsetSeconds); e.Type != tree.Dir || !holders[e.Path] {
+		newest = max(newest, e.OffsetSeconds)
+		if e.Type != tree.Dir || !holders[e.Path] {
 			all[e.Path] = e
 		}
 	}

@@ -58,7 +58,8 @@ func TestKeysOfTheProject(t *testing.T) {
 			t.Errorf("git %v: inputs are %v, want %v", c.git, got, want)
 		}
 		var said bytes.Buffer
-		if s.reportExcluded(files.SayTo(&said), false); said.String() != c.says {
+		s.reportExcluded(files.SayTo(&said), false)
+		if said.String() != c.says {
 			t.Errorf("git %v: it says %q, want %q", c.git, said.String(), c.says)
 		}
 	}

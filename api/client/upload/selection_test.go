@@ -175,7 +175,8 @@ func TestIgnoreFile(t *testing.T) {
 		true:  "not uploaded: 4 paths named in .gavelignore\nwarning: strangers' machines build this, and can read these files, which look secret: .env. To leave such files out, name them in .gavelignore\n",
 	} {
 		var said bytes.Buffer
-		if s.reportExcluded(files.SayTo(&said), strangers); said.String() != want {
+		s.reportExcluded(files.SayTo(&said), strangers)
+		if said.String() != want {
 			t.Errorf("strangers %v: it says %q, want %q", strangers, said.String(), want)
 		}
 	}

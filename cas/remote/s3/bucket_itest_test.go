@@ -150,7 +150,8 @@ func TestPartsOfBrokenUploadsAreRemoved(t *testing.T) {
 		check(t, u.Err)
 		left = append(left, u.Key)
 	}
-	if slices.Sort(left); !slices.Equal(left, foreign) {
+	slices.Sort(left)
+	if !slices.Equal(left, foreign) {
 		t.Errorf("the uploads of %q are left, want %q", left, foreign)
 	}
 	check(t, read(t, s, d))

@@ -103,7 +103,8 @@ func TestValidKeysOutlastARenewalThatFails(t *testing.T) {
 		token, want string
 		due         bool
 	}{{"first", "first", false}, {"second", "first", false}, {"refused", "first", true}, {"second", "second", true}} {
-		if setToken(step.token); step.due {
+		setToken(step.token)
+		if step.due {
 			c.Expire()
 		}
 		if v, err := c.GetWithContext(nil); err != nil || v.AccessKeyID != step.want {

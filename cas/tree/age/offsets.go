@@ -50,7 +50,8 @@ func Offsets(files []File) map[string]int64 {
 	for i, f := range files {
 		at := seconds[i] - tooMany
 		if at < 0 {
-			if at = 0; f.Product {
+			at = 0
+			if f.Product {
 				at = tree.MinOffsetSeconds
 			}
 		}

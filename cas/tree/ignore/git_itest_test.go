@@ -81,7 +81,8 @@ func walk(top, dir string, above *Rules, outer bool) (all, ignored []string, err
 			continue
 		}
 		out := outer || rules.Ignored(path, e.IsDir())
-		if all = append(all, path); out {
+		all = append(all, path)
+		if out {
 			ignored = append(ignored, path)
 		}
 		if e.IsDir() {

@@ -101,7 +101,8 @@ func unquoted(line string) (inner string, ok bool) {
 	if len(line) <= n+m || !strings.ContainsRune(quotationMarks, first) || !strings.ContainsRune(quotationMarks, last) {
 		return "", false
 	}
-	if inner = line[n : len(line)-m]; again {
+	inner = line[n : len(line)-m]
+	if again {
 		inner = "!" + inner
 	}
 	return inner, true

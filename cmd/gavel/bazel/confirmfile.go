@@ -79,7 +79,8 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		}
 	}
 	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o confirm.Outcome) bool { return o.Failure == "" })
-	if r.Confirmed = g.Report.Verified() && len(failed) == 0; f.asJSON {
+	r.Confirmed = g.Report.Verified() && len(failed) == 0
+	if f.asJSON {
 		err = term.JSON(r)
 	} else {
 		r.show(term, file, failed)
@@ -153,7 +154,8 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 	failed = append(differs, slices.DeleteFunc(failed, func(o confirm.Outcome) bool { return o.Differs })...)
 	for _, o := range failed[:min(len(failed), maxShown)] {
 		id, row, inShift := strings.Cut(o.Step, "/")
-		if id = client.ShortID(id); inShift {
+		id = client.ShortID(id)
+		if inShift {
 			id += "/" + row
 		}
 		term.Print("%s  %s: %s", id, words.First(o.Outputs), o.Failure)

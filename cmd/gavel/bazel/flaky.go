@@ -50,7 +50,8 @@ func flaky(ctx context.Context, farm *client.Farm, call *connect.Call) error {
 	} else {
 		show(call.Term, found, again(call.Farm, call.Key))
 	}
-	if local := filepath.Join(string(farm.Dir), "keys", "local"); len(found) == 0 && call.Key == "" && !call.JSON {
+	local := filepath.Join(string(farm.Dir), "keys", "local")
+	if len(found) == 0 && call.Key == "" && !call.JSON {
 		if _, err := os.Stat(local); err == nil {
 			call.Term.Say("what Bazel built on this machine belongs to another account: gavel flaky%s", again(call.Farm, local))
 		}

@@ -105,7 +105,8 @@ func changeStored(c *cobra.Command, token func(*cobra.Command) (string, error)) 
 			return cli.Refused(err)
 		}
 		for _, a := range addresses {
-			if stored[a] = text; text == "" {
+			stored[a] = text
+			if text == "" {
 				delete(stored, a)
 			}
 		}

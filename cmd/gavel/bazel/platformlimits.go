@@ -102,7 +102,8 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 func shortOfMemory(info *gavelv1.InfoResponse, memory uint64) (warnings []string, err error) {
 	var most uint64
 	for _, p := range info.Pools {
-		if most = max(most, p.MostMemoryBytes); p.LeastMemoryBytes > 0 && p.LeastMemoryBytes < memory {
+		most = max(most, p.MostMemoryBytes)
+		if p.LeastMemoryBytes > 0 && p.LeastMemoryBytes < memory {
 			warnings = append(warnings, fmt.Sprintf("a worker of pool %s has only %s: it runs one action at a time, and an action that needs more fails there", cli.Visible(p.Name), gibibytes(int64(p.LeastMemoryBytes))))
 		}
 	}

@@ -89,7 +89,8 @@ func push(ctx context.Context, farm grpc.ClientConnInterface, path string, q *ra
 	if err == nil {
 		err = blobs.Put(ctx, d, file)
 	}
-	if q.BlobDigest = d.Proto(); err == nil {
+	q.BlobDigest = d.Proto()
+	if err == nil {
 		_, err = rapb.NewPushClient(farm).PushBlob(ctx, q)
 	}
 	switch status.Code(err) {

@@ -52,7 +52,8 @@ have --read-only and --ignore-uploads.`,
 		if err != nil {
 			return err
 		}
-		if order.Name = name; name != "" {
+		order.Name = name
+		if name != "" {
 			if err := cli.CheckName("a token", name); err != nil {
 				return err
 			}

@@ -63,7 +63,8 @@ has their commands and environment, so only you can read it.`,
 			if inputs != "" {
 				dirs = append(dirs, filepath.Join(inputs, client.AttestationsDir))
 			}
-			if err := proving.SaveGraph(ctx, f, dirs); ctx.Err() != nil {
+			err := proving.SaveGraph(ctx, f, dirs)
+			if ctx.Err() != nil {
 				return ctx.Err()
 			} else if err != nil {
 				f.Tell("the steps that made its inputs were not saved, so gavel verify BUNDLE FILE will not check them: %v", err)

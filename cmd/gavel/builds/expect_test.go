@@ -33,7 +33,8 @@ func TestParseExpect(t *testing.T) {
 // A published digest does not change the verdict, and every form of the report shows it.
 func TestExpectedIsTold(t *testing.T) {
 	r := client.NewReport(samples.Judged())
-	if r.Tell(&gavelv1.Build{}); r.ExitStatus(false) != client.ExitDone {
+	r.Tell(&gavelv1.Build{})
+	if r.ExitStatus(false) != client.ExitDone {
 		t.Error("nothing was expected")
 	}
 	r.Outputs = []client.Output{{Path: "bin/app", Digest: client.SHA256(samples.ID(7))}, {Path: "bin/b", Digest: client.SHA256(samples.ID(8))}, {Path: "c"}}

@@ -115,7 +115,8 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	if err != nil {
 		term.Say("the farm's images are unknown: %v", err)
 	}
-	if r.Image = f.image; f.image == "" {
+	r.Image = f.image
+	if f.image == "" {
 		f.choose(ctx, term, r, has)
 	} else if f.image != sandbox.HostRoot && has.image(f.image) == nil {
 		return cli.Refused(fmt.Errorf("--image %q: no farm with that image was found. `gavel image list` shows a farm's images", f.image))

@@ -53,7 +53,8 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 	if err != nil {
 		return nil, err
 	}
-	if o.Git = f.git; f.git && !checkout.InWorkTree(dir) {
+	o.Git = f.git
+	if f.git && !checkout.InWorkTree(dir) {
 		return nil, cli.Usage("--git: %s is not in a git repository: leave --git out, and list the files that must not be uploaded in %s", dir, upload.IgnoreName)
 	}
 	o.ValueAtRisk, o.Priority, o.WorthPerMinute = f.valueAtRisk.Asked(), f.priority.Asked(), f.worth.Asked()

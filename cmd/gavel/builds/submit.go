@@ -222,7 +222,8 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 		},
 		Changed: func(b *gavelv1.Build) { w.changed(b) },
 		Ended: func(report *client.Report) {
-			if w.end(report); f.receipt != "" && w.id != first {
+			w.end(report)
+			if f.receipt != "" && w.id != first {
 				term.Say("the build was submitted again, but the saved receipt is for the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
 			}
 			w = nil

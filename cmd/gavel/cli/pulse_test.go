@@ -29,7 +29,8 @@ func TestPulse(t *testing.T) {
 	p := &pulse{term: &Terminal{Err: &err}, prefix: "ab: "}
 	p.Show(&gavelv1.Build{State: "running", Winner: "worker-1"})
 	p.since = time.Now().Add(-2 * time.Minute)
-	if p.beat(); err.String() != "ab: worker-1 has been building for 2m\n" {
+	p.beat()
+	if err.String() != "ab: worker-1 has been building for 2m\n" {
 		t.Errorf("it says %q", &err)
 	}
 }

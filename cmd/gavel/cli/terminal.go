@@ -120,7 +120,8 @@ type painted string
 
 // Paint colours text if out is a terminal.
 func (t *Terminal) Paint(colour, text string) painted {
-	if text = Visible(text); !t.colour {
+	text = Visible(text)
+	if !t.colour {
 		return painted(text)
 	}
 	return painted("\x1b[" + colour + "m" + text + "\x1b[0m")
@@ -185,7 +186,8 @@ func (t *Terminal) moving(verb, dir string, p tree.Progress) {
 	if !t.due(false) {
 		return
 	}
-	if text := progressLine(verb, dir, p); t.Live {
+	text := progressLine(verb, dir, p)
+	if t.Live {
 		t.writeOver(text)
 	} else {
 		t.Say("%s", text)

@@ -144,7 +144,8 @@ func TestRemovalWaitsForCopies(t *testing.T) {
 	} {
 		v := viewOf(nodes)
 		for _, n := range v.nodes {
-			if n.StoreBehind = n.Name == "behind"; n.Name == "broken" {
+			n.StoreBehind = n.Name == "behind"
+			if n.Name == "broken" {
 				n.StoreTrouble = "its disk is gone"
 			}
 		}

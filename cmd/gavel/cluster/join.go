@@ -124,7 +124,8 @@ func (n *newcomer) prepare(ctx context.Context) (before bool, err error) {
 		return false, cli.Refused(fmt.Errorf("%s belongs to another farm: nothing was done. Name another directory with --dir", n.Dir))
 	}
 	old, err := coordinator.LoadConfig(n.ConfigFile())
-	if n.config, before = &old, err == nil; errors.Is(err, fs.ErrNotExist) {
+	n.config, before = &old, err == nil
+	if errors.Is(err, fs.ErrNotExist) {
 		n.config, err = n.Config()
 	}
 	if err == nil {

@@ -103,7 +103,8 @@ func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
 			who = n
 		}
 		if n.Name != name && stands(n, raftfsm.StandingMember) {
-			if stay++; n.State == unreachable {
+			stay++
+			if n.State == unreachable {
 				away = append(away, n.Name)
 			}
 		}

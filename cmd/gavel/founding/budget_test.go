@@ -11,7 +11,8 @@ func TestOnlyNewFarmsGetABudget(t *testing.T) {
 		{StoreSize: "1GB", RetainLogs: "forever"}: {Budget: Budget{StoreSize: "1GB", RetainLogs: "forever"}},
 		{}: {Retain: "forever"},
 	} {
-		if s.NewBudget(); s.Budget != want {
+		s.NewBudget()
+		if s.Budget != want {
 			t.Errorf("a new farm has %+v, want %+v", s.Budget, want)
 		}
 	}

@@ -19,7 +19,8 @@ const (
 
 // SetKeyless records the value of --keyless.
 func (s *Settings) SetKeyless(on bool) {
-	if s.Keyless = keylessNever; on {
+	s.Keyless = keylessNever
+	if on {
 		s.Keyless = keylessAlways
 	}
 }

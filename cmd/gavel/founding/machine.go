@@ -86,7 +86,8 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(host, s.GRPCPorts[0]), RaftAddress: Address(host, s.RaftPorts[0])}},
 	}
 	m.Budget.configure(c)
-	if c.Retain, c.RetainProofs = m.Retain, m.RetainProofs; !keepsForever(m.Retain) {
+	c.Retain, c.RetainProofs = m.Retain, m.RetainProofs
+	if !keepsForever(m.Retain) {
 		c.StoreSize = cmp.Or(c.StoreSize, machineShare)
 	}
 	if s.Everywhere() || host != s.Host {

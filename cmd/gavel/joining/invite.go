@@ -61,7 +61,8 @@ beyond the loan goes to --payee.`,
 			return revokeInvitation(ctx, call, revoke)
 		}
 		if reusable {
-			if o.Reuse = &reuse; !given("expires") {
+			o.Reuse = &reuse
+			if !given("expires") {
 				o.Life = client.MaxInvitationLife
 			}
 		}

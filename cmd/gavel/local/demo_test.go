@@ -310,10 +310,12 @@ func TestDemoIsNotSilentForLong(t *testing.T) {
 	s.line("first")
 	s.began = s.wrote
 	s.passing("building …")
-	if s.remind(s.began.Add(longestSilence - 1)); out.String() != "first\n" {
+	s.remind(s.began.Add(longestSilence - 1))
+	if out.String() != "first\n" {
 		t.Errorf("before the silence is over: %q", &out)
 	}
-	if s.remind(s.began.Add(longestSilence)); !strings.HasSuffix(out.String(), " building … (4 s)\n") {
+	s.remind(s.began.Add(longestSilence))
+	if !strings.HasSuffix(out.String(), " building … (4 s)\n") {
 		t.Errorf("after the silence: %q", &out)
 	}
 }

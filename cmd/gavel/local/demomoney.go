@@ -20,7 +20,8 @@ func (s *story) verdict(b *gavelv1.Build) {
 	case build.Agreed.String():
 		colour, meaning = cli.Green, "all results are the same, byte for byte"
 	case build.Judged.String():
-		if colour = cli.Green; len(b.Slashed) > 0 {
+		colour = cli.Green
+		if len(b.Slashed) > 0 {
 			meaning = "the panel confirms one result, which is delivered. The wrong result came from " + enumerate(b.Slashed)
 		}
 	case build.NonDeterministic.String():

@@ -108,7 +108,8 @@ func (s *screen) remind(now time.Time) {
 func (s *screen) passing(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now = text; !s.live || text == "" {
+	s.now = text
+	if !s.live || text == "" {
 		return
 	}
 	s.clear()

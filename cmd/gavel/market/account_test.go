@@ -21,7 +21,8 @@ func TestLedgerBalance(t *testing.T) {
 	} {
 		r := good
 		r.Accounts = slices.Clone(good.Accounts)
-		if spoil(&r); r.Balanced() {
+		spoil(&r)
+		if r.Balanced() {
 			t.Errorf("%s: balances", name)
 		}
 	}

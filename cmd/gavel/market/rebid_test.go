@@ -141,7 +141,8 @@ func TestRebidderSaysWhyItStopped(t *testing.T) {
 		{1e6 * escrow.One, escrow.One / 2, client.ExitUsage, "no bid was made: the lowest bid that would lead is 1 per period"},
 	} {
 		code, said := newFakeAuction(t, c.funds, 1000*escrow.One).run(c.limit)
-		if wantIn(t, said, c.says); code != c.code {
+		wantIn(t, said, c.says)
+		if code != c.code {
 			t.Errorf("exit status %d, want %d: %s", code, c.code, said)
 		}
 	}

@@ -39,8 +39,11 @@ func (v *PoolView) offers() []offerReport {
 		r := offerReport{Offer: o.Number, Seller: v.name(o.Seller), Price: int64(o.Price)}
 		if x := v.Market.Lease(o.Lease); x != nil {
 			r.Lease, r.Periods, r.Rent, r.Deposit = leaseName(x), x.Left(), int64(x.PerPeriod), int64(x.Deposit)
-		} else if r.Tickets = o.Units; v.rules.Lottery.Rule == auction.TicketWinnerPays {
-			r.Rent = int64(v.rules.Lottery.Price)
+		} else {
+			r.Tickets = o.Units
+			if v.rules.Lottery.Rule == auction.TicketWinnerPays {
+				r.Rent = int64(v.rules.Lottery.Price)
+			}
 		}
 		out = append(out, r)
 	}
@@ -217,7 +220,8 @@ Without --periods you ask for all that the lease had when it was offered.`,
 			m := &build.TakeOffer{Pool: v.rules.Name, Offer: number, Units: uint64(periods), Price: price.Value}
 			for _, o := range v.Market.Resale.Offers {
 				if r := v.Market.Lease(o.Lease); o.Number == number && r != nil && periods == 0 {
-					if m.Units = o.Units; r.Left() != o.Units {
+					m.Units = o.Units
+					if r.Left() != o.Units {
 						return deal{}, fmt.Errorf("offer %d was for %s, but the lease has only %d left: give --periods %[3]d to buy the rest", number, words.Count(o.Units, "period"), r.Left())
 					}
 				}

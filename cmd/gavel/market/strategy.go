@@ -293,7 +293,8 @@ func (r *rebidder) account(v *PoolView, asJSON bool) error {
 	late := 0
 	for i, b := range last.Bids {
 		if b.Bid.Bidder == r.me {
-			if out.Bids = append(out.Bids, out.Closed.Bids[i]); out.Closed.Bids[i].Void {
+			out.Bids = append(out.Bids, out.Closed.Bids[i])
+			if out.Closed.Bids[i].Void {
 				late++
 			}
 		}

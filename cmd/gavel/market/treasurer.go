@@ -375,7 +375,8 @@ account then owes the rest, and its next credits repay it. The others go on.`,
 			return term.JSON(overpaid.AddTo(map[string]any{"paid": paid, "done": m.Done}, now))
 		}
 		term.Say("payouts that the books now have as paid: %d", paid)
-		if overpaid.Say(term, now); m.Done {
+		overpaid.Say(term, now)
+		if m.Done {
 			term.Say("transfers and payouts go on")
 		}
 		return nil

@@ -75,7 +75,8 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 					return cli.Usage("--join-file needs --dir for the configuration that it writes, and cannot be used with --config")
 				}
 				var err error
-				if config, err = joining.JoinFrom(ctx, cli.NewTerminal(c), joinFile, &given.Config); ctx.Err() != nil {
+				config, err = joining.JoinFrom(ctx, cli.NewTerminal(c), joinFile, &given.Config)
+				if ctx.Err() != nil {
 					return nil
 				} else if err != nil {
 					return err
@@ -104,7 +105,8 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 				cli.NewTerminal(c).Say("%s is running. What it does stands in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
 			}
 			err := hostUntil(context.WithoutCancel(ctx), ctx, tethered, func(ctx context.Context, h daemon.Host) error {
-				if cfg.Host = h; !tethered {
+				cfg.Host = h
+				if !tethered {
 					cfg.Host.Tell = sayWhyItWaits(h.Tell, func(why string) { cli.NewTerminal(c).Say("%s waits: %s", cfg.Name, why) })
 				}
 				return cheat.Run(ctx, cfg)

@@ -134,7 +134,8 @@ The admin's key works too. Then only the admin can undo the drain.`,
 			return cli.Usage("--stake needs --undo, because a drained worker needs no more stake")
 		}
 		f, w, err := connectWorker(ctx, call)
-		if act := build.ManageDrain; err != nil && !stake.Given {
+		act := build.ManageDrain
+		if err != nil && !stake.Given {
 			if undo {
 				act = build.ManageUndrain
 			}

@@ -319,7 +319,8 @@ func rebuildBuild(ctx context.Context, term *cli.Terminal, f *rebuildFlags, id s
 	}
 	stop := term.During(ctx, "fetching the inputs")
 	err = n.Farm.DownloadInputs(ctx, n.ID, f.inputs)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return cli.Refused(err)
 	}
 	bundle, err := n.Attestation(filepath.Join(f.inputs, client.AttestationsDir))

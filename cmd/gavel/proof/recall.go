@@ -82,7 +82,8 @@ func (f *recallFlags) recall(ctx context.Context, term *cli.Terminal) error {
 		return err
 	}
 	keys := []string{f.key}
-	if local := at.Dir.Key(farmdir.KeyLocal); f.key == "" && at.Dir != "" {
+	local := at.Dir.Key(farmdir.KeyLocal)
+	if f.key == "" && at.Dir != "" {
 		if _, err := os.ReadFile(local); err == nil {
 			keys = append(keys, local)
 		}

@@ -91,7 +91,8 @@ func recalledStepOf(m *gavelv1.RecalledStep) recalledStep {
 	if m.WallMillis > 0 {
 		s.Settled = time.UnixMilli(m.WallMillis).UTC().Format(time.RFC3339)
 	}
-	if err := a.Meets(assurance.Strict()); m.Refuted && !a.Withdrawn {
+	err := a.Meets(assurance.Strict())
+	if m.Refuted && !a.Withdrawn {
 		s.Doubt = "the farm did not uphold this answer"
 	} else if err != nil {
 		s.Doubt = err.Error()

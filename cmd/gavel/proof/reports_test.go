@@ -51,7 +51,8 @@ func TestRebuildDebSaysWhatToTryNext(t *testing.T) {
 		}
 	}
 	equal := &PublishedReport{Equal: true, Published: []publishedEntry{made}}
-	if adviseDeb(equal); len(equal.Notes) != 0 {
+	adviseDeb(equal)
+	if len(equal.Notes) != 0 {
 		t.Errorf("of an equal package it says %q", equal.Notes)
 	}
 }

@@ -135,7 +135,8 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 }
 
 func startWords(s *audit.Start) string {
-	switch at := s.Time.Format("2006-01-02 15:04:05 UTC"); s.Source {
+	at := s.Time.Format("2006-01-02 15:04:05 UTC")
+	switch s.Source {
 	case audit.FromFarm:
 		return "replayed from the farm's state of " + at + ", which the log's checkpoint vouches for"
 	case audit.FromAudit:

@@ -140,13 +140,15 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
-			if s.request.ReadOnce(); s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
+			s.request.ReadOnce()
+			if s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
 				return s.verifyRelease(ctx, c, args)
 			}
 			if s.online {
 				return cli.Usage("--online is for a release: give its FOLDER, or FILE --release TAG. For other files give a recent list with --status FILE")
 			}
-			if s.proof = strings.Join(s.proofs, ""); len(s.proofs) > 1 {
+			s.proof = strings.Join(s.proofs, "")
+			if len(s.proofs) > 1 {
 				return cli.Usage("several proofs need --release TAG")
 			}
 			if proving.NamesBuild(args[0]) {

@@ -50,7 +50,8 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	defer os.RemoveAll(dir)
 	stop := t.During(ctx, "checking the outputs")
 	weakest, err := s.checkOutputs(ctx, n, dir)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	return weakest.Show(t, s.verbose, s.asJSON)
@@ -73,7 +74,8 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 		if n, ok := attest.RowOf(o.Path); ok {
 			row = fmt.Sprint(n)
 		}
-		if s.today = nil; !asked[row] && o.Size > 0 {
+		s.today = nil
+		if !asked[row] && o.Size > 0 {
 			s.today, asked[row] = today, true
 		}
 		s.request.File = filepath.Join(dir, filepath.FromSlash(o.Path))

@@ -105,7 +105,8 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	case r.Later > 0:
 		r.Warnings = append(r.Warnings, laterLines(r.Later))
 	}
-	if r.Verified = err == nil; err != nil {
+	r.Verified = err == nil
+	if err != nil {
 		r.Failure, err = err.Error(), notVerified(err)
 	}
 	if s.asJSON {

@@ -86,7 +86,8 @@ func (r *deviationsReport) write(w *tabwriter.Writer) {
 		if x, ok := best[row][c.Millis]; !ok || c.Percent > x {
 			best[row][c.Millis] = c.Percent
 		}
-		if lengths[c.Millis] = true; c.Percent > worst[row].Percent {
+		lengths[c.Millis] = true
+		if c.Percent > worst[row].Percent {
 			worst[row] = c
 		}
 	}

@@ -68,7 +68,8 @@ With --json amounts are micro-credits. "stake" is for the first share, and
 			if err != nil {
 				return err
 			}
-			if r["reserve"], r["value_at_risk"] = f.price.Value, f.risk.Value; len(f.rates) == 0 {
+			r["reserve"], r["value_at_risk"] = f.price.Value, f.risk.Value
+			if len(f.rates) == 0 {
 				f.rates = usualRates
 			}
 			if r["stake"], err = f.stake(f.colluders, f.rates[0]); err != nil {

@@ -158,12 +158,16 @@ func (s *Server) about(ctx context.Context, in interface {
 		return q, err
 	}
 	var claim string
-	if q.origin, claim, q.token = s.config.origin(ctx); blake3 {
+	q.origin, claim, q.token = s.config.origin(ctx)
+	if blake3 {
 		q.Blake3 = d
-	} else if q.Action = d; claim != "" {
-		q.claimed = true
-		if q.Blake3, err = cas.ParseDigest(claim); err != nil {
-			return q, status.Errorf(codes.InvalidArgument, "the action's BLAKE3 digest: %v", err)
+	} else {
+		q.Action = d
+		if claim != "" {
+			q.claimed = true
+			if q.Blake3, err = cas.ParseDigest(claim); err != nil {
+				return q, status.Errorf(codes.InvalidArgument, "the action's BLAKE3 digest: %v", err)
+			}
 		}
 	}
 	return q, nil

@@ -236,7 +236,8 @@ func TestHitsMeetTheOrder(t *testing.T) {
 		if err := w.update(); err != nil {
 			t.Fatal(err)
 		}
-		if w.order = c.order; c.change != nil {
+		w.order = c.order
+		if c.change != nil {
 			c.change(w)
 		}
 		if _, err := w.get(owner); (err == nil) != c.hit || err != nil && (status.Code(err) != codes.NotFound || w.shared[owner] > 0) {

@@ -82,7 +82,8 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 		return nil, err
 	}
 	got := proto.CloneOf(r)
-	if got.StdoutRaw, got.ExecutionMetadata = nil, nil; run != nil {
+	got.StdoutRaw, got.ExecutionMetadata = nil, nil
+	if run != nil {
 		got.StderrRaw = nil
 	}
 	if !proto.Equal(got, want) || run != nil && !(inlines(r.StdoutRaw, run.Stdout) && inlines(r.StderrRaw, run.Stderr)) {

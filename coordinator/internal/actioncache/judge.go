@@ -108,7 +108,8 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, test); !decided {
 				continue
 			}
-			if j.Build, j.Row = id[:], int32(row); j.Differs != "" {
+			j.Build, j.Row = id[:], int32(row)
+			if j.Differs != "" {
 				if !test {
 					j.Wrong = s.wrongFiles(ctx, n, &u.upload, farm)
 				}

@@ -120,7 +120,8 @@ func (s uploads) listingOf(ctx context.Context, caller build.ID, blake3 bool, r 
 	}
 	own := make(map[cas.Digest]cas.Digest, len(needed))
 	for _, d := range needed {
-		if own[d] = d; blake3 {
+		own[d] = d
+		if blake3 {
 			o, known, err := s.config.Names.Own(d)
 			if err != nil || !known {
 				return nil, errors.Join(err, &names.MissingError{Digests: []cas.Digest{d}})
@@ -160,7 +161,8 @@ func (w *walk) result(r *repb.ActionResult) error {
 		}
 	}
 	output := func(p string, add func(clean string) error) error {
-		if w.declared = append(w.declared, p); path.IsAbs(p) || strings.ContainsRune(p, 0) {
+		w.declared = append(w.declared, p)
+		if path.IsAbs(p) || strings.ContainsRune(p, 0) {
 			return malformed("output %.200q is not a relative path", p)
 		}
 		if err := add(path.Clean(p)); err != nil {
@@ -296,7 +298,8 @@ func (w *walk) split(raw []byte) (root []byte, children map[cas.Digest][]byte, _
 		if size < 0 || number != rootField && number != childField {
 			return nil, nil, malformed("its tree is not a Tree message")
 		}
-		if raw = raw[n+size:]; number == rootField {
+		raw = raw[n+size:]
+		if number == rootField {
 			if root != nil { // a client would merge them, and get files that were never compared
 				return nil, nil, malformed("its tree has two roots")
 			}

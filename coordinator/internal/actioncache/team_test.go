@@ -147,7 +147,8 @@ func TestATeamSharesResultsWithTheirOutput(t *testing.T) {
 			t.Errorf("%v: a colleague without the inputs gets %v and %d blobs", verdict, r, w.shared[mate])
 		}
 		w.wants(other, assured.Client, "", "")
-		if w.order = (assurance.Order{Validators: 1}); verdict == build.Unsampled {
+		w.order = (assurance.Order{Validators: 1})
+		if verdict == build.Unsampled {
 			w.wants(mate, assured.Execute, "", "")
 		}
 		w.order, w.members[mate] = assurance.Order{}, raftfsm.Teammate{Name: "ben"}

@@ -274,7 +274,8 @@ func TestAnUploadCountsWhileItsTagStays(t *testing.T) {
 		t.Errorf("a build in the new image would judge %v, %v", open, err)
 	}
 	w.must(w.offer(owner, assured.Client, "", w.made("mine")))
-	if w.wants(mate, assured.Client, "", "mine"); slices.Equal(w.heard[mate][0].Id, w.heard[mate][1].Id) {
+	w.wants(mate, assured.Client, "", "mine")
+	if slices.Equal(w.heard[mate][0].Id, w.heard[mate][1].Id) {
 		t.Error("the uploads for both images have one judgement")
 	}
 }
@@ -316,7 +317,8 @@ func TestAWithdrawalReachesAllCoordinators(t *testing.T) {
 		at(0, 2)
 		w.order.Pool = "another" // so the farm's result does not hide the upload
 		w.wants(mate, assured.Client, "", "")
-		if w.heard[mate] = w.heard[mate][:1]; w.withdrawn(mate) != 1 {
+		w.heard[mate] = w.heard[mate][:1]
+		if w.withdrawn(mate) != 1 {
 			t.Errorf("who has used it hears %v", w.heard[mate])
 		}
 	})

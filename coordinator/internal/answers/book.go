@@ -209,7 +209,8 @@ func (b *Book) flush() error {
 	err := b.db.Update(func(tx *bbolt.Tx) error {
 		return errors.Join(put(tx.Bucket(bucketGiven), all, age), writeEntries(tx, entries), putUploads(tx.Bucket(bucketUploads), uploads, age), putRows(tx.Bucket(bucketRows), rows))
 	})
-	if b.synced(); err == nil {
+	b.synced()
+	if err == nil {
 		return nil
 	}
 	b.mu.Lock()

@@ -56,7 +56,8 @@ func earlier(log Log, last uint64, farmMillis int64, visit func(*build.Build)) e
 			visit(ahead[last])
 			delete(ahead, last)
 		}
-		if before = older; older == 0 && last > 0 {
+		before = older
+		if older == 0 && last > 0 {
 			return errLogBehind
 		}
 	}

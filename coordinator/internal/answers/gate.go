@@ -87,7 +87,8 @@ func askRecord(ctx context.Context, p members.Peer, in *gavelv1.InvocationReques
 	r := report{name: p.Name, counts: true}
 	r.err = members.Patiently(ctx, func() error {
 		stream, err := gavelv1.NewAnswersClient(p.Conn).InvocationHere(ctx, in)
-		if r.at = time.Now(); err == nil {
+		r.at = time.Now()
+		if err == nil {
 			r.record, err = assured.Merged(stream)
 		}
 		return err
@@ -105,7 +106,8 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 		}
 		all.Answers, all.Uploads, all.Open = append(all.Answers, r.record.Answers...), append(all.Uploads, r.record.Uploads...), append(all.Open, r.record.Open...)
 		all.Some = all.Some || r.record.Some
-		if all.Unshared = all.Unshared || r.record.Unshared; r.record.AgeMillis > 0 && r.ago(r.record.AgeMillis).Before(began) {
+		all.Unshared = all.Unshared || r.record.Unshared
+		if r.record.AgeMillis > 0 && r.ago(r.record.AgeMillis).Before(began) {
 			began = r.ago(r.record.AgeMillis)
 		}
 	}

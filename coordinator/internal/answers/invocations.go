@@ -108,7 +108,8 @@ func keysWhere(heads *bbolt.Bucket, is func(head) bool) (keys []build.ID) {
 func putPart(tx *bbolt.Tx, k build.ID, part *gavelv1.InvocationRecord, writing bool) error {
 	heads, parts := tx.Bucket(bucketInvocations), tx.Bucket(bucketParts)
 	h := headOf(heads.Get(k[:]))
-	if h.lastMillis, h.writing = time.Now().UnixMilli(), writing; h.firstMillis == 0 {
+	h.lastMillis, h.writing = time.Now().UnixMilli(), writing
+	if h.firstMillis == 0 {
 		h.firstMillis = h.lastMillis
 	}
 	if h.sizeBytes += int64(proto.Size(part)); h.sizeBytes > invocationBytes {
@@ -206,7 +207,8 @@ func (v *invocations) write(timed bool) error {
 // close writes what is pending, and marks all records as whole.
 func (v *invocations) close() error {
 	v.mu.Lock()
-	if v.closed = true; v.later != nil {
+	v.closed = true
+	if v.later != nil {
 		v.later.Stop()
 	}
 	v.mu.Unlock()

@@ -130,7 +130,8 @@ func TestAMergeHasEveryAnswerOrFails(t *testing.T) {
 		}
 		for i := range reports[1:] {
 			r := &reports[i]
-			switch whole--; rng.IntN(6) {
+			whole--
+			switch rng.IntN(6) {
 			case 0:
 				r.record, r.err = nil, errors.New("dead")
 			case 1:

@@ -165,7 +165,8 @@ func (o *outbox) put(to members.Peer, part *gavelv1.InvocationRecord, result cha
 	if hurried && o.failing {
 		result = nil
 	}
-	if o.parts, o.results = append(o.parts, part), append(o.results, result); !o.sending {
+	o.parts, o.results = append(o.parts, part), append(o.results, result)
+	if !o.sending {
 		o.sending = true
 		go o.send(to) // the goroutine ends at the latest when the connection is closed
 	}

@@ -65,7 +65,8 @@ func (p *provisional) read(tx *bbolt.Tx) error {
 		if err := wire.Decode(slices.Clone(raw), e); err != nil || len(k) != 8 {
 			return fmt.Errorf("record %x is damaged", k)
 		}
-		if e.number = binary.BigEndian.Uint64(k); e.fallen {
+		e.number = binary.BigEndian.Uint64(k)
+		if e.fallen {
 			p.noteFallen(e)
 		} else {
 			p.open[e.number], p.orphans[e.number] = e, true

@@ -43,7 +43,8 @@ func (b *Book) Fallen(ctx context.Context, account build.ID, since int64) (*gave
 		case <-overdue:
 		case <-ctx.Done():
 		}
-		if b.mu.Lock(); ctx.Err() != nil {
+		b.mu.Lock()
+		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}

@@ -46,7 +46,8 @@ func TestManyWrongFilesFitIntoMessages(t *testing.T) {
 	large := &gavelv1.UploadedResult{Wrong: slices.Repeat([]*gavelv1.UploadedFile{{Path: strings.Repeat("p", 280)}}, 1000)}
 	sent := 0
 	err := sendUploads(func(m *gavelv1.GivenBuilds) error {
-		if sent += len(m.Uploads); proto.Size(m) > 4<<20 {
+		sent += len(m.Uploads)
+		if proto.Size(m) > 4<<20 {
 			t.Errorf("a message has %d bytes", proto.Size(m))
 		}
 		return nil

@@ -336,7 +336,8 @@ func FuzzChecksums(f *testing.F) {
 	f.Add(strings.TrimPrefix(sri("sha256", "a"), "checksum.sri=") + "?x sha1-")
 	f.Fuzz(func(t *testing.T, text string) {
 		all, err := parseChecksums(text)
-		if (subject{checksums: all}).sums(); (err == nil) != (len(all) > 0) {
+		(subject{checksums: all}).sums()
+		if (err == nil) != (len(all) > 0) {
 			t.Errorf("%d checksums, %v", len(all), err)
 		}
 	})

@@ -62,7 +62,8 @@ func codeDigest(c *wire.Coder, d *cas.Digest) {
 	c.Bytes32(&sum)
 	c.I64(&size)
 	if c.Decoding() {
-		if *d = cas.OfSum(sum, size); d.Validate() != nil {
+		*d = cas.OfSum(sum, size)
+		if d.Validate() != nil {
 			c.Refuse("%s is not a digest", d)
 		}
 	}

@@ -57,10 +57,12 @@ func check(file io.ReaderAt, size uint64) error {
 	for page := range uint64(2) {
 		m, sum := make([]byte, metaBytes), fnv.New64a()
 		_, err := file.ReadAt(m, int64(page*c.pageBytes+headerBytes))
-		if _, _ = sum.Write(m[:56]); err != nil || sum.Sum64() != u64(m[56:]) || u32(m[8:]) < 1024 {
+		_, _ = sum.Write(m[:56])
+		if err != nil || sum.Sum64() != u64(m[56:]) || u32(m[8:]) < 1024 {
 			return fmt.Errorf("its meta page %d cannot be read", page)
 		}
-		if c.pageBytes = uint64(u32(m[8:])); u64(m[48:]) >= u64(meta[48:]) { // the transaction's number
+		c.pageBytes = uint64(u32(m[8:]))
+		if u64(m[48:]) >= u64(meta[48:]) { // the transaction's number
 			meta = m
 		}
 	}

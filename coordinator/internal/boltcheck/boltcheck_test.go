@@ -111,7 +111,8 @@ func TestAFileThatPassesHasAllItsKeys(t *testing.T) {
 			t.Log(harm.Name, refused, "refused")
 		}
 	}
-	if must(t, errors.Join(os.Remove(path), File(path, false))); File(path, true) == nil {
+	must(t, errors.Join(os.Remove(path), File(path, false)))
+	if File(path, true) == nil {
 		t.Error("a file that is gone passes")
 	}
 }

@@ -78,7 +78,8 @@ func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
 				}
 				call, cancel := context.WithTimeout(ctx, peerTimeout)
 				a, err := peer.Get(call, q)
-				if cancel(); err != nil && time.Since(began) >= peerTimeout {
+				cancel()
+				if err != nil && time.Since(began) >= peerTimeout {
 					s.slow.Store(id, time.Now())
 				}
 				if err != nil || len(a.Items) == 0 || len(a.Items) > len(q.Keys) {

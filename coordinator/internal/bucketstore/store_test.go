@@ -202,13 +202,16 @@ func TestAVanishedBlobIsMissing(t *testing.T) {
 			for _, d := range gone {
 				f.Remove(d.Hash)
 			}
-			if notice(f, s); !slices.Equal(f.missing(s, gone[0], stays, gone[1]), gone) {
+			notice(f, s)
+			if !slices.Equal(f.missing(s, gone[0], stays, gone[1]), gone) {
 				t.Fatal("the vanished blobs are not found missing")
 			}
-			if f.put(s, "small"); !f.Has(gone[0].Hash) || len(f.missing(s, gone[0])) > 0 {
+			f.put(s, "small")
+			if !f.Has(gone[0].Hash) || len(f.missing(s, gone[0])) > 0 {
 				t.Error("the upload has not brought the blob back")
 			}
-			if f.sweep(); !s.Lacked(gone[1], time.Time{}) || s.Lacked(gone[0], time.Time{}) || s.Lacked(gone[1], time.Now()) {
+			f.sweep()
+			if !s.Lacked(gone[1], time.Time{}) || s.Lacked(gone[0], time.Time{}) || s.Lacked(gone[1], time.Now()) {
 				t.Error("the listing is wrong about what the bucket lacks")
 			}
 		})
@@ -258,7 +261,8 @@ func TestNoBlobGoesWithinTheRetention(t *testing.T) {
 				f.check(err)
 				unused[d] = 0
 			default:
-				if unused[d] = 0; len(f.missing(s, d)) > 0 {
+				unused[d] = 0
+				if len(f.missing(s, d)) > 0 {
 					t.Fatalf("seed %d, step %d: a blob is missing", seed, step)
 				}
 			}
@@ -307,7 +311,8 @@ func TestEqualWritesWithinAMinuteAreOne(t *testing.T) {
 	}
 	f.pass(sameWrite)
 	f.Remove(d.Hash)
-	if f.put(s, "same"); !f.Has(d.Hash) {
+	f.put(s, "same")
+	if !f.Has(d.Hash) {
 		t.Error("a later upload has not mended the bucket")
 	}
 	f.pass(4 * day)
@@ -316,7 +321,8 @@ func TestEqualWritesWithinAMinuteAreOne(t *testing.T) {
 		t.Errorf("eight uses have made the requests %v", kinds)
 	}
 	f.Remove(d.Hash) // as another coordinator does with a damaged blob
-	if f.put(s, "same"); !f.Has(d.Hash) {
+	f.put(s, "same")
+	if !f.Has(d.Hash) {
 		t.Error("an upload right after a use has not mended the bucket")
 	}
 }

@@ -46,10 +46,14 @@ func (x *Index) Find(ctx context.Context, q *Query, before uint64, limit int) (*
 			before, out.Reached = e.Older, time.UnixMilli(e.SettledMillis)
 		} else if before, err = x.readOne(ctx, q, before, out); err != nil {
 			return nil, err
-		} else if reads++; time.Since(began) > searchTime {
-			reads = maxRead
+		} else {
+			reads++
+			if time.Since(began) > searchTime {
+				reads = maxRead
+			}
 		}
-		if out.Searched++; before <= last || !q.From.IsZero() && out.Reached.Before(q.From.Add(-dateSlack)) {
+		out.Searched++
+		if before <= last || !q.From.IsZero() && out.Reached.Before(q.From.Add(-dateSlack)) {
 			return out, nil
 		}
 	}

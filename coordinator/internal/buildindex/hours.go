@@ -62,7 +62,8 @@ func (c *counts) addToHour(item uint64, t *build.Transcript, view *gavelv1.Build
 		c.hours[hour] = sum
 	}
 	sum.last = item
-	if sum.Builds++; view.Contest != nil { // a challenge repeats a build that is counted already
+	sum.Builds++
+	if view.Contest != nil { // a challenge repeats a build that is counted already
 		return nil
 	}
 	public := &overview.Facts{Build: view}

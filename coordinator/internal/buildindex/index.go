@@ -178,7 +178,8 @@ func (x *Index) resume(ctx context.Context) (*state, error) {
 	var b kv.Batch
 	b.Delete(kv.Builds, []byte{stateKey}) // first, so that the removal goes on after a crash
 	err = x.DB.Scan(ctx, kv.Builds, nil, func(key, _ []byte) (err error) {
-		if b.Delete(kv.Builds, key); b.Len() >= blockItems {
+		b.Delete(kv.Builds, key)
+		if b.Len() >= blockItems {
 			err, b = x.DB.Note(&b), kv.Batch{}
 		}
 		found = true

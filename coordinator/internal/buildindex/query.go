@@ -149,7 +149,8 @@ func (q *Query) MatchLive(ctx context.Context, b *gavelv1.Build, now time.Time) 
 		return nil, err
 	}
 	h := &Hit{Build: b, Overview: f.Whole()}
-	if h.Overview.Date = now; !q.filters(h, b.RequesterName) {
+	h.Overview.Date = now
+	if !q.filters(h, b.RequesterName) {
 		return nil, nil
 	}
 	return q.matchText(ctx, h, f, func() ([]build.Output, error) { return nil, nil })
@@ -190,7 +191,8 @@ func (q *Query) matchText(ctx context.Context, h *Hit, f facts, readOutputs func
 		} else if !made && !t.In(textOf(a)) {
 			continue
 		}
-		if found = true; len(h.Actions) == maxHitActions {
+		found = true
+		if len(h.Actions) == maxHitActions {
 			h.MoreActions++
 		} else if f.RowCount() > 0 {
 			h.Actions = append(h.Actions, HitAction{row, f.Row(row, a)})

@@ -174,7 +174,8 @@ func (d *Workers) release(h *hand, answered bool) {
 	if at < 0 {
 		return
 	}
-	if d.hands = slices.Delete(d.hands, at, at+1); answered {
+	d.hands = slices.Delete(d.hands, at, at+1)
+	if answered {
 		d.hands = slices.Insert(d.hands, 0, h)
 	} else {
 		d.hands = append(d.hands, h)

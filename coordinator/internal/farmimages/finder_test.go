@@ -240,10 +240,12 @@ func TestARemovedImageIsPulledAgain(t *testing.T) {
 		},
 		Sweep: func(_, _ map[string]bool) error { return nil },
 	})
-	if r.Changed(); err != nil || len(gone) != 1 {
+	r.Changed()
+	if err != nil || len(gone) != 1 {
 		t.Fatalf("collected %v, %v", gone, err)
 	}
-	if r.finds(alice, name, img.Config); from.Requests(img.Layer) != 2 {
+	r.finds(alice, name, img.Config)
+	if from.Requests(img.Layer) != 2 {
 		t.Errorf("%d downloads", from.Requests(img.Layer))
 	}
 }
@@ -276,7 +278,8 @@ func TestAFailedPullNamesItsCauseAndIsRemembered(t *testing.T) {
 	name := from.Host + "/team/tools:1"
 	r.refuses(name, codes.FailedPrecondition, "does not have this image", "gavel image add "+name+" docker://"+name)
 	img, before := from.Push("team/tools:1", []byte("layer")), from.Requests("")
-	if r.refuses(name, codes.FailedPrecondition, "does not have this image"); from.Requests("") != before {
+	r.refuses(name, codes.FailedPrecondition, "does not have this image")
+	if from.Requests("") != before {
 		t.Error("the registry is asked again at once")
 	}
 	r.age()
@@ -325,7 +328,8 @@ func TestPullsAreBounded(t *testing.T) {
 		go func() { _, err := r.Find(t.Context(), alice, from.Host+"/team/tools:1"); ended <- err }()
 		<-reached
 		r.refuses(from.Host+"/team/tools:2", codes.ResourceExhausted, "1 of them for this account")
-		if r.Close(); status.Code(<-ended) != codes.Unavailable {
+		r.Close()
+		if status.Code(<-ended) != codes.Unavailable {
 			t.Error("a client cannot try another coordinator")
 		}
 	})

@@ -142,7 +142,8 @@ func (f *Finder) pull(ref ociimage.Reference, account [32]byte, has string) (*pu
 	t.running[source] = p
 	t.work.Go(func() {
 		p.image, p.err = f.run(t.life, p)
-		if p.until = time.Now().Add(f.limits.tagLasts); p.err != nil {
+		p.until = time.Now().Add(f.limits.tagLasts)
+		if p.err != nil {
 			p.until = time.Now().Add(f.limits.failLasts)
 		}
 		f.found.Forget()

@@ -65,8 +65,10 @@ func (h *head) Code(c *wire.Coder) {
 	if !c.More(h.Caught != 0 || h.Branch != "") {
 		return
 	}
-	if c.I64(&h.Caught); c.More(h.Branch != "") {
-		if c.String(&h.Branch, maxTextBytes); h.Branch == "" {
+	c.I64(&h.Caught)
+	if c.More(h.Branch != "") {
+		c.String(&h.Branch, maxTextBytes)
+		if h.Branch == "" {
 			c.Refuse("an empty branch must be omitted")
 		}
 	} else if h.Caught == 0 {
@@ -87,7 +89,8 @@ func readHead(content []byte) *head {
 func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	switch n.Kind {
 	case gavelv1.InvocationNote_KIND_STATE:
-		if h.TookMillis = max(h.TookMillis, n.RunMillis); !final(h.State) {
+		h.TookMillis = max(h.TookMillis, n.RunMillis)
+		if !final(h.State) {
 			h.State, h.StateMillis = n.Detail, h.LastMillis
 		}
 		return false
@@ -107,7 +110,8 @@ func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	case gavelv1.InvocationNote_KIND_FAILED:
 		h.Failed++
 	case gavelv1.InvocationNote_KIND_DIFFERS:
-		if h.Differing++; refutes(n) {
+		h.Differing++
+		if refutes(n) {
 			h.State = buildevents.Failed
 		}
 		return h.Bytes < room

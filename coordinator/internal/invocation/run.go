@@ -137,7 +137,8 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 				r.RepeatedFailures++
 			}
 		case gavelv1.InvocationNote_KIND_DIFFERS:
-			if differences.add(n); refutes(n) {
+			differences.add(n)
+			if refutes(n) {
 				r.Refutations = append(r.Refutations, n)
 			} else if n.Mnemonic == TestMnemonic {
 				r.DifferingTests++

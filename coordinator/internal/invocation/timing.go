@@ -101,7 +101,8 @@ func (r *Run) Timing() (t Timing) {
 
 func (r *Run) stepOf(n *gavelv1.InvocationNote) *Step {
 	s := &Step{Phases: phasesOf(n), Note: n, BeganMillis: clamp(n.AskedWallMillis, maxMillis), Confirmations: int(n.Times.GetConfirmations())}
-	if s.chain = s.Phases; n.Times.GetEarly() {
+	s.chain = s.Phases
+	if n.Times.GetEarly() {
 		late := r.verified[n.Times.Step]
 		s.Pending, s.LateMillis, s.Confirmations = late == nil, clamp(late.GetVerifyMillis(), maxMillis), int(late.GetConfirmations())
 	}

@@ -62,7 +62,8 @@ func (k *Keeper) Load(db *kv.DB, file string, newcomer bool) error {
 	copied, unread := os.ReadFile(file)
 	switch {
 	case row != nil:
-		if k.shortened, err = row.Time, wire.Decode(row.Content, &k.record); bytes.Equal(copied, withSum(row.Content)) {
+		k.shortened, err = row.Time, wire.Decode(row.Content, &k.record)
+		if bytes.Equal(copied, withSum(row.Content)) {
 			k.saved = row.Content
 		}
 	case err == nil && !errors.Is(unread, fs.ErrNotExist):
@@ -106,7 +107,8 @@ func (k *Keeper) Hear(records map[build.ID][]byte) error {
 		var r build.Retention
 		err := wire.Decode(raw, &r)
 		if keys, stated := r.KeysOf(id); err == nil && stated {
-			if said[id] = (&build.Retain{Keys: keys, Kept: r.InForce}); r.Changes > newest.Changes {
+			said[id] = (&build.Retain{Keys: keys, Kept: r.InForce})
+			if r.Changes > newest.Changes {
 				newest = r
 			}
 		}

@@ -116,7 +116,8 @@ func TestTheRetentionOutlastsItsFounder(t *testing.T) {
 		began := time.Now().Truncate(time.Millisecond)
 		f.start(2, "90m")
 		f.then("a changed key", "1h30m")
-		if f.start(2, "90m"); f.running[build.ID{2}].Now().Shortened.Before(began) {
+		f.start(2, "90m")
+		if f.running[build.ID{2}].Now().Shortened.Before(began) {
 			t.Error("a start forgets that the period got shorter")
 		}
 	}
@@ -189,7 +190,8 @@ func TestRandomOperatorsAgreeWithTheOracle(t *testing.T) {
 				f.start(last, texts[key])
 			default:
 				changed := key != 0 && key != keys[n]
-				if keys[n] = key; changed {
+				keys[n] = key
+				if changed {
 					inForce = slices.Max(slices.Collect(maps.Values(keys)))
 				}
 				f.start(n, texts[key])
@@ -207,7 +209,8 @@ func FuzzHear(f *testing.F) {
 		farm := newFarm(t, 1, 2)
 		farm.start(1, "90d")
 		k := farm.running[build.ID{1}]
-		if farm.check(k.Hear(map[build.ID][]byte{{2}: raw})); k.Now().Blobs != 0 && k.Now().Blobs < 90*day {
+		farm.check(k.Hear(map[build.ID][]byte{{2}: raw}))
+		if k.Now().Blobs != 0 && k.Now().Blobs < 90*day {
 			t.Errorf("a peer has shortened the period to %v, below this coordinator's key", k.Now().Blobs)
 		}
 	})

@@ -107,7 +107,8 @@ func TestAFullDiskEndsTheWaitForTheLog(t *testing.T) {
 	}
 	ctx, cancel := s.ask(t.Context(), build.ID{1}).forLog()
 	defer cancel()
-	if <-ctx.Done(); !errors.Is(ctx.Err(), context.Canceled) || looks != 2 {
+	<-ctx.Done()
+	if !errors.Is(ctx.Err(), context.Canceled) || looks != 2 {
 		t.Errorf("after %d looks the wait ended with %v", looks, ctx.Err())
 	}
 }

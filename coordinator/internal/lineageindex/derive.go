@@ -136,7 +136,8 @@ func (b *batch) addBuild(ctx context.Context, item uint64, t *build.Transcript, 
 		if s.upheld, err = stepResults(ctx, b.store, delivered, s.rows); unlessGone(err) != nil {
 			return err
 		}
-		if o := ownerOf(&t.Build); err != nil && attest.EndsToRead(delivered) != nil { // a recall will report these unreadable rows as not searched
+		o := ownerOf(&t.Build)
+		if err != nil && attest.EndsToRead(delivered) != nil { // a recall will report these unreadable rows as not searched
 			for row := range s.rows {
 				key := keyOf(item, row, 0)
 				b.put(bucketGone, wire.Encode(&o), key[:])

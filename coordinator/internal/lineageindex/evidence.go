@@ -103,7 +103,8 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 		if err != nil {
 			return nil, malformed(err)
 		}
-		if asked = append(asked, p); p.Refuted {
+		asked = append(asked, p)
+		if p.Refuted {
 			refuted = append(refuted, p.File)
 		}
 	}
@@ -175,7 +176,8 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 			a.Refuted = p.wrong.Bytes()
 		}
 		if key := fmt.Sprint(p.Row, " ", string(a.Refuted)); !seen[key] {
-			if seen[key], out.Actions = true, append(out.Actions, a); p.wrong == nil {
+			seen[key], out.Actions = true, append(out.Actions, a)
+			if p.wrong == nil {
 				upheld = append(upheld, p.Step)
 			}
 		}

@@ -116,7 +116,8 @@ func (x *Index) remove(ctx context.Context, in bucket, goes func(r reading, k, v
 			c := r.in(in).Cursor()
 			k, v := c.Seek(from)
 			for n := 0; k != nil && n < batchWrites; k, v = c.Next() {
-				if n++; goes(r, k, v) {
+				n++
+				if goes(r, k, v) {
 					keys = append(keys, bytes.Clone(k))
 				}
 			}

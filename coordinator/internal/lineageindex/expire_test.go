@@ -52,7 +52,8 @@ func TestOldStepsLeaveTheIndex(t *testing.T) {
 			begins = append(begins, len(f.steps))
 			randomBuild(f, rng)
 			f.builds[day].WallMillis = day * dayMillis
-			if f.follow(x); day < 20 || day%10 != 9 {
+			f.follow(x)
+			if day < 20 || day%10 != 9 {
 				continue
 			}
 			first := day - 19
@@ -78,7 +79,8 @@ func TestOldStepsLeaveTheIndex(t *testing.T) {
 				}
 				r := must(x.runs([]runKey{runKey([]byte(key))}))[0]
 				step := f.steps[slices.IndexFunc(f.steps, func(s *fakeStep) bool { return s.Step == r.Step })]
-				if inverted := r.key.inverted(); r.Refuted || f.needed(step, f.steps[begins[first]:]) {
+				inverted := r.key.inverted()
+				if r.Refuted || f.needed(step, f.steps[begins[first]:]) {
 					maps.DeleteFunc(got, func(k string, _ bool) bool {
 						return strings.HasSuffix(k, key) || strings.HasSuffix(k, string(inverted[:]))
 					})
@@ -171,7 +173,8 @@ func TestAnExpiredInputIsNoSource(t *testing.T) {
 		t.Errorf("the evidence of the expired step: %v", err)
 	}
 	again := y.build(301, order{unsampled: true}, "source", "library")
-	if y.follow(y.Index); y.producers("library")[0].Step != again.Step {
+	y.follow(y.Index)
+	if y.producers("library")[0].Step != again.Step {
 		t.Error("the expired step comes before one that can be proved")
 	}
 }
@@ -180,13 +183,15 @@ func TestALateWithdrawalBringsItsStepBack(t *testing.T) {
 	y := newYear(t)
 	old := y.build(0, order{}, "source", "library")
 	y.build(300, order{}, "young", "young")
-	if y.expire(1); len(y.producers("library")) > 0 {
+	y.expire(1)
+	if len(y.producers("library")) > 0 {
 		t.Fatal("the step has not expired")
 	}
 	y.build(400, order{}, "source", "right")
 	challenge := &y.builds[2].Build
 	challenge.Contest, challenge.Verdict = &build.Contest{Build: old.Build}, build.Refuted
-	if y.follow(y.Index); len(y.producers("library")) != 1 {
+	y.follow(y.Index)
+	if len(y.producers("library")) != 1 {
 		t.Error("the withdrawn file has no producer")
 	}
 }

@@ -64,14 +64,16 @@ func (b *batch) addLogged(ctx context.Context, log Log, from, to uint64) (next u
 	for _, l := range builds {
 		t, err := b.addFromLog(ctx, log, l.Item, l.Build)
 		if err == nil {
-			if b.addWorkers(t); t.Build.Contest != nil && t.Build.Verdict == build.Refuted {
+			b.addWorkers(t)
+			if t.Build.Contest != nil && t.Build.Verdict == build.Refuted {
 				err = b.revive(ctx, log, t.Build.Contest.Build)
 			}
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return 0, fmt.Errorf("build %x: %w", l.Build, err)
 		}
-		if next = l.Item + 1; b.count >= batchWrites {
+		next = l.Item + 1
+		if b.count >= batchWrites {
 			break
 		}
 	}
@@ -122,7 +124,8 @@ func (s *Server) Run(ctx context.Context) {
 			s.Farm.Log.Warn("the file index could not be updated; the coordinator will try again", "error", err)
 			retry.Pause(ctx, time.Second) // pause even if queries are waiting for the index
 		}
-		if retry.PauseOr(ctx, batchPause, s.wanted); ctx.Err() != nil {
+		retry.PauseOr(ctx, batchPause, s.wanted)
+		if ctx.Err() != nil {
 			return
 		}
 	}

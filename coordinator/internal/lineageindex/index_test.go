@@ -59,7 +59,8 @@ type outcome struct {
 
 func (f *fakeFarm) outcomes() (out []outcome) {
 	for _, s := range f.steps {
-		if out = append(out, outcome{s, false, s.outputs}); s.forged != nil && !slices.Equal(s.forged, s.outputs) {
+		out = append(out, outcome{s, false, s.outputs})
+		if s.forged != nil && !slices.Equal(s.forged, s.outputs) {
 			out = append(out, outcome{s, true, s.forged})
 		}
 	}
@@ -97,7 +98,8 @@ func TestTheIndexAnswersLikeASearchOfAllSteps(t *testing.T) {
 			rng, f, path := rand.New(rand.NewPCG(seed, 31)), newFakeFarm(t), filepath.Join(t.TempDir(), "index")
 			x := f.open(path)
 			for range 80 {
-				if randomBuild(f, rng); rng.IntN(4) > 0 {
+				randomBuild(f, rng)
+				if rng.IntN(4) > 0 {
 					continue
 				}
 				failed := false
@@ -135,7 +137,8 @@ func compareMakers(t *testing.T, f *fakeFarm, x *Index) {
 		for _, m := range must(x.makers(sumOf(file), build.ID{2}, func(owner) bool { return true })) {
 			got = append(got, fmt.Sprint(nameOf(m.Step, m.Refuted), " ", m.path, " of ", m.Account[0]))
 		}
-		if slices.Sort(want); !slices.Equal(want, slices.Sorted(slices.Values(got))) {
+		slices.Sort(want)
+		if !slices.Equal(want, slices.Sorted(slices.Values(got))) {
 			t.Errorf("file %q was made by %v, want %v", file, got, want)
 		}
 	}
@@ -213,7 +216,8 @@ func TestAFileWithManyMakers(t *testing.T) {
 	for _, team := range []byte{1, 30} { // the accounts up to this one are the caller's team
 		var found []producer
 		for _, m := range all {
-			if found = append(found, producer{maker: m}); m.Account[0] <= team {
+			found = append(found, producer{maker: m})
+			if m.Account[0] <= team {
 				found[len(found)-1].right = own
 			}
 		}
@@ -291,7 +295,8 @@ func TestAWithdrawalThatOnlyTheStatusListHas(t *testing.T) {
 		t.Errorf("the withdrawn step is %+v: %v", r, q.failed)
 	}
 	f.files[evidence.StatusPath], q = []byte("damaged"), s.ask(t.Context(), build.ID{1})
-	if q.withStatus(old); q.failed == nil {
+	q.withStatus(old)
+	if q.failed == nil {
 		t.Error("a question is answered although the withdrawals are not known")
 	}
 }
@@ -328,7 +333,8 @@ func TestADamagedIndexIsMadeAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := f.open(path)
-	if f.follow(x); must(x.delivered(f.steps[0].Step)) == nil {
+	f.follow(x)
+	if must(x.delivered(f.steps[0].Step)) == nil {
 		t.Error("the new index lacks the build")
 	}
 }

@@ -31,7 +31,8 @@ func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey
 		}
 		r := runs[0]
 		if r.key.item() < end.item() {
-			if used[imageNode(r.Assurance.Image)] = true; q.withStatus(r).Refuted {
+			used[imageNode(r.Assurance.Image)] = true
+			if q.withStatus(r).Refuted {
 				stays[r.key] = true
 			}
 		}

@@ -61,7 +61,8 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 				Others: !p.mine, Beside: p.beside,
 			}))
 		}
-		if delete(found, file); len(part.Producers) > 0 {
+		delete(found, file)
+		if len(part.Producers) > 0 {
 			if err := send(part); err != nil {
 				return err
 			}
@@ -133,7 +134,8 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 		if p.right = q.right(p.run); p.right == public && (p.Refuted || p.pending()) { // refuted and pending results are not public
 			continue
 		}
-		if p.run = q.withStatus(p.run); !p.Refuted && !p.pending() && p.right != public {
+		p.run = q.withStatus(p.run)
+		if !p.Refuted && !p.pending() && p.right != public {
 			if p, err = q.contradicted(file, p); err != nil {
 				return nil, err
 			}

@@ -97,7 +97,8 @@ func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 		}
 		return imageNode(of.Image), true, err
 	case *gavelv1.RecallRequest_Package:
-		if n, _ = packageNodes(of.Package); !strings.HasPrefix(of.Package, "pkg:") {
+		n, _ = packageNodes(of.Package)
+		if !strings.HasPrefix(of.Package, "pkg:") {
 			err = errors.New("the package must be named by its package URL")
 		}
 		return n, false, err

@@ -67,7 +67,8 @@ func (r *run) Code(c *wire.Coder) {
 	a := &r.Assurance
 	for _, n := range []*int{&r.Row, &a.Validators, &a.Confirmations, &a.Contradictions} {
 		short := uint32(*n)
-		if c.U32(&short); c.Decoding() {
+		c.U32(&short)
+		if c.Decoding() {
 			*n = int(int32(short))
 		}
 	}
@@ -77,7 +78,8 @@ func (r *run) Code(c *wire.Coder) {
 	c.Strings(&a.Tools, build.MaxAttempts, math.MaxUint16)
 	c.Bool(&a.Failed)
 	if c.More(a.Warm) {
-		if c.Bool(&a.Warm); !a.Warm {
+		c.Bool(&a.Warm)
+		if !a.Warm {
 			c.Refuse("the mark of a warm run must be omitted from a cold one")
 		}
 	}

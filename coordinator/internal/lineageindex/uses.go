@@ -59,14 +59,16 @@ func unescaped(s string) string {
 func (x *Index) users(of node, seen map[node]bool, visit func(runKey) error) error {
 	for todo := []node{of}; len(todo) > 0; {
 		n := todo[len(todo)-1]
-		if todo = todo[:len(todo)-1]; seen[n] {
+		todo = todo[:len(todo)-1]
+		if seen[n] {
 			continue
 		}
 		seen[n] = true
 		err := x.read(func(r reading) error {
 			c := r.in(bucketUses).Cursor()
 			for k, _ := c.Seek(n[:]); bytes.HasPrefix(k, n[:]); k, _ = c.Next() {
-				if to := k[len(n)+1:]; k[len(n)] == toNode {
+				to := k[len(n)+1:]
+				if k[len(n)] == toNode {
 					todo = append(todo, node(to))
 				} else if err := visit(runKey(to)); err != nil {
 					return err

@@ -175,7 +175,8 @@ func (s *Set) Put(ctx context.Context, items []mirror.Item) (err error) {
 		if contents[i], err = item.ReadAll(s.MaxBytes); err != nil {
 			return err
 		}
-		if keys[i] = item.Key; s.Kind.Version(item.Key, contents[i]) == 0 {
+		keys[i] = item.Key
+		if s.Kind.Version(item.Key, contents[i]) == 0 {
 			return fmt.Errorf("the copy of %.140q in %s is damaged", item.Key, s.Name)
 		}
 	}

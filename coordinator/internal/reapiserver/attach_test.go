@@ -58,7 +58,8 @@ func TestAResultComesOnceWithItsView(t *testing.T) {
 		check(t, a.send(t.Context(), sent, func(*gavelv1.Watched) error { return nil }))
 		got := slices.DeleteFunc(sent.Blobs, func(raw []byte) bool { return bytes.Equal(raw, c.optional) })
 		slices.SortFunc(got, bytes.Compare)
-		if slices.SortFunc(c.want, bytes.Compare); !slices.EqualFunc(got, c.want, bytes.Equal) {
+		slices.SortFunc(c.want, bytes.Compare)
+		if !slices.EqualFunc(got, c.want, bytes.Equal) {
 			t.Errorf("%s: %.40q, want %.40q", c.name, got, c.want)
 		}
 	}
@@ -88,7 +89,8 @@ func TestAStalledStreamHoldsFewResults(t *testing.T) {
 		}
 	}
 	close(read)
-	if all.Wait(); !show(255) {
+	all.Wait()
+	if !show(255) {
 		t.Error("a view has no blobs after the client has read the others")
 	}
 	all.Wait()

@@ -69,7 +69,8 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		}
 		mu.Unlock()
 		if !begins {
-			if stop(); len(q.Build) > 0 {
+			stop()
+			if len(q.Build) > 0 {
 				return status.Errorf(codes.InvalidArgument, "a watch needs an unused tag and a build id of 32 bytes, and at most %d watches may be open", 2*raftfsm.MaxUnderWay)
 			} else if old != nil {
 				old()
@@ -88,7 +89,8 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 			mu.Lock()
 			delete(stops, q.Tag)
 			mu.Unlock()
-			if why := status.Convert(err); err != nil && ctx.Err() == nil {
+			why := status.Convert(err)
+			if err != nil && ctx.Err() == nil {
 				_ = send(&gavelv1.Watched{Tag: q.Tag, Code: uint32(why.Code()), Message: why.Message()}) // Recv learns of a broken stream
 			}
 		})
@@ -113,7 +115,8 @@ func (b builds) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.
 func recent(farm *service.Server, account, order build.ID) (out []*gavelv1.Build) {
 	farm.FSM.Read(func(st *raftfsm.State) {
 		for _, b := range st.Builds() {
-			if id, action := b.ID, b.Terms.ActionDigest; b.Requester == account && b.Order == order && b.Contest == nil && len(out) < pipeline.MaxRecent {
+			id, action := b.ID, b.Terms.ActionDigest
+			if b.Requester == account && b.Order == order && b.Contest == nil && len(out) < pipeline.MaxRecent {
 				out = append(out, &gavelv1.Build{
 					Id: id[:], State: b.State.String(), Pool: b.Terms.Pool, Terms: wire.Encode(&b.Terms), ActionDigest: action[:], ActionBytes: b.Terms.ActionBytes,
 					SubmittedMillis: b.SubmittedAt, SettledMillis: b.SettledAt, Delivered: b.Delivers,

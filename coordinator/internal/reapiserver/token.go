@@ -116,7 +116,8 @@ func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt,
 func (d *Service) recordedStanding(r answers.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool
-	if d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) }); !known {
+	d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) })
+	if !known {
 		return source{}, errors.New("the token that received these answers has expired, and the farm no longer has its record")
 	}
 	logKey, err := seal.NewKey([]byte(r.LogKey))

@@ -17,7 +17,8 @@ func (s *Server) Proof(ctx context.Context, file lineage.Sum) ([]byte, error) {
 		return nil, err
 	}
 	p, last, err := walk.File(ctx, s.steps(), file, walk.Options{})
-	if leave(); err != nil {
+	leave()
+	if err != nil {
 		return nil, err
 	}
 	// The farm signs no provenance for a failed or refuted step. The proof is complete without one.

@@ -31,7 +31,8 @@ func TestOneAccountLeavesSlotsForOthers(t *testing.T) {
 			t.Errorf("three accounts have %d, %d and %d slots", a, b, c)
 		}
 		cancel()
-		if synctest.Wait(); len(s.shares) > 0 || !s.all.TryAcquire(atOnce) {
+		synctest.Wait()
+		if len(s.shares) > 0 || !s.all.TryAcquire(atOnce) {
 			t.Errorf("after all calls %d accounts are remembered, or a slot is not free", len(s.shares))
 		}
 	})

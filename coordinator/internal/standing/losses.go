@@ -49,8 +49,11 @@ func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss 
 			if i := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == m.From && a.Slashed }); i >= 0 {
 				l.Manifest = slices.Clone(b.Attempts[i].Opening.Summary.Content[:])
 			}
-		} else if l.Kind, l.Reason = kindForfeit, "it did not open its sealed ask in time"; m.Purpose == "default" {
-			l.Kind, l.Reason = kindFine, "it did not do the work that its ask had won"
+		} else {
+			l.Kind, l.Reason = kindForfeit, "it did not open its sealed ask in time"
+			if m.Purpose == "default" {
+				l.Kind, l.Reason = kindFine, "it did not do the work that its ask had won"
+			}
 		}
 		for _, earlier := range out[m.From] {
 			if bytes.Equal(earlier.Build, l.Build) && earlier.Reason == l.Reason && earlier.Owed == l.Owed {

@@ -175,7 +175,8 @@ func (b *Book) Of(st *raftfsm.State, worker build.ID, after uint64) *gavelv1.Sta
 	out := &gavelv1.Standing{
 		Index: st.Index(), Recovery: recovery[:], Stake: int64(st.WholeStake(worker)), StakeNeeded: int64(b.Needed(st, w)), Withdrawing: unbonding > 0,
 	}
-	if _, by := st.PenaltyPoints(worker); st.Suspended(worker) {
+	_, by := st.PenaltyPoints(worker)
+	if st.Suspended(worker) {
 		out.SuspendedBy = by[:]
 	}
 	b.mu.Lock()

@@ -54,7 +54,8 @@ type judge struct {
 
 // count counts the looks in a row at which something holds.
 func count(looks *int, holds bool) int {
-	if *looks++; !holds {
+	*looks++
+	if !holds {
 		*looks = 0
 	}
 	return *looks
@@ -198,7 +199,8 @@ func (s *sight) succession() (successors []string, deaf bool, unreachable error)
 		case p.silent != nil:
 			silent = append(silent, p.id)
 		default:
-			if answer++; slices.Contains(p.pulse.GetUnreached(), s.self) {
+			answer++
+			if slices.Contains(p.pulse.GetUnreached(), s.self) {
 				complain++
 			}
 			if p.pulse.GetSound() && !p.differs {

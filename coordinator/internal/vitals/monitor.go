@@ -143,7 +143,8 @@ func (m *Monitor) handOver(ctx context.Context) {
 			continue
 		}
 		m.config.Log.Warn("another coordinator has taken the lead", "why", v.resign)
-		if rest = min(2*rest, restMost); time.Since(last) > 2*restMost {
+		rest = min(2*rest, restMost)
+		if time.Since(last) > 2*restMost {
 			rest = restFirst
 		}
 		last = time.Now()
@@ -197,7 +198,8 @@ func (m *Monitor) Faults() (all []string, differs bool) {
 	v := m.now.Load()
 	all = v.remarks()
 	for _, p := range v.peers {
-		if differs = differs || p.differs; p.silent != nil && p.votes {
+		differs = differs || p.differs
+		if p.silent != nil && p.votes {
 			all = append(all, p.silence())
 		}
 	}

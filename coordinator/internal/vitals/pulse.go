@@ -72,7 +72,8 @@ func (m *Monitor) round(ctx context.Context, index uint64) error {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			before := m.peers[p.id].differs
-			if p.differs = before && p.silent == nil; own != nil && len(hashes[i]) > 0 {
+			p.differs = before && p.silent == nil
+			if own != nil && len(hashes[i]) > 0 {
 				p.differs = !bytes.Equal(own, hashes[i])
 			}
 			if p.differs && !before {

@@ -129,7 +129,8 @@ func (c *Checkout) add(ctx context.Context, r *repository) error {
 	if err := r.open(ctx); err != nil {
 		return err
 	}
-	if c.repositories = append(c.repositories, r); r.at == "" {
+	c.repositories = append(c.repositories, r)
+	if r.at == "" {
 		c.folds = r.setting("core.ignorecase", false) || r.setting("core.precomposeunicode", false)
 	}
 	c.Modeless = c.Modeless || !r.setting("core.filemode", true) || !r.setting("core.symlinks", true)
@@ -150,7 +151,8 @@ func (c *Checkout) add(ctx context.Context, r *repository) error {
 	}
 	for _, p := range others {
 		p, nested := strings.CutSuffix(p, "/") // git does not look into another repository
-		if c.put(r.at+p, File{}); nested {
+		c.put(r.at+p, File{})
+		if nested {
 			below = append(below, p)
 		}
 	}

@@ -54,7 +54,8 @@ func (d *gitDir) putExportIgnore(index []Tracked) {
 		}
 	}
 	for _, t := range index {
-		if p := t.Path; t.Absent {
+		p := t.Path
+		if t.Absent {
 			for !needed[path.Dir(p)] {
 				p = path.Dir(p)
 			}

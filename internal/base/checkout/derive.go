@@ -184,7 +184,8 @@ func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
 		}
 		for i := 0; i+n <= len(among) && tries <= maxTagTries; i++ {
 			ref, id := among[i], d.refs[among[i]]
-			if delete(d.refs, ref); without(n-1, among[i+1:]) {
+			delete(d.refs, ref)
+			if without(n-1, among[i+1:]) {
 				remove(ref)
 				return true
 			}

@@ -92,7 +92,8 @@ func (d *gitDir) putHistory(ctx context.Context, commits map[string]bool) error 
 	objects, err := d.read(ctx, names)
 	var shallow []byte
 	for _, o := range objects {
-		if d.putObject(o); o.kind != "commit" {
+		d.putObject(o)
+		if o.kind != "commit" {
 			continue
 		}
 		switch cut, kept := withParents(o.content, commits); {

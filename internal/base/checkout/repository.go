@@ -65,7 +65,8 @@ func (r *repository) open(ctx context.Context) error {
 	r.config = map[string]string{}
 	for _, s := range settings {
 		name, value, given := strings.Cut(s, "\n")
-		if r.config[name] = strings.ToLower(value); !given {
+		r.config[name] = strings.ToLower(value)
+		if !given {
 			r.config[name] = "true"
 		}
 	}

@@ -109,7 +109,8 @@ func (c *Committed) GitFiles() map[string][]byte {
 			d.putObject(object{kind: "blob", content: t.Target})
 		}
 	}
-	if d.putHead(); c.Archives {
+	d.putHead()
+	if c.Archives {
 		d.putExportIgnore(c.Index)
 	}
 	d.encodeIndex(slices.SortedFunc(slices.Values(c.Index), func(a, b Tracked) int { return strings.Compare(a.Path, b.Path) }), c.Epoch)

@@ -106,7 +106,8 @@ func In(log []byte) []Line {
 func (f *Finder) Write(p []byte) (int, error) {
 	for line := range bytes.Lines(p) {
 		line, ended := bytes.CutSuffix(line, []byte("\n"))
-		if f.rest = append(f.rest, line[:min(len(line), maxLineBytes-len(f.rest))]...); ended {
+		f.rest = append(f.rest, line[:min(len(line), maxLineBytes-len(f.rest))]...)
+		if ended {
 			f.endLine()
 		}
 	}
@@ -210,7 +211,8 @@ func (f *Finder) Lines() (lines []Line) {
 		} else if left > 1 {
 			lines = append(lines, Line{Text: fmt.Sprintf("… %d lines", left)})
 		}
-		if next = l.Number + 1; strings.TrimSpace(l.Text) != "" {
+		next = l.Number + 1
+		if strings.TrimSpace(l.Text) != "" {
 			lines = append(lines, l)
 		}
 	}

@@ -29,7 +29,8 @@ func First(searchPath string) bool { return hidden(Root(), searchPath) }
 
 // Path returns the directories in which builds find programs, with their names on this machine.
 func Path(searchPath string) string {
-	switch bin := filepath.Join(Root(), "bin"); {
+	bin := filepath.Join(Root(), "bin")
+	switch {
 	case Root() == "":
 		return searchPath
 	case First(searchPath):

@@ -83,7 +83,8 @@ func (r *resumed) goOn(cut error) error {
 		if err != nil || !r.replace(answer.Body) {
 			continue
 		}
-		switch tag := answer.Header.Get("ETag"); {
+		tag := answer.Header.Get("ETag")
+		switch {
 		case answer.StatusCode == http.StatusPartialContent && r.status == http.StatusOK:
 			if r.etag != "" && tag != "" && tag != r.etag { // S3 ignores If-Range
 				return fmt.Errorf("%w, and %w", cut, errChanged)
@@ -122,7 +123,8 @@ func (r *resumed) replace(body io.ReadCloser) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.body.Close()
-	if r.body = body; r.closed {
+	r.body = body
+	if r.closed {
 		body.Close()
 	}
 	return !r.closed

@@ -47,7 +47,8 @@ func TestBackoffDoublesUpToItsMost(t *testing.T) {
 			}
 			b.Reset()
 		}
-		if cancel(); b.Pause(ctx) {
+		cancel()
+		if b.Pause(ctx) {
 			t.Error("it goes on after its context has ended")
 		}
 	})

@@ -60,7 +60,8 @@ func (w *Walker[D]) Check(dirs []D, target string) error {
 	w.steps += len(dirs) + strings.Count(target, "/")
 	for hops := 0; len(names) > 0; {
 		name := names[0]
-		if names = names[1:]; w.steps > maxSteps {
+		names = names[1:]
+		if w.steps > maxSteps {
 			return ErrTooLong
 		}
 		switch name {

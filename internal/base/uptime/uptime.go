@@ -109,7 +109,8 @@ func (c *Clock) Start() (stop func() error) {
 	keeping.Go(func() {
 		for looks, running := 1, true; running; looks++ {
 			running = retry.Pause(ctx, lookEvery)
-			if c.Doubt(0); !running || looks%looksPerSave == 0 || c.jumped.Load() {
+			c.Doubt(0)
+			if !running || looks%looksPerSave == 0 || c.jumped.Load() {
 				c.save()
 			}
 		}

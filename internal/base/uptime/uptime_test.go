@@ -62,7 +62,8 @@ func TestOnlyRunningTimeDeletes(t *testing.T) {
 			m.boot(0)
 			written := []time.Time{m.now()}
 			for _, offset := range []time.Duration{c.jump, c.then} {
-				if m.run(day); c.running {
+				m.run(day)
+				if c.running {
 					m.offset = offset
 				} else {
 					m.boot(offset)

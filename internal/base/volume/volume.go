@@ -117,7 +117,8 @@ func attach(f *os.File) (*os.File, error) {
 		if err = unix.IoctlLoopConfigure(int(device.Fd()), &config); err == nil {
 			return device, nil
 		}
-		if device.Close(); !errors.Is(err, unix.EBUSY) {
+		device.Close()
+		if !errors.Is(err, unix.EBUSY) {
 			return nil, err
 		}
 	}

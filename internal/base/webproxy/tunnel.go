@@ -29,7 +29,8 @@ func Tunnel(ctx context.Context, proxy *url.URL, address string, open func(conte
 	if proxy.Scheme == "https" {
 		tunnel = tls.Client(c, &tls.Config{ServerName: proxy.Hostname()})
 	}
-	if err = connect(tunnel, proxy.User, address); !stop() {
+	err = connect(tunnel, proxy.User, address)
+	if !stop() {
 		return nil, ctx.Err()
 	}
 	if err != nil {

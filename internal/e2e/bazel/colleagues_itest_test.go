@@ -53,7 +53,8 @@ func TestColleaguesReadEachOthersPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, id, said := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--key", keys[0], "--detach", "--output", "out", source, "--", "sh", "-c", "echo log $((6*7)); echo output $((6*7)) >out")
-	if id = strings.TrimSpace(id); code != client.ExitDone {
+	id = strings.TrimSpace(id)
+	if code != client.ExitDone {
 		t.Fatal(said)
 	}
 	f.Cli(client.ExitDone, "wait", id, "--key", keys[0])

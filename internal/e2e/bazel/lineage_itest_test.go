@@ -169,7 +169,8 @@ func (p *program) verifiesOffline() {
 	begun = time.Now()
 	said := offline(client.ExitDone)
 	t.Logf("the proof of %d steps in %d builds has %d bytes; prove took %v and verify %v:\n%s", p.app, len(proof.Builds), len(raw), proving, time.Since(begun), said)
-	if p.names(said, fmt.Sprintf("from: %d source files of commit ", p.app), fmt.Sprintf("steps: %d,", p.app), "which you named"); strings.Count(said, "\n") != 6 {
+	p.names(said, fmt.Sprintf("from: %d source files of commit ", p.app), fmt.Sprintf("steps: %d,", p.app), "which you named")
+	if strings.Count(said, "\n") != 6 {
 		t.Errorf("the answer has not six lines:\n%s", said)
 	}
 }
@@ -206,7 +207,8 @@ func (p *program) confirmsOnlyItsOwn() {
 	}
 	t.Logf("after %d actions, confirming %d of them ran %d actions in %d builds", p.app+p.others, p.tool, len(ran), len(builds))
 	slices.Sort(own)
-	if slices.Sort(ran); !slices.Equal(slices.Compact(ran), own) { // a row that its shift leaves out is submitted twice
+	slices.Sort(ran)
+	if !slices.Equal(slices.Compact(ran), own) { // a row that its shift leaves out is submitted twice
 		t.Errorf("gavel confirm ran the actions %q, want %q", ran, own)
 	}
 }

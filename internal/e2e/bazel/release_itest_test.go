@@ -60,7 +60,8 @@ func TestAReleaseOfBazelNeedsNoTrustInCI(t *testing.T) {
 		c := farmtest.Play(t.Context(), args...)
 		c.Dir, c.Env = in, append(c.Env, env...)
 		said, _ := c.CombinedOutput()
-		if t.Logf("$ gavel %s\n%s", strings.Join(args, " "), said); c.ProcessState.ExitCode() != want || !strings.Contains(string(said), says) {
+		t.Logf("$ gavel %s\n%s", strings.Join(args, " "), said)
+		if c.ProcessState.ExitCode() != want || !strings.Contains(string(said), says) {
 			t.Fatalf("exit status %d, want %d and %q", c.ProcessState.ExitCode(), want, says)
 		}
 	}

@@ -189,7 +189,8 @@ func (w *team) namesThePoison() {
 			}
 			named = append(named, path.Base(r.Outputs[0]))
 		}
-		if slices.Sort(named); !slices.Equal(named, poisoned) {
+		slices.Sort(named)
+		if !slices.Equal(named, poisoned) {
 			w.t.Errorf("gavel confirm names %q to %s, want %q: %s", named, path.Base(m.key), poisoned, said)
 		}
 	}

@@ -84,7 +84,8 @@ func TestWorkersStandStill(t *testing.T) {
 			}
 			f.Cli(code, "cluster", "rules", "--worker-timeout", "1m")
 			var now operate.RulesReport
-			if f.Ask(&now, "cluster", "rules"); now.WorkerTimeoutMillis != want {
+			f.Ask(&now, "cluster", "rules")
+			if now.WorkerTimeoutMillis != want {
 				t.Errorf("the worker timeout is %d ms, want %d", now.WorkerTimeoutMillis, want)
 			}
 			f.Cli(client.ExitDone, "audit")

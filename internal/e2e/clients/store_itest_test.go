@@ -191,7 +191,8 @@ func (u *user) download(digests []*repb.Digest) map[string]string {
 		if _, ok := got[d.Hash]; ok || d.SizeBytes == 0 {
 			continue
 		}
-		if got[d.Hash] = ""; u.streamed(d) {
+		got[d.Hash] = ""
+		if u.streamed(d) {
 			got[d.Hash] = u.read(d)
 		} else {
 			small = append(small, d)

@@ -46,7 +46,8 @@ func TestConformance(t *testing.T) {
 				all.Go(func() {
 					t.Run(d.at+"/"+d.name, func(t *testing.T) {
 						c := &caller{T: t, endpoint: to, salt: rand.Text()}
-						if d.check(c); d.unmet && len(c.faults) == 0 {
+						d.check(c)
+						if d.unmet && len(c.faults) == 0 {
 							t.Error("gavel meets this now: take it off the list in docs/spec/CONFORMANCE.md")
 						} else if !d.unmet && len(c.faults) > 0 {
 							t.Error(strings.Join(c.faults, "\n"))
@@ -82,7 +83,8 @@ func keywords(proto string) map[string]int {
 	var within []string
 	for line := range strings.Lines(proto) {
 		code, comment, _ := strings.Cut(strings.TrimSpace(line), "//")
-		if pending += len(keyword.FindAllString(comment, -1)); code == "" {
+		pending += len(keyword.FindAllString(comment, -1))
+		if code == "" {
 			continue
 		}
 		name := "?"
@@ -145,7 +147,8 @@ func TestTheDocsListWhatIsNotMet(t *testing.T) {
 		}
 	}
 	slices.Sort(listed)
-	if slices.Sort(want); !slices.Equal(listed, want) {
+	slices.Sort(want)
+	if !slices.Equal(listed, want) {
 		t.Errorf("the page lists, with a reason each:\n%s\nthe cases are:\n%s", strings.Join(listed, "\n"), strings.Join(want, "\n"))
 	}
 }

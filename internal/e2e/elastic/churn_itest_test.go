@@ -60,7 +60,8 @@ func TestChurn(t *testing.T) {
 				name := fmt.Sprint("pod-", n)
 				w := f.worker(filepath.Join(dir, name), name)
 				w.arrives(t)
-				if retry.Pause(t.Context(), time.Duration(5+random.IntN(15))*life); n > int64(*passing-3) {
+				retry.Pause(t.Context(), time.Duration(5+random.IntN(15))*life)
+				if n > int64(*passing-3) {
 					<-built
 				}
 				signal := syscall.SIGTERM

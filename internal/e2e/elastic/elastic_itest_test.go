@@ -31,7 +31,8 @@ func TestFromZeroToZero(t *testing.T) {
 	var pools []struct {
 		Wanted int `json:"slots_wanted"`
 	}
-	if f.Ask(&pools, "pool", "list"); pools[0].Wanted != 3 || f.figure("/metrics", `gavel_slots_wanted{pool="default"}`) != 3 {
+	f.Ask(&pools, "pool", "list")
+	if pools[0].Wanted != 3 || f.figure("/metrics", `gavel_slots_wanted{pool="default"}`) != 3 {
 		t.Errorf("%d slots are wanted, want 3 here and in the metric", pools[0].Wanted)
 	}
 	var workers []process
@@ -56,11 +57,13 @@ func TestFromZeroToZero(t *testing.T) {
 		t.Errorf("the farm began with %d accounts, and has %d", before, after)
 	}
 	var old client.Report
-	if f.Ask(&old, "status", id); old.Winner != winner {
+	f.Ask(&old, "status", id)
+	if old.Winner != winner {
 		t.Errorf("the builder %s is now called %s", winner, old.Winner)
 	}
 	dir := t.TempDir()
-	if f.Ask(&old, "download", id, "-o", dir); len(old.Attestations) != 3 {
+	f.Ask(&old, "download", id, "-o", dir)
+	if len(old.Attestations) != 3 {
 		t.Errorf("the build has the statements %v, want 3", old.Attestations)
 	}
 	if code, out, said := farmtest.Call(t.Context(), "verify", old.Summary, filepath.Join(dir, "out")); code != client.ExitDone {

@@ -168,7 +168,8 @@ func (f *agingFarm) end() {
 	}
 	logs, _ := filepath.Glob(filepath.Join(f.dir, "*.log")) // the pattern is valid
 	for _, log := range logs {
-		if raw, _ := os.ReadFile(log); f.t.Failed() {
+		raw, _ := os.ReadFile(log)
+		if f.t.Failed() {
 			f.t.Logf("%s:\n%s", filepath.Base(log), raw[max(0, len(raw)-3000):])
 		}
 	}

@@ -104,7 +104,8 @@ func TestAFullDiskFreesItself(t *testing.T) {
 	build(6, 1)
 	farmtest.Eventually(t, func() bool { return askStore(f, "status").Stores[0].Reserve >= 6<<20 }, "the reserve is whole again")
 	var again client.Report
-	if f.Ask(&again, "status", first.Build); again.Verdict != first.Verdict {
+	f.Ask(&again, "status", first.Build)
+	if again.Verdict != first.Verdict {
 		t.Errorf("the first build is now %+v", again)
 	}
 	f.Audits()

@@ -113,7 +113,8 @@ func newStoppedFarm(t *testing.T, coordinators int) *stoppedFarm {
 			f.Start()
 		}
 		r := f.Submit(fmt.Sprintf("echo building; mkdir out; seq %d 30000 >out/large; echo %[1]d >out/small", i)).Report(client.ExitDone)
-		if s.builds = append(s.builds, r.Build); proves(t, r.Build, "--farm", f.Dir) != nil {
+		s.builds = append(s.builds, r.Build)
+		if proves(t, r.Build, "--farm", f.Dir) != nil {
 			t.Fatal(proves(t, r.Build, "--farm", f.Dir))
 		}
 	}
@@ -303,7 +304,8 @@ func (s *stoppedFarm) try(t *testing.T, k fileKind, harm harms.Harm) {
 		if err = lacks(); err == nil {
 			break
 		}
-		if said := first.said.String(); first.hasEnded() {
+		said := first.said.String()
+		if first.hasEnded() {
 			if !unseen && (!alone && !k.own || !names(said)) {
 				t.Errorf("%s: it ends with: %s", path, said)
 			}
@@ -322,7 +324,8 @@ func (s *stoppedFarm) try(t *testing.T, k fileKind, harm harms.Harm) {
 			t.Fatalf("%s: %v\n%s", path, err, log[max(0, len(log)-1500):])
 		}
 	}
-	if t.Log("recovered; a limit:", unseen); !strings.HasPrefix(k.name, "engine") {
+	t.Log("recovered; a limit:", unseen)
+	if !strings.HasPrefix(k.name, "engine") {
 		return
 	}
 	_ = first.cmd.Process.Signal(syscall.SIGTERM)

@@ -294,7 +294,8 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 		logs, _ := filepath.Glob(m.at("*/*/node.log"))
 		workers, _ := filepath.Glob(m.at("w1/*.log"))
 		for _, path := range append(logs, workers...) {
-			if raw, _ := os.ReadFile(path); t.Failed() {
+			raw, _ := os.ReadFile(path)
+			if t.Failed() {
 				t.Logf("%s:\n%s", path, raw[max(0, len(raw)-3000):])
 			}
 		}

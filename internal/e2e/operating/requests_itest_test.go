@@ -73,11 +73,13 @@ func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 		}
 		check(err)
 		answer := new(repb.ExecuteResponse)
-		if check(op.GetResponse().UnmarshalTo(answer)); len(answer.GetResult().GetOutputFiles()) != 1 {
+		check(op.GetResponse().UnmarshalTo(answer))
+		if len(answer.GetResult().GetOutputFiles()) != 1 {
 			t.Fatalf("the action has ended as %v", answer)
 		}
 		read, err := store.BatchReadBlobs(ctx, &repb.BatchReadBlobsRequest{Digests: []*repb.Digest{answer.Result.OutputFiles[0].Digest}})
-		if check(err); !strings.HasSuffix(string(read.Responses[0].Data), fmt.Sprintln("source", n)) {
+		check(err)
+		if !strings.HasSuffix(string(read.Responses[0].Data), fmt.Sprintln("source", n)) {
 			t.Fatalf("the output is %v", read)
 		}
 	}
@@ -91,7 +93,8 @@ func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	kinds, sum := bucket.Requests()
 	// Probes of the bucket's health follow the clock, and so this machine's load. The listings are those of gc. Only accepted requests count.
 	sum -= min(kinds["HEAD blobs"], coordinators*int(time.Since(began)/(2*time.Second))) + kinds["GET list"] + kinds["PUT again"]
-	if t.Logf("%d actions: %v", actions, kinds); sum > 10*actions {
+	t.Logf("%d actions: %v", actions, kinds)
+	if sum > 10*actions {
 		t.Errorf("%d actions have cost %d requests, want at most 10 each", actions, sum)
 	}
 

@@ -88,7 +88,8 @@ func (r *remote) atOnce(t *testing.T, round int) []told {
 	for i := range answers {
 		all.Go(func() { answers[i], _ = r.script(t, fmt.Sprintf("sleep 0.05; printf %s >out", outputText(round, i))) })
 	}
-	if all.Wait(); t.Failed() {
+	all.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 	return answers

@@ -163,7 +163,8 @@ func TestForgedAnswersAreNamed(t *testing.T) {
 			delete(wrong, name)
 			// Some are named that came after the verdict, so that nobody was given them. They are forged too.
 			report := new(client.Report)
-			if f.Ask(report, "status", x.Build, "--key", key); report.Winner != "worker-8" {
+			f.Ask(report, "status", x.Build, "--key", key)
+			if report.Winner != "worker-8" {
 				t.Errorf("a result of %s fell, which is honest", report.Winner)
 			}
 		}

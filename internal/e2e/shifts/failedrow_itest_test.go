@@ -28,7 +28,8 @@ func rowFiles(t *testing.T, f *farmtest.Farm, id string) (good, left string) {
 	}
 	for line := range strings.Lines(string(ends)) {
 		row, end, _ := strings.Cut(line, " ")
-		if path := filepath.Join(out, "outputs", row, "out"); end == "exited 0\n" {
+		path := filepath.Join(out, "outputs", row, "out")
+		if end == "exited 0\n" {
 			good = path
 		} else {
 			left = path

@@ -84,7 +84,8 @@ func (c cell) play(t *testing.T) {
 				right = append(right, a)
 			}
 		}
-		if tried = slices.ContainsFunc(forged, c.meant); c.safe() {
+		tried = slices.ContainsFunc(forged, c.meant)
+		if c.safe() {
 			tried = c.forgerBuilt(t, f)
 		}
 		if t.Failed() {
@@ -363,7 +364,8 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 		t.Errorf("the withdrawn %s is given again", a.from())
 	}
 	f.Stop()
-	if f.StartWith("--verify", "100%"); again(dial(t, f.File().Endpoints[0]), forged[2]).forged() {
+	f.StartWith("--verify", "100%")
+	if again(dial(t, f.File().Endpoints[0]), forged[2]).forged() {
 		t.Errorf("Bazel without a proxy has ordered 100%%, and gets the forgery of %s", forged[2].from())
 	}
 	f.Kill("coordinator-3")

@@ -100,7 +100,8 @@ func TestRoutesAndTestsOnceOnEveryWayIn(t *testing.T) {
 		MemoryBytes int64 `json:"memory_bytes"`
 		Rows        []struct{ Default bool }
 	}
-	if f.Ask(&list, "platform", "list"); list.MemoryBytes != 1<<30 || !list.Rows[0].Default {
+	f.Ask(&list, "platform", "list")
+	if list.MemoryBytes != 1<<30 || !list.Rows[0].Default {
 		t.Errorf("the default memory is %d bytes, and the first row is %+v", list.MemoryBytes, list.Rows[0])
 	}
 	f.Audits()

@@ -227,7 +227,8 @@ func TestAWorkflowReleasesAFile(t *testing.T) {
 func (p *pipelines) failedRow(r *remote, key string) {
 	name, result := p.row(r, 3)
 	statement, left := p.signed(key, fakefarm.Auxiliary(p, result)["gavel-proof"], "--statement", "-o"), p.file([]byte(name))
-	if p.states(statement, "printf "+name+" >out", `"exitCode":3`); p.cosign(statement, left) {
+	p.states(statement, "printf "+name+" >out", `"exitCode":3`)
+	if p.cosign(statement, left) {
 		p.Error("cosign accepts the file that a failed command left")
 	}
 	to := filepath.Join(p.TempDir(), "bundle")

@@ -95,11 +95,13 @@ func TestARatePoolChargesForTime(t *testing.T) {
 		if q.Basis != "earlier builds" || q.ExpectedMillis < 2000 || q.ExpectedMillis != r.ExpectedMillis || q.Expected != q.Rate*(q.ExpectedMillis+20)/1000+2*20*(q.ExpectedMillis+20) {
 			t.Errorf("the quote is %+v, and the build declares %d ms", q, r.ExpectedMillis)
 		}
-		if run(t, q, client.ExitDone, "quote", "sleep 2", "--pool", "rate", "--key", f.Bidders(1)["team-1"]); q.Basis != "guess" {
+		run(t, q, client.ExitDone, "quote", "sleep 2", "--pool", "rate", "--key", f.Bidders(1)["team-1"])
+		if q.Basis != "guess" {
 			t.Errorf("another account is quoted %+v", q)
 		}
 		cached := new(client.Report)
-		if run(t, cached, client.ExitDone, "submit", "sleep 2", "--pool", "rate", "--cache", "--expect-time", "9s"); cached.Build != r.Build {
+		run(t, cached, client.ExitDone, "submit", "sleep 2", "--pool", "rate", "--cache", "--expect-time", "9s")
+		if cached.Build != r.Build {
 			t.Error("another size loses the cached result")
 		}
 		if said := run(t, nil, client.ExitUsage, "submit", "true", "--pool", "rate", "--max-price", "1"); !strings.Contains(said, "--max-price 1 is below 4.8004") {
@@ -114,14 +116,17 @@ func TestARatePoolChargesForTime(t *testing.T) {
 		if !first.Stopped() || first.Bill.Total == 0 || !strings.Contains(first.Reason, "not submitted again") || strings.Contains(first.Reason, "timeout") {
 			t.Fatalf("with a small budget: %+v", first)
 		}
-		if run(t, again, client.ExitDone, "submit", "sleep 1.5", "--pool", "strict", "--expect-time", "250ms", "--cache", "--detach"); again.Build == first.Build {
+		run(t, again, client.ExitDone, "submit", "sleep 1.5", "--pool", "strict", "--expect-time", "250ms", "--cache", "--detach")
+		if again.Build == first.Build {
 			t.Fatal("the stopped build answers from the cache")
 		}
 		id := again.Build
-		if f.Ask(last, "wait", id); len(last.Replaces) == 0 || last.Replaces[0].Build != id || last.Status != "exited" || len(last.Outputs) != 1 {
+		f.Ask(last, "wait", id)
+		if len(last.Replaces) == 0 || last.Replaces[0].Build != id || last.Status != "exited" || len(last.Outputs) != 1 {
 			t.Fatalf("gavel wait: %+v", last)
 		}
-		if f.Ask(again, "wait", id); again.Build != last.Build {
+		f.Ask(again, "wait", id)
+		if again.Build != last.Build {
 			t.Error("a second gavel wait pays for another build")
 		}
 	})
@@ -131,7 +136,8 @@ func TestARatePoolChargesForTime(t *testing.T) {
 		for way, r := range map[string]*remote{"proxy": dial(t, f.Proxy()), "token": dial(t, f.File().Endpoints[0], grpc.WithPerRPCCredentials(withToken(token)))} {
 			for id := range r.batch(t, way, 12) {
 				report := new(client.Report)
-				if f.Ask(report, "status", id); report.Pool != "rate" || report.Bill == nil {
+				f.Ask(report, "status", id)
+				if report.Pool != "rate" || report.Bill == nil {
 					t.Errorf("%s: %+v", way, report)
 				}
 			}

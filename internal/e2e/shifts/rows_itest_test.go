@@ -62,7 +62,8 @@ func (r *remote) among(t *testing.T, f *farmtest.Farm, name, script string) cost
 		<-uploaded
 	}
 	a, err := r.run(t.Context(), odd)
-	if steady.Wait(); err != nil || a.Status.GetCode() != 0 || a.Result.ExitCode != 0 || len(a.Result.OutputFiles) != 1 || t.Failed() {
+	steady.Wait()
+	if err != nil || a.Status.GetCode() != 0 || a.Result.ExitCode != 0 || len(a.Result.OutputFiles) != 1 || t.Failed() {
 		t.Fatalf("%s: %v %v", name, err, a)
 	}
 	id, row, err := execution.BuildOf(a.Result.ExecutionMetadata.GetWorker())
@@ -100,7 +101,8 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 			r.batch(t, fmt.Sprint(name, "-short-", round), 2*steadyRows) // the front end learns that such actions are short
 			f.Cli(client.ExitDone, "confirm", "--key", key)
 			c := r.among(t, f, fmt.Sprint(name, round), script)
-			if t.Logf("%s: %d builds, %d runs, %v", name, c.builds, c.runs, c.answered); shared(c) {
+			t.Logf("%s: %d builds, %d runs, %v", name, c.builds, c.runs, c.answered)
+			if shared(c) {
 				return c
 			}
 		}

@@ -114,7 +114,8 @@ func TestStreamsAndTestsInAPricedPool(t *testing.T) {
 	all.Wait()
 	for id := range builds.Range {
 		var b struct{ Verdict string }
-		if f.Ask(&b, "status", fmt.Sprintf("%x", id)); b.Verdict != "agreed" {
+		f.Ask(&b, "status", fmt.Sprintf("%x", id))
+		if b.Verdict != "agreed" {
 			t.Errorf("tests that write the time have the verdict %q", b.Verdict)
 		}
 	}

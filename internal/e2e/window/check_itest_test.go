@@ -139,7 +139,8 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	b.checked("genuine", "build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
 		"signed a provenance for it", "claimed by the signers:", "that the genesis belongs to the farm you mean")
 	size := eval[int](b, `performance.getEntriesByType("navigation")[0].encodedBodySize`)
-	if t.Logf("the page was sent in %d bytes", size); size == 0 || size >= maxCheckerBytes {
+	t.Logf("the page was sent in %d bytes", size)
+	if size == 0 || size >= maxCheckerBytes {
 		t.Errorf("want less than %d", maxCheckerBytes)
 	}
 	b.controlsHaveNames("a result")

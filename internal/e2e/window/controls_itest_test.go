@@ -119,7 +119,8 @@ func (b *tab) controlsHaveNames(page string) {
 		if n.Ignored || !focusable && role != "image" {
 			continue
 		}
-		if controls++; text(n.Name) == "" || role == "" || role == "generic" || role == "none" {
+		controls++
+		if text(n.Name) == "" || role == "" || role == "generic" || role == "none" {
 			b.t.Errorf("%s has a control with the role %q and the name %q", page, role, text(n.Name))
 		}
 	}

@@ -83,7 +83,8 @@ type bounded struct {
 
 func (b *bounded) Write(p []byte) (int, error) {
 	n := min(len(p), b.limit-len(b.kept))
-	if b.kept = append(b.kept, p[:n]...); n < len(p) {
+	b.kept = append(b.kept, p[:n]...)
+	if n < len(p) {
 		b.full()
 	}
 	return len(p), nil

@@ -117,7 +117,8 @@ func readPayment(number int, line []byte) (p Payment, _ error) {
 	if err == nil && l.Problem != "" {
 		return p, fmt.Errorf("%.500s", l.Problem)
 	}
-	if p.Reference, p.Account = l.Reference, l.Account; err == nil {
+	p.Reference, p.Account = l.Reference, l.Account
+	if err == nil {
 		p.Amount, err = escrow.Parse(l.Amount)
 	}
 	if err == nil {

@@ -277,7 +277,8 @@ func TestKillsAndReplays(t *testing.T) {
 		}
 	}
 	s.drain()
-	if s.compare(); t.Failed() {
+	s.compare()
+	if t.Failed() {
 		return
 	}
 	t.Logf("%d kills at each of %d steps, %d replays; %d deposits, %d transfers and payouts, %d paid by the bank: none twice, none lost",

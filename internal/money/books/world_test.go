@@ -127,7 +127,8 @@ func (a as) Accounts(context.Context) (map[string]build.ID, error) {
 
 func (a as) Do(_ context.Context, kind build.Type, payload wire.Record) (_ *gavelv1.Receipt, err error) {
 	var out build.Outcome
-	if m := a.sign(a.name, kind, wire.Encode(payload)); a.around == nil {
+	m := a.sign(a.name, kind, wire.Encode(payload))
+	if a.around == nil {
 		out = a.apply(m)
 	} else if out, err = a.around(a.name, m); err != nil {
 		return nil, err

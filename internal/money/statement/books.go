@@ -58,7 +58,8 @@ func (b *Books) Period(states tlog.Source) *audit.Period {
 func (b *Books) Begin(s *raftfsm.State, e *evidence.Epoch) {
 	*b = Books{month: b.month, accounts: b.accounts, owners: owners{}, sums: map[raftfsm.ID]*Account{}, teams: map[string]*Team{}, state: s}
 	b.csv = csv.NewWriter(&b.text)
-	if b.err = b.csv.Write(header); s != nil {
+	b.err = b.csv.Write(header)
+	if s != nil {
 		b.invoice.Entry, b.invoice.Chain, b.invoice.Until = e.Last, hex.EncodeToString(e.Chain[:]), time.UnixMilli(e.WallMillis).UTC().Truncate(time.Second)
 		b.open(s)
 	}
@@ -194,7 +195,8 @@ func (b *Books) Covers(index uint64) bool {
 
 // Close returns the invoice, without an issuer, and its lines as CSV.
 func (b *Books) Close() (*Invoice, []byte, error) {
-	if b.csv.Flush(); b.err != nil {
+	b.csv.Flush()
+	if b.err != nil {
 		return nil, nil, b.err
 	}
 	if b.state == nil {

@@ -62,7 +62,8 @@ func (c *Check) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	if !ok || c.key != nil || a.Index < c.signed.Entry || s.KeyRevoked(c.issuer) || bytes.Equal(issuer.Key, c.tried) {
 		return
 	}
-	if c.tried = issuer.Key; keys.Verify(issuer.Key, attest.Payload(c.signed.statement), c.signed.signature) == nil {
+	c.tried = issuer.Key
+	if keys.Verify(issuer.Key, attest.Payload(c.signed.statement), c.signed.signature) == nil {
 		c.key = issuer.Key
 	}
 }

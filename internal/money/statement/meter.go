@@ -55,7 +55,8 @@ func (e *entryLines) addMeters(t *build.Transcript, requester raftfsm.ID) {
 		a := &b.Attempts[i]
 		kind, rate, n, millis := kindOf(b, a), rules.ValidatorRate, int64(1), b.PaidMillis(&t.Pool, a)
 		if kind == kindPrice {
-			if rate = b.Share; b.Verdict == build.NonDeterministic || b.Verdict == build.EnvironmentDependent {
+			rate = b.Share
+			if b.Verdict == build.NonDeterministic || b.Verdict == build.EnvironmentDependent {
 				rate = b.Price // a result that nobody has confirmed earns the builder's own ask
 			}
 		} else if a.State != build.AttemptOpened && a.State != build.AttemptCommitted {
@@ -68,7 +69,8 @@ func (e *entryLines) addMeters(t *build.Transcript, requester raftfsm.ID) {
 		first := true
 		for _, l := range e.all {
 			if l.account == a.Worker && l.build == b.ID && l.kind == kind && l.amount > 0 {
-				if m := meterOf(l); first {
+				m := meterOf(l)
+				if first {
 					m.own.add(run)
 				}
 				first = false

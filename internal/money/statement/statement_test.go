@@ -82,7 +82,8 @@ func TestLinesLeadFromOneBalanceToTheNext(t *testing.T) {
 			sums[row[1]] += must(escrow.Parse(row[10]))
 		}
 		for _, a := range v.Accounts {
-			if builds += a.Builds; a.Closing != ends[i][a.ID] || a.Opening+sums[a.Name] != a.Closing {
+			builds += a.Builds
+			if a.Closing != ends[i][a.ID] || a.Opening+sums[a.Name] != a.Closing {
 				t.Errorf("%s of %s: %s and lines of %s give %s, and the ledger has %s", v.Month, a.Name, a.Opening, sums[a.Name], a.Closing, ends[i][a.ID])
 			}
 			delete(ends[i], a.ID)

@@ -230,7 +230,8 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 		if charged > 0 {
 			b.sending[c.holder] += charged
 		}
-		if b.writing += bytes; b.over(highPercent, 0) > 0 {
+		b.writing += bytes
+		if b.over(highPercent, 0) > 0 {
 			retry.Wake(b.wake)
 		}
 		return nil
@@ -249,7 +250,8 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 			b.held[c.holder] += charged
 		}
 		b.engine.add(costs.small)
-		if b.files.add(costs.large); lastuse.IsRoutine(ctx) {
+		b.files.add(costs.large)
+		if lastuse.IsRoutine(ctx) {
 			b.copies.Add(1)
 		}
 	}, nil

@@ -53,7 +53,8 @@ func (a *ages) newest(room int64) func(used time.Time, bytes int64) bool {
 		if age > last || bytes > room || age == last && bytes > left {
 			return false
 		}
-		if room -= bytes; age == last {
+		room -= bytes
+		if age == last {
 			left -= bytes
 		}
 		return true

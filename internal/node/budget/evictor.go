@@ -130,7 +130,8 @@ func (e *Evictor) relieve(ctx context.Context, rest time.Duration) {
 		rest = max(rest, restFactor*time.Since(began))
 	}
 	b.update(func() {
-		if b.ended = b.begun; dry || err != nil {
+		b.ended = b.begun
+		if dry || err != nil {
 			b.dryUntil = time.Now().Add(rest)
 		}
 	})

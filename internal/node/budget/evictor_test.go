@@ -191,7 +191,8 @@ func TestEvictionAgreesWithTheOracle(t *testing.T) {
 			if sum := c.Evidence.Bytes + c.Builds.Bytes + c.Leased.Bytes + c.Evictable.Bytes; err != nil || sum != w.bytes() || c.Used != sum {
 				t.Fatalf("seed %d: the census is %+v (%v), of %d bytes", seed, c, err, w.bytes())
 			}
-			if evicted += min(1, int(freed.Blobs)); freed.Blobs > 0 && c.Evictable.Blobs == 0 {
+			evicted += min(1, int(freed.Blobs))
+			if freed.Blobs > 0 && c.Evictable.Blobs == 0 {
 				dry++
 			}
 		})

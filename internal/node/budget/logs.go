@@ -54,7 +54,8 @@ func (b *Budget) AdmitLog(from, to int64) error {
 		b.logs.add(bytes)
 		return nil
 	}
-	if b.refusals++; crowded && forever {
+	b.refusals++
+	if crowded && forever {
 		return status.Errorf(codes.FailedPrecondition, "logs take half of the store's %s and are kept for ever, so the rest of this one is dropped", words.Size(b.config.Bytes))
 	}
 	b.logWaits = b.logWaits || crowded
@@ -86,7 +87,8 @@ func (e *Evictor) trimLogs(ctx context.Context, pressed bool) (removed int64, er
 		return 0, err
 	}
 	var n int
-	if age, _ := all.cut(b.share(logsPercent)); all.total > b.share(logsPercent) {
+	age, _ := all.cut(b.share(logsPercent))
+	if all.total > b.share(logsPercent) {
 		before := all.now.Add(time.Nanosecond - max(age, min(b.config.Lease(), logLease)))
 		if n, err = e.Logs.RemoveBefore(ctx, before); n > 0 {
 			e.logHorizon.Store(max(e.logHorizon.Load(), before.UnixMilli()))

@@ -47,7 +47,8 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 		goal = math.MaxInt64
 	}
 	freed, newest, err := e.remove(ctx, needs, before, goal, func(string) bool { return false })
-	if freed.Logs = logs; freed.Blobs > 0 {
+	freed.Logs = logs
+	if freed.Blobs > 0 {
 		e.blobs.Add(freed.Blobs)
 		e.bytes.Add(freed.Bytes)
 		e.horizon.Store(max(e.horizon.Load(), newest.UnixMilli()))

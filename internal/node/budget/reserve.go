@@ -75,7 +75,8 @@ func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log 
 	var room, written int64
 	var asked, released time.Time
 	for pause := time.Duration(0); retry.Pause(ctx, pause); {
-		if pause = lookEvery; r.Release() {
+		pause = lookEvery
+		if r.Release() {
 			log.Warn("the disk is full, so a part of the reserve is given up", "dir", string(r), "bytes_left", r.Bytes())
 			pause, released = releaseEvery, time.Now()
 		}

@@ -149,7 +149,8 @@ func (e *Evictor) count(ctx context.Context) (map[Holder][]entry, error) {
 		if seen[sum] || !here && !e.Elsewhere(d) {
 			return
 		}
-		if held[h], seen[sum] = held[h]+b.Cost(d), true; here {
+		held[h], seen[sum] = held[h]+b.Cost(d), true
+		if here {
 			blobs[h] = append(blobs[h], entry{sum, d.Size, at})
 		}
 	})
@@ -183,7 +184,8 @@ func (e *Evictor) displace(ctx context.Context) (freed Amount, err error) {
 	largest := slices.MaxFunc(slices.Collect(maps.Keys(held)), func(x, y Holder) int { return cmp.Compare(held[x], held[y]) })
 	b.mu.Lock()
 	own, most := b.holds(largest)
-	if b.mu.Unlock(); own < most { // another account's unfinished uploads take the room
+	b.mu.Unlock()
+	if own < most { // another account's unfinished uploads take the room
 		return freed, nil
 	}
 	spared := map[[32]byte]bool{}

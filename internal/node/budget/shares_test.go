@@ -77,7 +77,8 @@ func TestTheLargestHolderMakesRoom(t *testing.T) {
 		if n, err := s.write(t, flooder, 200, true); n != 5 || !strings.Contains(err.Error(), "your account holds most") {
 			t.Errorf("its outputs get %d MiB, want 5: %v", n, err)
 		}
-		if time.Sleep(time.Minute); s.Evicted().Blobs > 0 {
+		time.Sleep(time.Minute)
+		if s.Evicted().Blobs > 0 {
 			t.Error("it loses leased blobs for nobody")
 		}
 		s.grant(other, common)

@@ -101,9 +101,11 @@ func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 		}
 		cost, leased, old := b.Cost(d), !used.Before(before), used.Before(counts)
 		all.add(d, cost)
-		switch s.listed++; {
+		s.listed++
+		switch {
 		case (exact || old || !leased) && e.Evidence(d):
-			if s.Evidence.add(cost); old {
+			s.Evidence.add(cost)
+			if old {
 				apart.add(d, cost)
 			}
 		case needs.Builds[d]:

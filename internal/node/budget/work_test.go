@@ -44,7 +44,8 @@ func TestSweepsAgreeWithTheOracleAndSeldomList(t *testing.T) {
 		const retain = 1000 * time.Hour
 		w, r := newWorld(0, 1<<40, retain), rand.New(rand.NewPCG(1, 47))
 		for range 3 * oldestLeast {
-			if d := w.add(1, time.Duration(r.Int64N(int64(retain+retain/2)))); r.IntN(10) == 0 {
+			d := w.add(1, time.Duration(r.Int64N(int64(retain+retain/2))))
+			if r.IntN(10) == 0 {
 				w.evidence[d] = true
 			}
 		}
@@ -156,7 +157,8 @@ func TestNoisyLogsLeaveRoomForBuilds(t *testing.T) {
 					synctest.Wait()
 					err = b.AdmitLog(0, b.LogBytes())
 				}
-				if last = time.Now(); err == nil {
+				last = time.Now()
+				if err == nil {
 					logs[last], written[last] = b.LogBytes(), b.LogBytes()
 				} else if !forever || status.Code(err) != codes.FailedPrecondition {
 					t.Fatal(err)
@@ -203,7 +205,8 @@ func TestWhatMustStayIsKnownBeforeUploadsAreRefused(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 		}
-		if time.Sleep(80 * time.Minute); w.Budget.Staying() > 0 {
+		time.Sleep(80 * time.Minute)
+		if w.Budget.Staying() > 0 {
 			t.Errorf("%d bytes must stay after the lease", w.Budget.Staying())
 		}
 	})

@@ -51,7 +51,8 @@ func (p *Probe) Run(ctx context.Context) {
 func (p *Probe) note(began time.Time, failure error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.began = began; began.IsZero() {
+	p.began = began
+	if began.IsZero() {
 		p.failure = failure
 	}
 }

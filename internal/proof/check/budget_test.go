@@ -50,7 +50,8 @@ func TestASmallProofCostsLittle(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			fails(t, c.proof, Options{}, c.says)
-			if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > c.mostBytes {
+			runtime.ReadMemStats(&after)
+			if after.TotalAlloc-before.TotalAlloc > c.mostBytes {
 				t.Errorf("%s, %s: %d bytes were allocated", name, c.says, after.TotalAlloc-before.TotalAlloc)
 			}
 		}

@@ -91,7 +91,8 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 		return
 	}
 	b.Below, b.Graph = q.trace()
-	if b.Failures = append(b.Failures, b.Below.Failures...); !b.Verified() {
+	b.Failures = append(b.Failures, b.Below.Failures...)
+	if !b.Verified() {
 		return
 	}
 	b.Proven = append(b.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", from, count(len(b.Below.Steps), "step")))

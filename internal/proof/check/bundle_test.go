@@ -41,7 +41,8 @@ func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {
 	} {
 		r.Strict = false
 		report := must(r.CheckBundle(t.Context(), today))
-		if r.Strict = true; report.Headline() != headline || must(r.CheckBundle(t.Context(), today)).Verified() != (headline == "verified") {
+		r.Strict = true
+		if report.Headline() != headline || must(r.CheckBundle(t.Context(), today)).Verified() != (headline == "verified") {
 			t.Errorf("want %s, and --strict to pass only what is verified:\n%s: %s", headline, report.Headline(), report)
 		}
 		says(t, report.String(), "the account "+requester(f.All())+" chose")

@@ -83,7 +83,8 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 			b.unseen(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
-			if o.lenient = true; err == nil { // a failed step's output counts as unexplained, as it does in a saved graph, which omits such steps
+			o.lenient = true
+			if err == nil { // a failed step's output counts as unexplained, as it does in a saved graph, which omits such steps
 				b.follow(p, "the farm", o)
 			}
 			return err

@@ -78,7 +78,8 @@ func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin
 // fault other than a failed command gets 0 confirmations. Steps reads no inputs, and uses only o.Cluster, o.Trust and o.StatusLists.
 func Steps(p *lineage.Proof, o Options) (map[lineage.Step]assurance.Assurance, error) {
 	q := newInquiry(p, p.File, o)
-	if q.inTurn(q.openFarm, q.openBuilds, q.bindSteps); !q.report.Verified() {
+	q.inTurn(q.openFarm, q.openBuilds, q.bindSteps)
+	if !q.report.Verified() {
 		return nil, errors.New(q.report.Failures[0])
 	}
 	checked := map[lineage.Step]assurance.Assurance{}
@@ -96,9 +97,8 @@ func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	q := newInquiry(p, file, o)
 	if q.proof.File != file {
 		q.report.fail("the proof is for another file, sha256:%x", p.File)
-	} else if q.openFarm(); q.report.Verified() {
-		q.checkEvidence()
 	}
+	q.inTurn(q.openFarm, q.checkEvidence)
 	return q
 }
 
@@ -133,7 +133,8 @@ func (q *inquiry) finish() *Report {
 		q.hold(steps, inputs)
 	}
 	if r := q.report; q.proof.Release != nil && r.Release == nil {
-		if r.InRelease = true; !r.Farm.Named { // without a named farm, anybody could have made this proof, for any repository
+		r.InRelease = true
+		if !r.Farm.Named { // without a named farm, anybody could have made this proof, for any repository
 			r.lack("not checked as a release", "nothing outside the proof confirms which farm and which commands made the file")
 		}
 	}
@@ -207,7 +208,8 @@ func (q *inquiry) openBuilds() {
 	q.builds = map[build.ID]*dossier.Build{}
 	for i, b := range checkBuilds(q.farm, q.proof.Builds) {
 		id := q.proof.Builds[i].ID
-		if q.builds[id] = b; b != nil && len(q.report.Failures) < maxBriefFailures { // past the limit, checkBuilds skips builds unpredictably
+		q.builds[id] = b
+		if b != nil && len(q.report.Failures) < maxBriefFailures { // past the limit, checkBuilds skips builds unpredictably
 			for _, failure := range b.Report.Failures {
 				q.report.fail("build %x: %s", id[:6], failure)
 			}

@@ -132,7 +132,8 @@ func TestTheModeOfASourceIsCompared(t *testing.T) {
 		{files{"hook*": "h", "run": "r"}, "bazel-out/app", "is not executable"},
 	} {
 		made := fmt.Sprint("app ", i)
-		if f.Alone(once, task{In: c.in, Out: files{c.out: made}}); c.fault == "" {
+		f.Alone(once, task{In: c.in, Out: files{c.out: made}})
+		if c.fault == "" {
 			passes(t, f.prove(made), Options{Checkout: checkout})
 		} else {
 			fails(t, f.prove(made), Options{Checkout: checkout}, c.fault)

@@ -58,7 +58,8 @@ func (t *tree) upload() *upload {
 	}
 	for _, in := range t.inputs {
 		if name, ok := in.sourcePath(); ok {
-			if u.sizes[name] = in.sizeBytes + int64(len(in.target)); inGit(name) {
+			u.sizes[name] = in.sizeBytes + int64(len(in.target))
+			if inGit(name) {
 				u.git[name] = in.sum
 			}
 		}

@@ -40,7 +40,8 @@ func TestAWholeUploadLacksNoFileOfTheCommit(t *testing.T) {
 		for _, lacking := range []string{"", "b.c", "lib/c.h", "lib/keep.md"} {
 			made := "app" + top + lacking
 			f.Alone(once, task{In: with(uploaded, nil, lacking), Out: files{"app": made}, Change: func(a *action.Action) { a.Silo = made }})
-			if o := (Options{Checkout: checkout}); lacking != "" {
+			o := (Options{Checkout: checkout})
+			if lacking != "" {
 				fails(t, f.prove(made), o, "had a whole directory", `"`+top+lacking+`"`)
 			} else if r := passes(t, f.prove(made), o); !slices.Contains(r.LeftOut, top+"docs/a") || slices.Contains(r.LeftOut, top+"a.c") {
 				t.Errorf("left out: %q", r.LeftOut)
@@ -123,13 +124,15 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 		if r := Proof(p, p.File, o); r.Verified() != c.passes || r.Confirmed() != c.strict || (r.Headline() == "verified") != c.strict {
 			t.Errorf("%s: %s", c.path, r.Brief("app"))
 		}
-		if o.Strict = true; c.strict {
+		o.Strict = true
+		if c.strict {
 			passes(t, p, o)
 			continue
 		}
 		_, line, _ := strings.Cut(fails(t, p, o).Failures[0], "--policy: ")
 		for rules, want := range map[string]bool{line: true, `"tool_inputs": ["*"]`: false, fmt.Sprintf(`"tool_inputs": ["*", "sha256:%x"]`, sum("other")): false} {
-			if o.Policy = f.under(rules).Policy; Proof(p, p.File, o).Verified() != want {
+			o.Policy = f.under(rules).Policy
+			if Proof(p, p.File, o).Verified() != want {
 				t.Errorf("%s under %s: want %t", c.path, rules, want)
 			}
 		}
@@ -139,7 +142,8 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 	f.Alone(once, task{In: files{"a.c": "leaf"}, Out: files{"app": "replaced"}})
 	for pattern, want := range map[string]bool{"": false, "*.c ": false, "a.c ": true} {
 		o := f.under(fmt.Sprintf(`"tool_inputs": ["%ssha256:%x"]`, pattern, sum("leaf")))
-		if o.Checkout = checkoutOf(sources); Proof(f.prove("replaced"), sum("replaced"), o).Verified() != want {
+		o.Checkout = checkoutOf(sources)
+		if Proof(f.prove("replaced"), sum("replaced"), o).Verified() != want {
 			t.Errorf("with the pattern %q: want %t", pattern, want)
 		}
 	}
@@ -160,7 +164,8 @@ func TestAFetchedFileCountsIfTheCommitNamesIt(t *testing.T) {
 			a.WorkDir, a.DependencyRoot = attest.SourceDir, a.InputRoot
 			a.Dependencies = []attest.Dependency{{URL: "pkg:generic/data", Digest: attest.Digest{SHA256: sum(c.content), SizeBytes: int64(len(c.content))}}}
 		}})
-		if o := (Options{Checkout: checkout}); c.fault == "" {
+		o := (Options{Checkout: checkout})
+		if c.fault == "" {
 			says(t, passes(t, f.prove(made), o).Brief("app"), "2 source files of commit", "1 package")
 		} else {
 			fails(t, f.prove(made), o, c.fault)

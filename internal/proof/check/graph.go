@@ -159,7 +159,8 @@ func (g *graph) addBuild(b *lineage.Build) {
 		default:
 			s.broken = errors.New("its shift has no such row")
 		}
-		if g.steps = append(g.steps, s); s.broken != nil {
+		g.steps = append(g.steps, s)
+		if s.broken != nil {
 			s.result = nil
 			continue
 		}
@@ -288,7 +289,8 @@ func (g *graph) input(at place, sizeBytes int64, found *[]*content) *node {
 		return n
 	}
 	in := &input{place: at, sizeBytes: sizeBytes}
-	if in.node.input = in; at.sum != lineage.EmptySum {
+	in.node.input = in
+	if at.sum != lineage.EmptySum {
 		if in.made = g.contents[at.identity]; in.made != nil {
 			*found = append(*found, in.made)
 		}
@@ -311,7 +313,8 @@ func generated(path string) bool { return lineage.Generated(path) }
 // other file. Narrow checks no signature, so p must come from a farm that the caller has chosen.
 func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 	out := *p
-	if out.File, out.Builds = file, nil; p.File != file {
+	out.File, out.Builds = file, nil
+	if p.File != file {
 		out.Provenance = nil
 	}
 	g := newGraph(p).unfold(file)

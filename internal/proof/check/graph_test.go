@@ -115,7 +115,8 @@ func TestTheGraphAgreesWithAnOracle(t *testing.T) {
 		outcomes[worst]++
 		// A cycle through the output of a faulty step fails, even if another of its files could be a source.
 		stricter := commit == nil && worst == classFaulty && explained && cyclic(tasks, slices.Clone(want))
-		if slices.Sort(got); !slices.Equal(got, want) || explained != (len(got) > 0 && worst < classDiffers) && !stricter {
+		slices.Sort(got)
+		if !slices.Equal(got, want) || explained != (len(got) > 0 && worst < classDiffers) && !stricter {
 			t.Fatalf("seed %d: steps %v with %v, want %v and explained %t\n%v\n%v", seed, got, classes, want, explained, tasks, commit)
 		}
 	}

@@ -42,7 +42,8 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		case in.class == classEmpty:
 			list = &r.Empty
 		case in.class == classTool:
-			if list = &r.ToolInputs; !pinned && !q.answered && q.Checkout != nil && in.foreign() {
+			list = &r.ToolInputs
+			if !pinned && !q.answered && q.Checkout != nil && in.foreign() {
 				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pin()))
 			}
 		case pinned:

@@ -23,7 +23,8 @@ func sibling(k task, atRoot bool) task {
 		}
 		return out
 	}
-	if k.In = move(k.In); atRoot {
+	k.In = move(k.In)
+	if atRoot {
 		k.Out = move(k.Out)
 	}
 	k.Change = func(a *action.Action) { a.WorkDir, a.Annexed, a.OutputsAtRoot = "_main", atRoot, atRoot }

@@ -131,7 +131,8 @@ func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 		return harmless
 	}
 	for _, in := range waiting {
-		if in.class = classCircular; in.compare(checkout) == classDiffers {
+		in.class = classCircular
+		if in.compare(checkout) == classDiffers {
 			in.class = classDiffers
 		}
 	}

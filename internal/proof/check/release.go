@@ -77,9 +77,8 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	}
 	if len(p.Builds) == 0 || len(p.Builds) > len(p.Release.Jobs) || slices.ContainsFunc(p.Builds, other) {
 		r.fail("a release's proof must have exactly one build for each job, and no shifts or refuted results")
-	} else if q.openFarm(); r.Verified() {
-		q.checkEvidence()
 	}
+	q.inTurn(q.openFarm, q.checkEvidence)
 	if !r.Verified() {
 		return r
 	}

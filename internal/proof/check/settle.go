@@ -43,7 +43,8 @@ func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 		n := top.node
 		if top.next < len(n.needs) {
 			need, by := n.needs[top.next], n.by
-			if top.next++; n.step != nil {
+			top.next++
+			if n.step != nil {
 				by = n.step
 			}
 			if need.index == 0 {

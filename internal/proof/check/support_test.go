@@ -43,7 +43,8 @@ func checkoutOf(in files) *Checkout {
 	all := map[string]committed{}
 	for path, content := range in {
 		target, link := strings.CutPrefix(content, "-> ")
-		if all[path] = (committed{sum: sum(content)}); link {
+		all[path] = (committed{sum: sum(content)})
+		if link {
 			all[path] = committed{sum: sum(target), target: target}
 		}
 	}

@@ -60,7 +60,8 @@ func (q *inquiry) trace() (*Report, *Graph) {
 	if !q.report.Verified() {
 		return q.report, nil
 	}
-	if q.finish(); q.untraceable {
+	q.finish()
+	if q.untraceable {
 		return q.report, nil
 	}
 	t := &tracer{inquiry: q, numbers: map[*step]int{}, below: map[*node]reach{}}
@@ -136,11 +137,13 @@ func (t *tracer) collectBelow(n *node) reach {
 func (t *tracer) node(s *step, made identity) Node {
 	n := Node{Build: s.id()[:2*len(s.Build)], Row: s.Row, Why: plain(s.fault), Reproduced: s.assurance.Confirmations}
 	at := slices.IndexFunc(s.result.Outputs, func(o build.Output) bool { return identity{o.Digest, o.Target} == made })
-	if n.Output = shown(s.result.Outputs[at].Path); s.recipe != nil {
+	n.Output = shown(s.result.Outputs[at].Path)
+	if s.recipe != nil {
 		n.Command = CommandLine(s.recipe.Argv)
 	}
 	if len(s.action.Refuted) > 0 {
-		if n.Fault = FaultRefuted; s.worker != "" {
+		n.Fault = FaultRefuted
+		if s.worker != "" {
 			n.Workers = []string{shown(s.worker)}
 		}
 		return n
@@ -206,7 +209,8 @@ func setLevels(nodes []Node, tops int) {
 			queue, next = append(queue, next), next+1
 		}
 		i := queue[0]
-		if queue = queue[1:]; placed[i] {
+		queue = queue[1:]
+		if placed[i] {
 			continue
 		}
 		n := &nodes[i]

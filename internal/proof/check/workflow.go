@@ -10,7 +10,8 @@ import (
 func (q *inquiry) trustWorkflow() *policy.Workflow {
 	p := *q.Policy
 	w := p.Workflow
-	if p.Workflow = nil; p.ToolInputs == nil {
+	p.Workflow = nil
+	if p.ToolInputs == nil {
 		p.ToolInputs = []policy.Input{{Pattern: "*"}}
 	}
 	q.Policy, q.Strict = &p, true

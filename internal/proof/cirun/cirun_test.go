@@ -15,7 +15,8 @@ func TestURLs(t *testing.T) {
 		"https://git.example/a/b/actions/runs/7":           {System: build.GitHub, Issuer: "https://git.example/_services/token"},
 		"https://example.org/gitlab/a/b/-/pipelines/7":     {System: build.GitLab, Issuer: "https://example.org/gitlab", Attempt: "2"},
 	} {
-		if r.Repository, r.Run = "a/b", "7"; r.URL() != want {
+		r.Repository, r.Run = "a/b", "7"
+		if r.URL() != want {
 			t.Errorf("%s, want %s", r.URL(), want)
 		}
 	}

@@ -80,7 +80,8 @@ func (s *spelling) unfold(in []byte, most int) ([]byte, bool) {
 			return nil, false
 		}
 		part := in[width:][:n]
-		if in = in[width+len(part):]; run {
+		in = in[width+len(part):]
+		if run {
 			out = s.encode(out, part)
 		} else {
 			out = append(out, part...)

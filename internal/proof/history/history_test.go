@@ -136,7 +136,8 @@ func TestDamageIsFoundAndNeverLooksLikeAbsence(t *testing.T) {
 			variants[len(variants)-1][i] ^= 4
 		}
 		for i, variant := range variants {
-			if check(t, os.Remove(filepath.Join(dir, path))); variant != nil {
+			check(t, os.Remove(filepath.Join(dir, path)))
+			if variant != nil {
 				files{path: variant}.write(t, dir)
 			}
 			d := Open(dir, nil)
@@ -167,7 +168,8 @@ func TestACopyHidesNoOtherContent(t *testing.T) {
 		dir, other := t.TempDir(), files{"epoch/0": []byte("other")}
 		d := Open(dir, nil)
 		check(t, d.Pack(RangeLeaves, some(0).fill))
-		if other.write(t, dir); packed {
+		other.write(t, dir)
+		if packed {
 			check(t, d.Pack(2*RangeLeaves, other.fill))
 		}
 		got, err := d.Unpacked(t.Context(), slices.Sorted(maps.Keys(onDisk(t, dir))))
@@ -293,7 +295,8 @@ func (b *bucket) PutFile(_ context.Context, name string, content io.Reader, _ in
 	if b.down != nil {
 		return b.down
 	}
-	if b.objects[name], err = io.ReadAll(content); b.garbles {
+	b.objects[name], err = io.ReadAll(content)
+	if b.garbles {
 		b.objects[name][0] ^= 1
 	}
 	return err
@@ -323,7 +326,8 @@ func TestOldBundlesMoveToTheBucket(t *testing.T) {
 	stays("young", 0, time.Now().Add(-time.Hour), nil)
 	stays("not full", 1, later, nil)
 	files{Path(0): append([]byte{^whole[0]}, whole[1:]...)}.write(t, dir)
-	if stays("damaged", 0, later, ErrDamaged); len(b.objects) > 0 {
+	stays("damaged", 0, later, ErrDamaged)
+	if len(b.objects) > 0 {
 		t.Error("the bucket has got a bundle that must stay")
 	}
 	files{Path(0): whole}.write(t, dir)
@@ -333,10 +337,12 @@ func TestOldBundlesMoveToTheBucket(t *testing.T) {
 	stays("the bucket garbles", 0, later, ErrBucket)
 	b.garbles = false
 	drop, err := d.Upload(ctx, 0, later)
-	if check(t, err); d.AnyMoved() {
+	check(t, err)
+	if d.AnyMoved() {
 		t.Error("it has moved before drop")
 	}
-	if check(t, drop()); !d.AnyMoved() || len(onDisk(t, dir)[Path(0)]) >= len(whole) {
+	check(t, drop())
+	if !d.AnyMoved() || len(onDisk(t, dir)[Path(0)]) >= len(whole) {
 		t.Error("the blocks are still here")
 	}
 	stays("moved already", 0, later, nil)

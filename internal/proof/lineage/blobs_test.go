@@ -85,7 +85,8 @@ func TestTrimKeepsTheBlobsOfSteps(t *testing.T) {
 	want := maps.Clone(b)
 	refuted := sampleStep(t, b, "refuted")
 	p := &Proof{Blobs: slices.Collect(maps.Values(b)), Builds: []Build{{Actions: []Action{{Digest: kept.Digest.Sum()}, {Digest: refuted.Digest.Sum(), Refuted: []byte{1}}}}}}
-	if p.Trim(); !reflect.DeepEqual(NewBlobs(p.Blobs), want) {
+	p.Trim()
+	if !reflect.DeepEqual(NewBlobs(p.Blobs), want) {
 		t.Errorf("kept %d blobs, want %d", len(p.Blobs), len(want))
 	}
 }

@@ -88,7 +88,8 @@ func (b bomber) value(name string, v reflect.Value) {
 		}
 		was := reflect.ValueOf(v.Interface())
 		for size := b.size; size > 0; size /= 2 {
-			if v.Set(to(size).Convert(v.Type())); b.try(name + how) {
+			v.Set(to(size).Convert(v.Type()))
+			if b.try(name + how) {
 				break
 			}
 		}
@@ -152,7 +153,8 @@ func sizeOf(v reflect.Value) (size int) {
 func listOf(list reflect.Type, e reflect.Value, n int, distinct bool) reflect.Value {
 	out := reflect.MakeSlice(list, n, n)
 	for i := range n {
-		if out.Index(i).Set(e); !distinct {
+		out.Index(i).Set(e)
+		if !distinct {
 			continue
 		}
 		switch e := out.Index(i).Addr().Interface().(type) {
@@ -309,7 +311,8 @@ func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, ever
 		if r.Verified() && !strings.Contains(name, ".Release.") && !strings.Contains(name, ".verificationMaterial") {
 			t.Errorf("%s: the proof passes", name)
 		}
-		if costs = append(costs, cost{name, allocated, took}); allocated > mostBytes {
+		costs = append(costs, cost{name, allocated, took})
+		if allocated > mostBytes {
 			t.Errorf("%s: a proof of %d bytes took %d MiB: %.200s", name, len(raw), allocated>>20, fmt.Sprint(r.Failures))
 		}
 		return true

@@ -109,7 +109,8 @@ func Decode(raw []byte) (*Proof, error) {
 			p.Release = new(Release)
 		}
 		r := &counted{p, freeRecords + len(raw)/recordBytes}
-		if err = wire.Decode(body, r); r.left < 0 {
+		err = wire.Decode(body, r)
+		if r.left < 0 {
 			err = fmt.Errorf("it has more builds, steps, blobs or keys than a proof of %d bytes can have", len(raw))
 		}
 	}
@@ -313,7 +314,8 @@ func (r *Release) code(c *wire.Coder) {
 		c.Bytes32(&j.Build)
 	})
 	wire.List(c, &r.Images, maxJobs, codePart)
-	if codePart(c, &r.Run); r.Recipe < 2 {
+	codePart(c, &r.Run)
+	if r.Recipe < 2 {
 		return
 	}
 	wire.List(c, &r.Manifests, 2*maxJobs, codePart) // an index and a manifest for each image
@@ -325,7 +327,8 @@ func (r *Release) code(c *wire.Coder) {
 
 func codeAction(c *wire.Coder, a *Action) {
 	row := uint16(a.Row - Alone)
-	if c.U16(&row); c.Decoding() {
+	c.U16(&row)
+	if c.Decoding() {
 		a.Row = int(row) + Alone
 	}
 	c.Bytes32(&a.Digest)

@@ -47,7 +47,8 @@ func TestAFileHasEachRecordOnce(t *testing.T) {
 	if len(got.Blobs) != 2 || len(got.Builds) != 2 || len(got.Builds[1].Actions) != 2 || got.Builds[0].Actions[0].Row != Alone || !reflect.DeepEqual(got, p.sorted()) {
 		t.Errorf("read %+v", got)
 	}
-	if slices.Reverse(p.Blobs); !bytes.Equal(encoded(t, p), raw) {
+	slices.Reverse(p.Blobs)
+	if !bytes.Equal(encoded(t, p), raw) {
 		t.Error("the order of the blobs changes the file")
 	}
 }

@@ -151,7 +151,8 @@ func (r *Recipe) readPlatform(raw []byte) error {
 			return nil
 		}
 		name, value, err := pair(property.data)
-		switch text := string(value.data); string(name.data) {
+		text := string(value.data)
+		switch string(name.data) {
 		case "root":
 			r.Root = text
 		case "source":

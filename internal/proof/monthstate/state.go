@@ -45,7 +45,8 @@ func (h *Header) Code(c *wire.Coder) {
 	c.I64(&h.LatestMillis)
 	want := crc32.ChecksumIEEE(fmt.Append(nil, h.Epoch, h.WallMillis, h.LatestMillis))
 	sum := want
-	if c.U32(&sum); sum != want {
+	c.U32(&sum)
+	if sum != want {
 		c.Refuse("the header is damaged")
 	}
 }

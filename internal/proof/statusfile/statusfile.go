@@ -65,7 +65,8 @@ func (f *File) Events(begins string) iter.Seq2[uint64, []byte] {
 			entry, after, _ := bytes.Cut(rest[:min(len(rest), MaxEventBytes)], []byte(between))
 			digits, _, _ := bytes.Cut(after[:min(len(after), 32)], []byte(end))
 			leaf, err := strconv.ParseUint(string(digits), 10, 64)
-			if rest = rest[len(entry):]; err != nil {
+			rest = rest[len(entry):]
+			if err != nil {
 				entry = nil
 			}
 			if !yield(leaf, entry) {

@@ -38,7 +38,8 @@ func (w *walker) anchor(wanted []*file) {
 			if w.named() && p.Build != w.Build || rank(*p) == rankPending || len(w.beside) == lineage.MaxBeside {
 				continue
 			}
-			if p.Beside = true; !slices.Contains(w.beside, p.Step) {
+			p.Beside = true
+			if !slices.Contains(w.beside, p.Step) {
 				w.beside = append(w.beside, p.Step)
 			}
 		}
@@ -71,7 +72,8 @@ func (w *walker) flaw(f *file) *file {
 		return f.flaw
 	}
 	below, related := w.worst(f.maker.inputs), w.related(f, f.maker.Producer)
-	switch f.judged = true; {
+	f.judged = true
+	switch {
 	case below != nil && (related || below.maker.Refuted):
 		f.flaw = below
 	case f.maker.Refuted, related && f.maker.Assurance.Meets(assurance.Strict()) != nil:

@@ -88,7 +88,8 @@ func (w *walker) read(s *step, b lineage.Build) error {
 		return errors.New("the farm returned no evidence for this step")
 	}
 	s.evidence = b
-	if s.evidence.Actions = b.Actions[at : at+1]; s.Refuted {
+	s.evidence.Actions = b.Actions[at : at+1]
+	if s.Refuted {
 		return nil
 	}
 	recipe, err := w.blobs.Recipe(b.Actions[at].Digest)
@@ -101,14 +102,17 @@ func (w *walker) read(s *step, b lineage.Build) error {
 	}
 	seen, workspace := map[lineage.Sum]bool{}, recipe.Workspace()
 	for _, in := range inputs {
-		if in.Path = lineage.Usual(workspace, in.Path); w.leaf(recipe, in) {
+		in.Path = lineage.Usual(workspace, in.Path)
+		if w.leaf(recipe, in) {
 			continue
 		}
 		f := w.file(in.SHA256, in.Path)
-		if f.generated = f.generated || lineage.Generated(in.Path); seen[in.SHA256] {
+		f.generated = f.generated || lineage.Generated(in.Path)
+		if seen[in.SHA256] {
 			continue
 		}
-		if seen[in.SHA256], s.inputs = true, append(s.inputs, f); !f.settled {
+		seen[in.SHA256], s.inputs = true, append(s.inputs, f)
+		if !f.settled {
 			s.unsettled, f.readers = s.unsettled+1, append(f.readers, s)
 		}
 	}

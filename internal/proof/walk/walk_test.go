@@ -283,12 +283,14 @@ func TestRandomGraphs(t *testing.T) {
 		var taken []run
 		needed := "a"
 		for _, i := range numbers {
-			if taken = append(taken, f.runs[i]); !f.runs[i].refuted {
+			taken = append(taken, f.runs[i])
+			if !f.runs[i].refuted {
 				needed += strings.Map(func(in rune) rune { return map[bool]rune{true: -1, false: in}[leaf(in)] }, f.runs[i].from)
 			}
 		}
 		can, does := derivable(own, leaf)['a'], derivable(taken, leaf)['a']
-		if seen[fmt.Sprint("derivable: ", can)]++; can && !does && !slices.ContainsFunc(taken, func(r run) bool {
+		seen[fmt.Sprint("derivable: ", can)]++
+		if can && !does && !slices.ContainsFunc(taken, func(r run) bool {
 			return strings.ContainsFunc(r.from, func(in rune) bool { return !leaf(in) && !derivable(own, leaf)[in] })
 		}) {
 			t.Fatalf("%+v with the commit %q: the runs %v make a cycle", f.runs, commit, numbers)

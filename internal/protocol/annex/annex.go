@@ -143,7 +143,8 @@ func (s *Stream) code(c *wire.Coder) {
 }
 
 func (b *Blob) code(c *wire.Coder, most uint64) {
-	if c.U64(&b.Size); b.Size > most {
+	c.U64(&b.Size)
+	if b.Size > most {
 		c.Refuse("a stream has %d bytes, but at most %d are allowed", b.Size, most)
 	} else if b.Size > 0 {
 		c.Bytes32(&b.Sum)

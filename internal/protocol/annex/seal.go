@@ -13,7 +13,8 @@ var ErrGarbled = errors.New("a stream's content does not match its digest in the
 
 // Open returns the bytes of a stream, given the blob that Stored names.
 func (s Stream) Open(key *seal.PrivateKey, stored []byte) (plain []byte, err error) {
-	if plain = stored; s.Sealed.Size > 0 {
+	plain = stored
+	if s.Sealed.Size > 0 {
 		if plain, err = seal.OpenStream(key, s.Plain.Sum, stored); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrGarbled, err)
 		}

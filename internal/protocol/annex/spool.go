@@ -93,7 +93,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 		if w.err = os.MkdirAll(string(w.spool), 0o700); w.err == nil {
 			w.file, w.err = os.CreateTemp(string(w.spool), "open-")
 		}
-		if w.hash = sha256.New(); w.err != nil {
+		w.hash = sha256.New()
+		if w.err != nil {
 			return len(p), nil
 		}
 	}

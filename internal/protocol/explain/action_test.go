@@ -29,7 +29,8 @@ type memory struct {
 func newMemory() *memory { return &memory{blobs: map[cas.Digest][]byte{}} }
 
 func (m *memory) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
-	if m.reads++; m.stuck {
+	m.reads++
+	if m.stuck {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}

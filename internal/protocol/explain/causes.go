@@ -63,14 +63,16 @@ func (t *tracer) causeOf(reason string, changes []int, set *big.Int, executed []
 	slices.SortStableFunc(changes, func(a, b int) int { return sideEffectsLast(t.causes[a], t.causes[b]) })
 	var mask, shared big.Int
 	for _, number := range changes {
-		if mask.SetBit(&mask, number, 1); len(c.Changes) < maxListedChanges {
+		mask.SetBit(&mask, number, 1)
+		if len(c.Changes) < maxListedChanges {
 			c.Changes = append(c.Changes, t.causes[number].Proto())
 		}
 	}
 	c.MoreChanges = uint32(len(changes) - len(c.Changes))
 	eachBit(set, func(i int) {
 		n := executed[i]
-		if c.Actions++; reason == Changed && shared.And(&mask, &t.findings[n].direct).Sign() == 0 {
+		c.Actions++
+		if reason == Changed && shared.And(&mask, &t.findings[n].direct).Sign() == 0 {
 			c.Indirect++
 		}
 		if len(c.Examples) < maxExamples {
@@ -86,7 +88,8 @@ func (f *finding) describe(e *gavelv1.Explanation) {
 	for _, c := range f.own {
 		e.Changes = append(e.Changes, c.Proto())
 	}
-	if e.MoreChanges = uint32(f.changes - len(f.own)); f.earlier != nil {
+	e.MoreChanges = uint32(f.changes - len(f.own))
+	if f.earlier != nil {
 		e.EarlierInvocation, e.EarlierBuild = f.earlier.run, fmt.Sprintf("%x", f.earlier.note.Build)
 	}
 }

@@ -111,7 +111,8 @@ func (h *history) find(ctx context.Context, n *gavelv1.InvocationNote, a *Action
 			if found == nil {
 				found = &predecessor{run: r.ID, note: earlier}
 			}
-			if found.action = before; before != nil || earlier.Kind != gavelv1.InvocationNote_KIND_CACHED {
+			found.action = before
+			if before != nil || earlier.Kind != gavelv1.InvocationNote_KIND_CACHED {
 				return found, nil
 			}
 		}

@@ -88,7 +88,8 @@ func (t *tracer) explain(ctx context.Context, n *gavelv1.InvocationNote) *findin
 	t.findings[n] = f
 	d, err := t.compare(ctx, n, f)
 	if err != nil {
-		if f.reason = NotCompared; cas.StoreFailed(err) && ctx.Err() == nil {
+		f.reason = NotCompared
+		if cas.StoreFailed(err) && ctx.Err() == nil {
 			t.failure = err
 		}
 		return f

@@ -128,7 +128,8 @@ func sentence(subject string, c *gavelv1.Cause) string {
 	if c.Actions == 1 {
 		its, has = "its", "has"
 	}
-	switch subject = cmp.Or(subject, words.Count(c.Actions, "action")); c.Reason {
+	subject = cmp.Or(subject, words.Count(c.Actions, "action"))
+	switch c.Reason {
 	case New:
 		return subject + " " + has + " no earlier run to compare with"
 	case Gone:
@@ -144,7 +145,8 @@ func sentence(subject string, c *gavelv1.Cause) string {
 	}
 	short := func(c *gavelv1.Change) string { return phrase(c, c.Kind == Argument && !c.Withheld) }
 	first, others := c.Changes[0], uint32(len(c.Changes)-1)+c.MoreChanges
-	switch subject += " ran again because "; {
+	subject += " ran again because "
+	switch {
 	case others == 0:
 		return subject + short(first)
 	case others > 1:

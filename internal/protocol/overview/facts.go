@@ -66,7 +66,8 @@ func (f *Facts) read(ctx context.Context, from stored.Reader) (err error) {
 	if err := wire.Decode(raw, m); err != nil {
 		return err
 	}
-	if f.Result = m; f.RowCount() > 0 && m.Status == build.StatusExited && m.ExitCode == 0 {
+	f.Result = m
+	if f.RowCount() > 0 && m.Status == build.StatusExited && m.ExitCode == 0 {
 		f.Rows, err = action.Split(m, f.RowCount(), func(d cas.Digest) ([]byte, error) { return from.Read(ctx, d) })
 	}
 	return err
@@ -152,7 +153,8 @@ func (o *Overview) describe(a *action.Action) {
 	if a == nil || len(a.Argv) == 0 {
 		return
 	}
-	if o.Name, o.Command = a.Argv[0], a.Argv; len(a.Outputs) > 0 {
+	o.Name, o.Command = a.Argv[0], a.Argv
+	if len(a.Outputs) > 0 {
 		o.Name = a.Outputs[0]
 	}
 	o.title = nameOf(a)

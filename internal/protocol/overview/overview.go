@@ -124,7 +124,8 @@ const maxWallMillis = 7030 * 365 * 24 * 3600 * 1000
 
 // fail sets the outcome by why a build failed. Without a reason it has passed.
 func (o *Overview) fail(why string) {
-	if o.Outcome, o.Why = Passed, why; why != "" {
+	o.Outcome, o.Why = Passed, why
+	if why != "" {
 		o.Outcome = Failed
 	}
 }

@@ -54,8 +54,11 @@ func (o *oracle) next(t *rapid.T) bool {
 	}
 	if rows[0].Answered {
 		o.q.Done(rows)
-	} else if o.builds = append(o.builds, rows); !room {
-		t.Fatalf("%d builds are at a farm of %d slots", len(o.builds), o.c.Slots)
+	} else {
+		o.builds = append(o.builds, rows)
+		if !room {
+			t.Fatalf("%d builds are at a farm of %d slots", len(o.builds), o.c.Slots)
+		}
 	}
 	return true
 }
@@ -79,7 +82,8 @@ func TestQueueAgainstOracle(t *testing.T) {
 				}
 				for range 1 + upTo(30) {
 					r := like
-					if o.waiting, o.came[&r] = append(o.waiting, &r), o.now; o.q.Add(&r, o.now) != nil {
+					o.waiting, o.came[&r] = append(o.waiting, &r), o.now
+					if o.q.Add(&r, o.now) != nil {
 						t.Fatal("the queue is crowded")
 					}
 				}
@@ -126,7 +130,8 @@ func TestTurnsAgainstOracle(t *testing.T) {
 		for step := range 100 {
 			if len(turns) == 0 || rapid.Bool().Draw(t, "add") {
 				of, e := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "invocation"), entry{fmt.Sprint(step), rapid.Int64Range(-3, 3).Draw(t, "priority")}
-				if waiting[of] = append(waiting[of], e); !slices.Contains(turns, of) {
+				waiting[of] = append(waiting[of], e)
+				if !slices.Contains(turns, of) {
 					turns = append(turns, of)
 				}
 				_ = q.Add(&Row{Key: Key{Kind: "long"}, Item: e.name, Invocation: of, Priority: e.priority, Most: action.MaxRows}, start) // Next shows if it is missing

@@ -76,7 +76,8 @@ func (q *Queue) InFlight() int { return q.waiting + q.short }
 // Next returns the rows of the next build. If there is none now, wake is when there may be one although nothing
 // else happens; it is zero if no row waits. Call Done for each build when its rows have their answers.
 func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
-	if q.sweep(); len(q.answered) > 0 {
+	q.sweep()
+	if len(q.answered) > 0 {
 		if wake = q.answered[0].came.Add(answeredFor); !now.Before(wake) || len(q.answered) >= action.MaxRows {
 			return q.nextAnswered(), wake
 		}
@@ -120,7 +121,8 @@ func (q *Queue) Done(rows []*Row) {
 	if rows[0].Answered {
 		return
 	}
-	if q.builds--; rows[0].short {
+	q.builds--
+	if rows[0].short {
 		q.crowd = q.InFlight()
 		q.short -= len(rows)
 	}

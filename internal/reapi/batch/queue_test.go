@@ -30,7 +30,8 @@ func add(t *testing.T, q *Queue, now time.Time, n int, kind string, r Row) (rows
 	t.Helper()
 	for range n {
 		r := r
-		if r.Key = (Key{kind, fmt.Sprint(q.waiting + len(q.answered))}); r.Most == 0 {
+		r.Key = (Key{kind, fmt.Sprint(q.waiting + len(q.answered))})
+		if r.Most == 0 {
 			r.Most = action.MaxRows
 		}
 		if err := q.Add(&r, now); err != nil {
@@ -47,8 +48,11 @@ func drain(q *Queue, now time.Time, c Capacity) (sizes []int, last time.Time) {
 		rows, wake := q.Next(now, c)
 		if rows != nil {
 			sizes, last = append(sizes, len(rows)), now
-		} else if now = wake; wake.IsZero() {
-			return sizes, last
+		} else {
+			now = wake
+			if wake.IsZero() {
+				return sizes, last
+			}
 		}
 	}
 }

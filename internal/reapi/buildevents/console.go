@@ -59,7 +59,8 @@ func (c *console) write(sequence int64, streams ...[]byte) {
 	for i, stream := range streams {
 		for line := range bytes.Lines(stream) {
 			line, ended := bytes.CutSuffix(line, []byte("\n"))
-			if c.open[i] = append(c.open[i], line[:min(len(line), partBytes-len(c.open[i]))]...); ended {
+			c.open[i] = append(c.open[i], line[:min(len(line), partBytes-len(c.open[i]))]...)
+			if ended {
 				text = c.endLine(text, i)
 			}
 		}

@@ -128,7 +128,8 @@ func (t *Table) sweep(k key, now time.Time) {
 		}
 		return true
 	})
-	if t.byAction[k] = left; len(left) == 0 {
+	t.byAction[k] = left
+	if len(left) == 0 {
 		delete(t.byAction, k)
 	}
 }

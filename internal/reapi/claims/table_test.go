@@ -55,10 +55,12 @@ func TestAnAccountFillsOnlyItsOwnPartOfTheTable(t *testing.T) {
 		c[0].Action[0], c[0].Action[1] = byte(i), byte(i>>8)
 		table.State(greedy, c, house{}, now)
 	}
-	if table.State(other, claimOf(1, gavelv1.Claim_STAGE_ASKS, nil), house{}, now); table.all != maxOfAccount+1 || table.counts[other.Account] != 1 {
+	table.State(other, claimOf(1, gavelv1.Claim_STAGE_ASKS, nil), house{}, now)
+	if table.all != maxOfAccount+1 || table.counts[other.Account] != 1 {
 		t.Errorf("the table has %d claims", table.all)
 	}
-	if table.State(other, nil, house{}, now.Add(Lasts)); table.all+len(table.counts)+len(table.byAction) > 0 {
+	table.State(other, nil, house{}, now.Add(Lasts))
+	if table.all+len(table.counts)+len(table.byAction) > 0 {
 		t.Errorf("%d claims are left", table.all)
 	}
 }

@@ -86,7 +86,8 @@ func (e events) PublishBuildToolEventStream(stream bespb.PublishBuildEvent_Publi
 		}
 		sequence = cmp.Or(event.Sequence, sequence+1) // Bazel counts from 1
 		lost = lost || !whole || event.Damaged
-		if invocation := id.GetInvocationId(); reader == nil && event.Event != nil && session.Notes != nil {
+		invocation := id.GetInvocationId()
+		if reader == nil && event.Event != nil && session.Notes != nil {
 			reader = buildevents.NewReader(invocation, session.Notes.consoleKey(connected), session.Notes.add)
 			beating.Go(func() {
 				for retry.Pause(connected, buildevents.Heartbeat) {

@@ -88,7 +88,8 @@ func TestLostNotesAreReportedLater(t *testing.T) {
 		n.add(&gavelv1.InvocationNote{Invocation: "run"})
 		n.Flush()
 		fails = nil
-		if n.Flush(); len(got) != 1 || got[0].Invocation != "run" || got[0].Detail != buildevents.Incomplete {
+		n.Flush()
+		if len(got) != 1 || got[0].Invocation != "run" || got[0].Detail != buildevents.Incomplete {
 			t.Errorf("the farm got %v", got)
 		}
 	})

@@ -259,7 +259,8 @@ func noteOf(kind gavelv1.InvocationNote_Kind, m *repb.RequestMetadata, r *repb.A
 		note.Output = dirs[0].Path
 	}
 	if id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker()); err == nil {
-		if note.Build = id[:]; row >= 0 {
+		note.Build = id[:]
+		if row >= 0 {
 			note.Row = new(uint32(row))
 		}
 	}

@@ -35,7 +35,8 @@ func (r *rig) noted(want ...string) {
 		}
 		got = append(got, strings.Join(strings.Fields(fmt.Sprint(n.Invocation, " ", n.Kind, " ", n.Target, " ", n.Output, " ", len(n.Build), " ", n.Detail)), " "))
 	}
-	if r.notes = nil; !slices.EqualFunc(got, want, strings.HasPrefix) {
+	r.notes = nil
+	if !slices.EqualFunc(got, want, strings.HasPrefix) {
 		r.Errorf("the notes are %q, want %q", got, want)
 	}
 }
@@ -93,7 +94,8 @@ func TestTimesAreNoted(t *testing.T) {
 			defer r.mu.Unlock()
 			of, confirmed := map[string]*gavelv1.InvocationNote{}, 0
 			for _, n := range r.notes {
-				if of[n.Target] = n; n.Times.GetConfirmations() > 0 {
+				of[n.Target] = n
+				if n.Times.GetConfirmations() > 0 {
 					confirmed++
 				}
 			}
@@ -142,7 +144,8 @@ func TestNotesAreBounded(t *testing.T) {
 			n.add(&gavelv1.InvocationNote{Invocation: "run", Target: strings.Repeat("€", maxNoteText) + "end", Build: []byte("short")})
 		}
 		time.Sleep(notesPause)
-		if synctest.Wait(); len(calls) != maxWaitingNotes/MaxNotes+1 {
+		synctest.Wait()
+		if len(calls) != maxWaitingNotes/MaxNotes+1 {
 			t.Fatalf("%d calls", len(calls))
 		}
 		first := <-calls

@@ -81,7 +81,8 @@ func (op *operation) took(a pipeline.Answer, times *gavelv1.ActionTimes, runMill
 	if outputs := a.Of.Action.Outputs; len(outputs) > 0 {
 		op.output = outputs[0]
 	}
-	if op.Build = (build.ID{}); a.Build != nil {
+	op.Build = (build.ID{})
+	if a.Build != nil {
 		op.Build, op.Shared = build.ID(a.Build.Id), a.Row >= 0
 	}
 }

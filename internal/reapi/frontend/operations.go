@@ -138,7 +138,8 @@ func (s *Server) ReadStdout(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) 
 			text = append([]byte("\ngavel: the command was restarted on another worker\n"), text...)
 		}
 		cut := min(skip, int64(len(text)))
-		if skip -= cut; int64(len(text)) == cut {
+		skip -= cut
+		if int64(len(text)) == cut {
 			return nil
 		}
 		return to.Send(&bspb.ReadResponse{Data: text[cut:]})

@@ -70,7 +70,8 @@ func TestEndedOperationsTakeLimitedMemoryAndAreListedInPages(t *testing.T) {
 				break
 			}
 		}
-		if slices.Sort(newest); !slices.Equal(listed, newest) {
+		slices.Sort(newest)
+		if !slices.Equal(listed, newest) {
 			t.Errorf("%d operations are listed, want the newest %d", len(listed), fit)
 		}
 		time.Sleep(keptFor)

@@ -83,7 +83,8 @@ func (t *operations) inSession(session build.ID) (out []*operation) {
 func (t *operations) end(op *operation, response *repb.ExecuteResponse) {
 	l, limit := &t.unseen, maxUnseenBytes
 	op.change(func() {
-		if op.Stage, op.response = repb.ExecutionStage_COMPLETED, response; op.followers > 0 {
+		op.Stage, op.response = repb.ExecutionStage_COMPLETED, response
+		if op.followers > 0 {
 			l, limit = &t.seen, maxSeenBytes
 		}
 	})

@@ -137,7 +137,8 @@ func TestTheRelayAddsItsTokenAndNothingOfTheClient(t *testing.T) {
 		check(r.T, errorOf(ops.DeleteOperation(ctx, &longrunningpb.DeleteOperationRequest{Name: name})))
 		check(r.T, errorOf(repb.NewActionCacheClient(r.conn).GetActionResult(ctx, &repb.GetActionResultRequest{})))
 		name, _ = r.begin(ctx, job{Name: "b", Takes: long.Takes})
-		if check(r.T, errorOf(ops.CancelOperation(ctx, &longrunningpb.CancelOperationRequest{Name: name}))); r.cancellations() != 1 {
+		check(r.T, errorOf(ops.CancelOperation(ctx, &longrunningpb.CancelOperationRequest{Name: name})))
+		if r.cancellations() != 1 {
 			r.Error("a cancellation does not reach the farm")
 		}
 	})

@@ -49,7 +49,8 @@ func (s *Server) respond(ctx context.Context, session *Session, op *operation, a
 		op.took(answer, times, runMillis)
 		row = answer.Row
 		session.Notes.whenVerified(a.Metadata, answer, times.Step)
-		if err, remarks = answer.Fault(), remarksOn(answer); answer.RemarksDigest.Size > 0 {
+		err, remarks = answer.Fault(), remarksOn(answer)
+		if answer.RemarksDigest.Size > 0 {
 			out.ServerLogs = map[string]*repb.LogFile{"gavel": {Digest: answer.RemarksDigest.Proto(), HumanReadable: true}}
 		}
 		if answer.Of.Action.Test && err == nil && remarks == "" && answer.Result.ExitCode != 0 {

@@ -95,7 +95,8 @@ func (r *rig) start() {
 func (r *rig) admit(ctx context.Context) (*Session, error) {
 	s := r.session
 	for _, user := range metadata.ValueFromIncomingContext(ctx, "user") {
-		if s.Owner = false; user == "stranger" {
+		s.Owner = false
+		if user == "stranger" {
 			return nil, status.Error(codes.Unauthenticated, "who is that?")
 		}
 		copy(s.ID[:], user)

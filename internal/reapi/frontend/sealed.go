@@ -64,7 +64,8 @@ func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, 
 	if q.ReadLimit < 0 || zstd && q.ReadLimit != 0 {
 		return status.Errorf(codes.InvalidArgument, "the read limit is %d, want 0 or more (exactly 0 in a compressed read)", q.ReadLimit)
 	}
-	if plain = plain[q.ReadOffset:]; q.ReadLimit > 0 {
+	plain = plain[q.ReadOffset:]
+	if q.ReadLimit > 0 {
 		plain = plain[:min(q.ReadLimit, int64(len(plain)))]
 	}
 	var from io.Reader = bytes.NewReader(plain)
@@ -90,7 +91,8 @@ func (s *sealedStreams) fill(ctx context.Context, batch *repb.BatchReadBlobsResp
 		}
 		if open, known := s.all().Get(cas.Digest{Hash: r.Digest.GetHash(), Size: r.Digest.GetSizeBytes()}); known {
 			plain, err := open(ctx)
-			if r.Data, r.Status = plain, status.New(codes.OK, "").Proto(); err != nil {
+			r.Data, r.Status = plain, status.New(codes.OK, "").Proto()
+			if err != nil {
 				r.Status = statusOf(err).Proto()
 			}
 		}

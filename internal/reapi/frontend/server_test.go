@@ -67,7 +67,8 @@ func TestAnExecutionFromBeginningToEnd(t *testing.T) {
 func TestHowExecutionsFail(t *testing.T) {
 	onFarm(t, func(r *rig) {
 		late := r.run(r.Context(), job{Name: "late", Takes: 2 * action.ForeignTimeout * time.Millisecond})
-		if wantCode(r.T, "a time limit", status.ErrorProto(late.Status), codes.DeadlineExceeded); late.Result == nil {
+		wantCode(r.T, "a time limit", status.ErrorProto(late.Status), codes.DeadlineExceeded)
+		if late.Result == nil {
 			r.Error("a time limit gives no result")
 		}
 		if !strings.Contains(late.Message, "property default-timeout") {
@@ -134,7 +135,8 @@ func TestSessionsHaveTheirOwnOperations(t *testing.T) {
 		}
 		check(r.T, errorOf(r.ops.CancelOperation(ann, &longrunningpb.CancelOperationRequest{Name: name}))) // another client wants it too
 		r.right(r.end(first), long.Name)
-		if r.right(r.end(second), long.Name); len(r.farm.Builds()) != 1 {
+		r.right(r.end(second), long.Name)
+		if len(r.farm.Builds()) != 1 {
 			r.Errorf("two clients of one session cause %d builds", len(r.farm.Builds()))
 		}
 	})
@@ -144,7 +146,8 @@ func TestCancellingAnOperation(t *testing.T) {
 	onFarm(t, func(r *rig) {
 		name, stream := r.begin(r.Context(), long)
 		check(r.T, errorOf(r.ops.CancelOperation(r.Context(), &longrunningpb.CancelOperationRequest{Name: name})))
-		if wantCode(r.T, "its client", status.ErrorProto(r.end(stream).Status), codes.Canceled); r.cancellations() != 1 {
+		wantCode(r.T, "its client", status.ErrorProto(r.end(stream).Status), codes.Canceled)
+		if r.cancellations() != 1 {
 			r.Error("its build goes on")
 		}
 		r.right(r.run(r.Context(), long), long.Name)
@@ -160,10 +163,12 @@ func TestAnActionGoesOnWhileSomebodyComesBack(t *testing.T) {
 		r.state(r.Context(), name)
 		time.Sleep(abandonedAfter - time.Second)
 		op, err := r.ops.WaitOperation(r.Context(), &longrunningpb.WaitOperationRequest{Name: name, Timeout: durationpb.New(time.Second)})
-		if time.Sleep(abandonedAfter - time.Second); err != nil || op.Done || r.cancellations() > 0 {
+		time.Sleep(abandonedAfter - time.Second)
+		if err != nil || op.Done || r.cancellations() > 0 {
 			r.Fatalf("a client polls and waits: %v, %v", op, err)
 		}
-		if time.Sleep(time.Second); r.cancellations() != 1 {
+		time.Sleep(time.Second)
+		if r.cancellations() != 1 {
 			r.Fatal("nobody follows the action, and its build goes on")
 		}
 		wantCode(r.T, "waiting for it", errorOf(r.ops.WaitOperation(r.Context(), &longrunningpb.WaitOperationRequest{Name: name})), codes.NotFound)
@@ -177,7 +182,8 @@ func TestAnOperationOutlastsItsServer(t *testing.T) {
 		r.server.Close()
 		wantCode(r.T, "a server that stops", status.ErrorProto(r.end(stream).Status), codes.Unavailable)
 		r.start()
-		if r.right(r.end(r.rejoin(r.Context(), name)), long.Name); len(r.farm.Builds()) != 1 {
+		r.right(r.end(r.rejoin(r.Context(), name)), long.Name)
+		if len(r.farm.Builds()) != 1 {
 			r.Errorf("the action has %d builds", len(r.farm.Builds()))
 		}
 	})
@@ -269,7 +275,8 @@ func TestActionsThatAreNamedByBLAKE3(t *testing.T) {
 			return r.end(stream)
 		}
 		first := execute()
-		if r.right(first, "a"); string(first.Result.StderrRaw) != "renamed" || r.state(r.Context(), operationsSegment+blake3Segment+theirs.String()).DigestFunction != repb.DigestFunction_BLAKE3 {
+		r.right(first, "a")
+		if string(first.Result.StderrRaw) != "renamed" || r.state(r.Context(), operationsSegment+blake3Segment+theirs.String()).DigestFunction != repb.DigestFunction_BLAKE3 {
 			r.Error("the result or the operation has the farm's own names")
 		}
 		for range 2 { // and the second time it is gone before
@@ -295,11 +302,13 @@ func TestOnlySomeActionsAreRenamedAtOnce(t *testing.T) {
 			_, err := repb.NewExecutionClient(r.conn).Execute(r.Context(), &repb.ExecuteRequest{ActionDigest: names.Of([]byte{byte(i)}).Proto(), DigestFunction: repb.DigestFunction_BLAKE3})
 			check(r.T, err)
 		}
-		if synctest.Wait(); asked.Load() != renamesAtOnce {
+		synctest.Wait()
+		if asked.Load() != renamesAtOnce {
 			r.Errorf("%d actions are renamed at once", asked.Load())
 		}
 		close(goOn)
-		if synctest.Wait(); asked.Load() != 2*renamesAtOnce {
+		synctest.Wait()
+		if asked.Load() != 2*renamesAtOnce {
 			r.Errorf("only %d actions had their turn", asked.Load())
 		}
 	})

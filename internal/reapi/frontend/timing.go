@@ -54,7 +54,8 @@ func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) 
 		}
 	}
 	a.WalkInputs(func(e tree.Entry) {
-		if later(&byPath, e.Path); byPath.step == 0 && e.Digest.Size > 0 {
+		later(&byPath, e.Path)
+		if byPath.step == 0 && e.Digest.Size > 0 {
 			later(&byDigest, e.Digest.Hash)
 		}
 	})

@@ -88,7 +88,8 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 			}
 		}
 		if fits {
-			if *s.inline = plain; s.inline != &answer.Remarks {
+			*s.inline = plain
+			if s.inline != &answer.Remarks {
 				room -= s.Plain.Size
 			}
 		}
@@ -96,7 +97,8 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 			answer.Sealed[d] = open
 			continue
 		}
-		if stored = append(stored, d); sealed {
+		stored = append(stored, d)
+		if sealed {
 			opened[d] = plain
 		}
 	}

@@ -119,7 +119,8 @@ func TestUncomparedFilesComeBackMarked(t *testing.T) {
 	for _, j := range []job{{Name: "test", Test: true}, {Name: "hangs", Takes: 2 * time.Hour}} {
 		onFarm(t, nil, func(r *rig) {
 			c := r.run(j)
-			if r.right(c); !r.compared(c).Reports || len(c.Manifest.Outputs) > 0 || (status.Code(c.Fault()) == codes.DeadlineExceeded) == j.Test {
+			r.right(c)
+			if !r.compared(c).Reports || len(c.Manifest.Outputs) > 0 || (status.Code(c.Fault()) == codes.DeadlineExceeded) == j.Test {
 				r.Errorf("%s is marked %v, has the manifest %v and the fault %v", j.Name, r.compared(c), c.Manifest, c.Fault())
 			}
 		})

@@ -148,7 +148,8 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	}
 	b.change(func() {
 		b.count(r, false)
-		if b.queue.Remove(queued); r.batch != nil {
+		b.queue.Remove(queued)
+		if r.batch != nil {
 			if r.batch.wanted--; r.batch.wanted == 0 {
 				r.batch.cancel(context.Cause(ctx))
 			}
@@ -194,7 +195,8 @@ func (b *batcher) start(queued []*batch.Row) {
 		defer cancel(nil)
 		var whole Answer
 		a, err := shiftOf(rows)
-		if a.expected = expected; err == nil {
+		a.expected = expected
+		if err == nil {
 			whole, err = b.next.Execute(ctx, a)
 		}
 		outcomes := b.outcomes(rows, whole, err)

@@ -63,7 +63,8 @@ func TestOneClientFillsEveryFreeSlot(t *testing.T) {
 				r.Errorf("%d of %d builds run in %d slots", got, all, atFirst)
 			}
 			r.farm.Set(func(s *settings) { s.Slots = 200 })
-			if time.Sleep(3 * pipeline.InfoFor); r.running() != 200 {
+			time.Sleep(3 * pipeline.InfoFor)
+			if r.running() != 200 {
 				r.Errorf("%d actions run after workers have come", r.running())
 			}
 			r.right(calls...)
@@ -116,7 +117,8 @@ func TestAnOddRowUnderOldRules(t *testing.T) {
 				r.Errorf("%s: %q, %v", name, r.farm.Output(got.Result), got.err)
 			}
 			for _, c := range calls[:rows-1] {
-				if r.right(c); c.Assurance.Meets(assurance.Strict()) != nil {
+				r.right(c)
+				if c.Assurance.Meets(assurance.Strict()) != nil {
 					r.Errorf("%s: another row is %+v", name, c.Assurance)
 				}
 			}
@@ -169,13 +171,15 @@ func TestCancellingRows(t *testing.T) {
 			calls := r.beginAll(jobs("a", rows, short))
 			time.Sleep(c.after)
 			for _, gone := range calls[:c.rows] {
-				if gone.cancel(pipeline.ErrCancelled); gone.wait().err == nil || gone.took != c.after {
+				gone.cancel(pipeline.ErrCancelled)
+				if gone.wait().err == nil || gone.took != c.after {
 					r.Errorf("%s: a row ends after %v with %v", name, gone.took, gone.err)
 				}
 			}
 			r.right(calls[c.rows:]...)
 			time.Sleep(later)
-			if r.built(before, c.want...); len(fakefarm.Told[*build.Cancel](r.farm)) != c.cancels {
+			r.built(before, c.want...)
+			if len(fakefarm.Told[*build.Cancel](r.farm)) != c.cancels {
 				r.Errorf("%s: the farm is not told of %d cancellations", name, c.cancels)
 			}
 		})
@@ -242,7 +246,8 @@ func TestAnAccountWithoutFundsWaitsForItsOtherBuilds(t *testing.T) {
 		first := r.beginAll(jobs("a", 1, long))[0]
 		r.farm.Set(func(s *settings) { s.Refuse = &api.RefusedError{Code: build.CodeFunds, Detail: "no funds"} })
 		second := r.begin(job{Name: "b", Tool: "ld"}, pipeline.Action{})
-		if r.fails(second, codes.FailedPrecondition, "no funds"); second.took < first.wait().took {
+		r.fails(second, codes.FailedPrecondition, "no funds")
+		if second.took < first.wait().took {
 			r.Errorf("it fails after %v, while the other build holds credits", second.took)
 		}
 	})
@@ -255,7 +260,8 @@ func TestActionsWithoutFundsDoNotWaitForEachOther(t *testing.T) {
 		s.Price, s.Slots, s.Consensus, s.Refuse, o.Alone = price, 100, 100*time.Millisecond, &api.RefusedError{Code: build.CodeFunds, Detail: "no funds"}, true
 	}, func(r *rig) {
 		for _, c := range r.beginAll(jobs("a", 100, long)) {
-			if r.fails(c, codes.FailedPrecondition, "no funds"); c.took > 10*time.Second {
+			r.fails(c, codes.FailedPrecondition, "no funds")
+			if c.took > 10*time.Second {
 				r.Fatalf("%s fails after %v", c.job.Name, c.took)
 			}
 		}

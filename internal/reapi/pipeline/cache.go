@@ -64,7 +64,8 @@ func (c *cache) execute(ctx context.Context, a Action) (Answer, error) {
 			a.ahead = nil // the farm's platforms may have changed meanwhile
 		}
 		if err == nil || ctx.Err() != nil {
-			if a.claim.end(false); err != nil {
+			a.claim.end(false)
+			if err != nil {
 				return Answer{}, ctx.Err()
 			}
 			return Answer{Result: known, Cached: true, Followed: follows}, nil
@@ -126,7 +127,8 @@ func (c *cache) mayFollow(ctx context.Context, a *Action) bool {
 }
 
 func (c *cache) keep(ctx context.Context, a Action, answer Answer) {
-	if a.Prepared = answer.Of; !answer.keepable() {
+	a.Prepared = answer.Of
+	if !answer.keepable() {
 		if !a.cacheless && answer.Fault() == nil { // farms on earlier releases refuse the exit code Unkept
 			_ = c.results.Keep(ctx, a, &repb.ActionResult{ExitCode: Unkept, ExecutionMetadata: answer.Result.ExecutionMetadata})
 		}

@@ -30,7 +30,8 @@ func (r *rig) colleague(change func(*pipeline.Config)) *rig {
 func (r *rig) followed(calls ...*call) {
 	r.Helper()
 	for _, c := range calls {
-		if r.right(c); !c.Cached || !c.Followed {
+		r.right(c)
+		if !c.Cached || !c.Followed {
 			r.Errorf("%s has not followed", c.job.Name)
 		}
 	}
@@ -81,7 +82,8 @@ func TestWhichActionsDoNotFollow(t *testing.T) {
 			c.job.Name, c.job.Takes = "a", long
 			first := r.beginAll([]job{c.job})[0]
 			second := r.colleague(c.order).begin(c.job, c.second).wait()
-			if first.wait(); second.err != nil || second.Cached || second.took > first.took+time.Second {
+			first.wait()
+			if second.err != nil || second.Cached || second.took > first.took+time.Second {
 				r.Errorf("%s: it takes %v, ends with %v, and is cached: %t", name, second.took, second.err, second.Cached)
 			}
 		})
@@ -110,11 +112,13 @@ func TestABuildGoesOnUntilItsLastFollowerHasGone(t *testing.T) {
 		onFarm(t, nil, func(r *rig) {
 			j := jobs("a", 1, long)
 			first, second := r.beginAll(j)[0], r.colleague(nil).beginAll(j)[0]
-			if first.cancel(pipeline.ErrCancelled); !errors.Is(first.wait().err, context.Canceled) || first.took > 0 {
+			first.cancel(pipeline.ErrCancelled)
+			if !errors.Is(first.wait().err, context.Canceled) || first.took > 0 {
 				r.Errorf("the first asker ends after %v with %v", first.took, first.err)
 			}
 			time.Sleep(long / 2)
-			if r.cancelled(0); stays {
+			r.cancelled(0)
+			if stays {
 				r.followed(second)
 				r.cancelled(0)
 			} else {
@@ -177,7 +181,8 @@ func TestNobodyWaitsLongForABuildThatNeverStarts(t *testing.T) {
 				follower.beginAll(jobs("slow", 1, later/10))
 			}
 			c := follower.run(stuck.beginAll(jobs("a", 1, short))[0].job)
-			if r.right(c); c.took < most || c.took > most+claims.Lasts {
+			r.right(c)
+			if c.took < most || c.took > most+claims.Lasts {
 				r.Errorf("the follower takes %v, want %v", c.took, most)
 			}
 		})
@@ -191,7 +196,8 @@ func TestAFollowerGetsTheVerdictAndNoEarlyAnswer(t *testing.T) {
 			r.Fatal("the first answer is not early")
 		}
 		second := r.colleague(nil).run(j)
-		if r.followed(second); second.took > long {
+		r.followed(second)
+		if second.took > long {
 			r.Errorf("the follower waits %v for idle workers", second.took)
 		}
 	})

@@ -31,7 +31,8 @@ func TestWaitingActionsAreReported(t *testing.T) {
 		}
 		r.right(calls[:19]...)
 		before := reports.Load()
-		if time.Sleep(later); reports.Load() != before {
+		time.Sleep(later)
+		if reports.Load() != before {
 			r.Error("an idle front end goes on reporting")
 		}
 	})

@@ -124,7 +124,8 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		}
 	}
 	if err != nil {
-		if f.own.Remove(id); errors.Is(context.Cause(ctx), ErrCancelled) {
+		f.own.Remove(id)
+		if errors.Is(context.Cause(ctx), ErrCancelled) {
 			f.sendOnce(0, build.TypeCancel, &build.Cancel{Build: id})
 		}
 		return Answer{}, err
@@ -219,7 +220,8 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	code, hint := codes.FailedPrecondition, "" // Bazel does not retry after FailedPrecondition
 	switch b.Verdict {
 	case build.NoBids.String():
-		if code = codes.Unavailable; b.Lane != build.LaneRate.String() {
+		code = codes.Unavailable
+		if b.Lane != build.LaneRate.String() {
 			hint = "; raise --max-price to offer workers more"
 		}
 	case build.Expired.String(), build.TooFew.String():

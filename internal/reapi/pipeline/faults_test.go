@@ -71,7 +71,8 @@ func TestAStoreThatFailsForAMomentCostsNoSecondBuild(t *testing.T) {
 			calls := r.beginAll(jobs("a", rows, short))
 			reads.Store(good)
 			r.right(calls...)
-			if r.built(before, rows); reads.Load() > -4 {
+			r.built(before, rows)
+			if reads.Load() > -4 {
 				r.Error("the store has not failed")
 			}
 		})
@@ -89,7 +90,8 @@ func TestAStoreThatStaysAwayEndsTheAction(t *testing.T) {
 		})
 		c := r.beginAll(jobs("a", 1, short))[0]
 		away.Store(true)
-		if r.fails(c, codes.Unavailable, "reading the manifest"); c.took > 2*pipeline.StorePatience {
+		r.fails(c, codes.Unavailable, "reading the manifest")
+		if c.took > 2*pipeline.StorePatience {
 			r.Errorf("it fails after %v", c.took)
 		}
 	})

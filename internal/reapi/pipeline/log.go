@@ -105,7 +105,8 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 		if anew {
 			p = printed{most: most} // the worker died, and another worker restarted the command
 		}
-		if p.add(more); !all && len(p.end) > 0 {
+		p.add(more)
+		if !all && len(p.end) > 0 {
 			p.end = nil
 			return errEnough
 		}
@@ -124,7 +125,8 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 // addLog sets an answer's stdout to the command's log. Version 8 of the rules has no side outputs, so addLog parses the log
 // to learn whether the worker refused an output file.
 func (a *Answer) addLog() error {
-	if a.Result.StdoutRaw = a.log; a.Manifest.Status != build.StatusMissingOutput {
+	a.Result.StdoutRaw = a.log
+	if a.Manifest.Status != build.StatusMissingOutput {
 		return nil
 	}
 	if a.cut {

@@ -36,7 +36,8 @@ func TestABusyPipelineNeverWaitsForInfo(t *testing.T) {
 
 func TestAnOrderExpiresDuringASleep(t *testing.T) {
 	var s liveOrder
-	if s.Until = sleeptest.Add(t, time.Now().Add(time.Hour), -2*time.Hour); !s.expired() {
+	s.Until = sleeptest.Add(t, time.Now().Add(time.Hour), -2*time.Hour)
+	if !s.expired() {
 		t.Error("an order for an hour is valid after a sleep of two")
 	}
 }

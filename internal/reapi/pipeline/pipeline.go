@@ -73,7 +73,8 @@ type Progress struct {
 }
 
 func (a Action) report(p Progress) {
-	if a.claim.advance(p); a.Progress != nil {
+	a.claim.advance(p)
+	if a.Progress != nil {
 		a.Progress(p)
 	}
 }

@@ -54,7 +54,8 @@ func TestWhatTheCacheAnswers(t *testing.T) {
 		onFarm(t, nil, func(r *rig) {
 			first := r.run(c.job)
 			second := r.begin(c.job, c.again)
-			if r.right(first, second); first.Cached || second.Cached != c.cached || (len(r.farm.Builds()) == 1) != c.cached {
+			r.right(first, second)
+			if first.Cached || second.Cached != c.cached || (len(r.farm.Builds()) == 1) != c.cached {
 				r.Errorf("%s: cached %v, then %v, with %d builds", name, first.Cached, second.Cached, len(r.farm.Builds()))
 			}
 		})
@@ -66,7 +67,8 @@ func TestTheCacheAnswersWhileTheFarmIsAway(t *testing.T) {
 		r.run(job{Name: "a"})
 		r.farm.Set(func(s *settings) { s.Away = true })
 		time.Sleep(later)
-		if r.right(r.run(job{Name: "a"})); !errors.Is(r.run(job{Name: "b"}).err, api.ErrNoCluster) {
+		r.right(r.run(job{Name: "a"}))
+		if !errors.Is(r.run(job{Name: "b"}).err, api.ErrNoCluster) {
 			r.Error("a new action does not say that the farm is away")
 		}
 		if _, err := pipeline.New(r.life, r.config); !errors.Is(err, api.ErrNoCluster) {
@@ -146,10 +148,14 @@ func TestRefusals(t *testing.T) {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Refuse = c.refusal }, func(r *rig) {
 			a := r.begin(job{Name: "a"}, pipeline.Action{})
 			time.Sleep(lasts)
-			if r.farm.Set(func(s *settings) { s.Refuse = nil }); c.after < 0 {
+			r.farm.Set(func(s *settings) { s.Refuse = nil })
+			if c.after < 0 {
 				r.right(a)
-			} else if r.fails(a, codes.FailedPrecondition, "no"); a.took != c.after {
-				r.Errorf("%v: the action fails after %v, want %v", c.refusal, a.took, c.after)
+			} else {
+				r.fails(a, codes.FailedPrecondition, "no")
+				if a.took != c.after {
+					r.Errorf("%v: the action fails after %v, want %v", c.refusal, a.took, c.after)
+				}
 			}
 		})
 	}
@@ -159,7 +165,8 @@ func TestRefusals(t *testing.T) {
 func TestContradictedResultsAreKeptBack(t *testing.T) {
 	for _, forged := range []int{1, assured.MaxResubmissions + 1} {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Rules = build.RulesGuarded }, func(r *rig) {
-			if c := r.run(job{Name: "a", Forged: forged}); forged == 1 {
+			c := r.run(job{Name: "a", Forged: forged})
+			if forged == 1 {
 				r.right(c)
 			} else {
 				r.fails(c, codes.FailedPrecondition, "contradicted")
@@ -233,7 +240,8 @@ func TestUsersHaveTheirOwnBlobsAndResults(t *testing.T) {
 		j := job{Name: "a"}
 		ann, bob := userWith(1, j), userWith(2)
 		first := r.begin(j, pipeline.Action{User: ann})
-		if r.right(first); !shared(ann, first.Result) || shared(bob, first.Result) {
+		r.right(first)
+		if !shared(ann, first.Result) || shared(bob, first.Result) {
 			r.Error("the output is not only its user's")
 		}
 		if err := r.begin(j, pipeline.Action{User: bob}).wait().err; !names(err, j.Blobs()[0]) {

@@ -54,7 +54,8 @@ func TestEarlyAnswersAreRecordedAndThenConfirmed(t *testing.T) {
 		before := r.learn()
 		calls := r.beginAll(mixed())
 		for _, c := range calls {
-			if r.right(c); c.took >= long || c.Final == nil || r.entry(c.job).Outcome != nil || r.entry(c.job).Build != build.ID(c.Build.Id) || r.Idle() {
+			r.right(c)
+			if c.took >= long || c.Final == nil || r.entry(c.job).Outcome != nil || r.entry(c.job).Build != build.ID(c.Build.Id) || r.Idle() {
 				r.Fatalf("%s is answered after %v, with the entry %+v", c.job.Name, c.took, r.entry(c.job))
 			}
 		}
@@ -64,7 +65,8 @@ func TestEarlyAnswersAreRecordedAndThenConfirmed(t *testing.T) {
 			}
 			r.ended(c.job, true)
 		}
-		if r.built(before, 1, rows); !r.farm.Builds()[before].Terms.Provisional || len(fakefarm.Told[*build.Hurry](r.farm)) > 0 {
+		r.built(before, 1, rows)
+		if !r.farm.Builds()[before].Terms.Provisional || len(fakefarm.Told[*build.Hurry](r.farm)) > 0 {
 			r.Error("the rebuilds do not wait for idle time")
 		}
 	})
@@ -89,7 +91,8 @@ func TestWhoGetsNoProvisionalAnswer(t *testing.T) {
 		onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); change(s, o) }, func(r *rig) {
 			r.learnDirect()
 			for _, c := range r.beginAll(mixed()) {
-				if r.right(c); c.Final != nil || c.Assurance.Meets(assurance.Strict()) != nil {
+				r.right(c)
+				if c.Final != nil || c.Assurance.Meets(assurance.Strict()) != nil {
 					r.Fatalf("%s: %s is answered with %+v", name, c.job.Name, c.Assurance)
 				}
 			}
@@ -115,7 +118,8 @@ func TestFailuresWaitForTheirVerdict(t *testing.T) {
 		onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = rules }, func(r *rig) {
 			_, answers := r.learnDirect()
 			c := r.run(job{Name: "a", Exit: 1})
-			if r.right(c); c.Result.ExitCode != 1 || c.Assurance.Verdict != assurance.Reproduced || len(r.farm.Answers()) > answers {
+			r.right(c)
+			if c.Result.ExitCode != 1 || c.Assurance.Verdict != assurance.Reproduced || len(r.farm.Answers()) > answers {
 				r.Errorf("rules %d: the answer is %+v", rules, c.Answer)
 			}
 			if got := fakefarm.Told[*build.Hurry](r.farm); len(got) != hurries {
@@ -132,7 +136,8 @@ func TestCancellingAFailureThatWaits(t *testing.T) {
 		c := r.beginAll([]job{{Name: "a", Exit: 1}})[0]
 		c.cancel(pipeline.ErrCancelled)
 		c.wait()
-		if synctest.Wait(); c.err == nil || c.took > 0 || len(fakefarm.Told[*build.Cancel](r.farm)) != 1 {
+		synctest.Wait()
+		if c.err == nil || c.took > 0 || len(fakefarm.Told[*build.Cancel](r.farm)) != 1 {
 			r.Errorf("it ends after %v with %v, or its build goes on", c.took, c.err)
 		}
 	})
@@ -157,7 +162,8 @@ func TestALateLogCostsNoSecondBuild(t *testing.T) {
 		before := r.learn()
 		r.farm.Set(func(s *settings) { s.LateLogs = true })
 		for _, c := range r.beginAll(mixed()) {
-			if r.right(c); c.Final != nil {
+			r.right(c)
+			if c.Final != nil {
 				r.Errorf("%s is answered after %v with %+v", c.job.Name, c.took, c.Assurance)
 			}
 		}
@@ -212,7 +218,8 @@ func TestResultsThatDifferEachTimeHold(t *testing.T) {
 			r.learnDirect()
 			given := r.farm.Output(r.run(j).Result)
 			r.ended(j, true)
-			if r.right(r.run(job{Name: "b", Input: given})); len(fakefarm.Told[*build.RefuteAnswer](r.farm)) > 0 {
+			r.right(r.run(job{Name: "b", Input: given}))
+			if len(fakefarm.Told[*build.RefuteAnswer](r.farm)) > 0 {
 				r.Errorf("%s: its worker is accused", j.Name)
 			}
 		})
@@ -225,7 +232,8 @@ func TestADirectAnswerIsTheBuildersRun(t *testing.T) {
 		chain := jobs("a", 3, short)
 		for _, j := range chain {
 			c := r.run(j)
-			if r.right(c); c.took != short || !strings.Contains(c.Result.ExecutionMetadata.Worker, "direct") || r.entry(j).Worker != fakefarm.DirectWorker {
+			r.right(c)
+			if c.took != short || !strings.Contains(c.Result.ExecutionMetadata.Worker, "direct") || r.entry(j).Worker != fakefarm.DirectWorker {
 				r.Fatalf("%s is answered after %v by %q", j.Name, c.took, c.Result.ExecutionMetadata.Worker)
 			}
 		}
@@ -235,7 +243,8 @@ func TestADirectAnswerIsTheBuildersRun(t *testing.T) {
 				r.Errorf("%s: %+v, or it is not in the cache", j.Name, e.Outcome)
 			}
 		}
-		if r.built(before, 3); r.farm.Builds()[before].Terms.Builder != fakefarm.DirectWorker {
+		r.built(before, 3)
+		if r.farm.Builds()[before].Terms.Builder != fakefarm.DirectWorker {
 			r.Error("the worker of the answers is not the builder of their shift")
 		}
 	})
@@ -253,7 +262,8 @@ func TestOnlyShortActionsOfAQuietClientGetDirectAnswers(t *testing.T) {
 		r.farm.Set(func(s *settings) { s.Slots = 4 })
 		time.Sleep(later)
 		for _, c := range []*call{busy, r.run(slow), r.run(job{Name: "unknown", Tool: "new"})} {
-			if r.right(c); c.Build == nil {
+			r.right(c)
+			if c.Build == nil {
 				r.Errorf("%s has a direct answer", c.job.Name)
 			}
 		}
@@ -308,7 +318,8 @@ func TestAnswersAreConfirmedAfterARestart(t *testing.T) {
 		for _, j := range []job{held, forged, direct, lost} {
 			r.run(j)
 		}
-		if r.stop(); r.entry(held).Outcome != nil || r.entry(direct).Outcome != nil {
+		r.stop()
+		if r.entry(held).Outcome != nil || r.entry(direct).Outcome != nil {
 			r.Fatal("a pipeline that stops closes its answers")
 		}
 		r.farm.Lose(lost.Blobs()[1])
@@ -331,7 +342,8 @@ func TestABuildWhoseEarlyResultDoesNotComeIsHurried(t *testing.T) {
 		begun, calls := time.Now(), r.beginAll([]job{{Name: "lost", Takes: 10 * time.Second}})
 		time.Sleep(5 * time.Second)
 		r.farm.Set(func(s *settings) { s.Early = false })
-		if r.right(calls[0]); calls[0].Final != nil || len(fakefarm.Told[*build.Hurry](r.farm)) != 1 || time.Since(begun) > 20*time.Second {
+		r.right(calls[0])
+		if calls[0].Final != nil || len(fakefarm.Told[*build.Hurry](r.farm)) != 1 || time.Since(begun) > 20*time.Second {
 			r.Errorf("it is answered after %v, and %d hurries", time.Since(begun), len(fakefarm.Told[*build.Hurry](r.farm)))
 		}
 	})

@@ -23,7 +23,8 @@ func TestRepeat(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); len(r.farm.Builds())-before > len(calls)/4 {
+		all.Wait()
+		if len(r.farm.Builds())-before > len(calls)/4 {
 			r.Errorf("%d short actions took %d builds", len(calls), len(r.farm.Builds())-before)
 		}
 	})

@@ -90,7 +90,8 @@ func (r *resume) Execute(ctx context.Context, a Action) (answer Answer, err erro
 	if errors.Is(err, api.ErrNoCluster) || err != nil && ctx.Err() != nil {
 		return Answer{}, err
 	}
-	if e.used.Store(true); err == nil {
+	e.used.Store(true)
+	if err == nil {
 		answer, a.outran = all[max(0, e.row)].answer, all[max(0, e.row)].outran
 	} else if stop, ok := errors.AsType[stoppedError](err); ok {
 		a.outran = stop.after
@@ -228,7 +229,8 @@ func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, err
 	tests := actions[0].Test
 	e.all = once(func() ([]outcome, error) {
 		whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of, Place: action.Place{Pool: e.terms.Pool, Kind: e.terms.Kind}}, tests: tests, earlier: e.id})
-		if e.lost.Store(errors.Is(err, api.ErrNoCluster)); err != nil {
+		e.lost.Store(errors.Is(err, api.ErrNoCluster))
+		if err != nil {
 			return nil, err
 		}
 		return split(r.tasks.ctx, r.store, whole, of.Rows()), nil

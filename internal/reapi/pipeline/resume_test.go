@@ -30,7 +30,8 @@ func TestANewPipelinePaysNothingTwice(t *testing.T) {
 				time.Sleep(away)
 				r.start()
 				r.right(r.beginAll(mixed())...)
-				if r.built(before, 1, rows); !r.run(mixed()[1]).Cached {
+				r.built(before, 1, rows)
+				if !r.run(mixed()[1]).Cached {
 					r.Error("the result is not in the cache")
 				}
 			})
@@ -82,7 +83,8 @@ func TestWhichEarlierBuildsCount(t *testing.T) {
 			time.Sleep(c.away)
 			r.beginAll([]job{{Name: "other", Tool: "ld"}})
 			r.restart()
-			if r.right(r.begin(j, c.again)); len(r.farm.Builds())-1 != c.builds {
+			r.right(r.begin(j, c.again))
+			if len(r.farm.Builds())-1 != c.builds {
 				r.Errorf("%s: the action has %d builds, want %d", name, len(r.farm.Builds())-1, c.builds)
 			}
 		})
@@ -113,7 +115,8 @@ func TestWhichRunningBuildsAnswerAClientThatWantsItsOwnRun(t *testing.T) {
 			for _, a := range c.again {
 				calls = append(calls, r.begin(c.job, a))
 			}
-			if r.right(calls...); len(r.farm.Builds()) != c.builds {
+			r.right(calls...)
+			if len(r.farm.Builds()) != c.builds {
 				r.Errorf("%s: the action has %d builds, want %d", name, len(r.farm.Builds()), c.builds)
 			}
 		})
@@ -153,7 +156,8 @@ func TestCancellingWhileTheFarmIsAskedForEarlierBuilds(t *testing.T) {
 		r.restart()
 		second := r.beginAll(jobs("a", 2, short))[1]
 		second.cancel(pipeline.ErrCancelled)
-		if synctest.Wait(); !errors.Is(second.wait().err, context.Canceled) {
+		synctest.Wait()
+		if !errors.Is(second.wait().err, context.Canceled) {
 			r.Error(second.err)
 		}
 	})

@@ -42,7 +42,8 @@ type rig struct {
 func onFarm(t *testing.T, set func(*settings, *pipeline.Order), test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, farm: fakefarm.New(t)}
-		if r.config = r.farm.Config(); set != nil {
+		r.config = r.farm.Config()
+		if set != nil {
 			r.farm.Set(func(s *settings) { set(s, &r.config.Order) })
 		}
 		r.start()
@@ -64,7 +65,8 @@ func (r *rig) stop() {
 	begun := time.Now()
 	r.end()
 	r.calls.Wait()
-	if r.Close(); time.Since(begun) > 0 {
+	r.Close()
+	if time.Since(begun) > 0 {
 		r.Errorf("it took %v to stop", time.Since(begun))
 	}
 }
@@ -132,7 +134,8 @@ func jobs(name string, n int, takes time.Duration) (out []job) {
 func (r *rig) right(calls ...*call) {
 	r.Helper()
 	for _, c := range calls {
-		if c.wait(); c.err != nil {
+		c.wait()
+		if c.err != nil {
 			r.Fatalf("%s: %v", c.job.Name, c.err)
 		}
 		if got := r.farm.Output(c.Result); got != fakefarm.Right(c.job.Name) || !bytes.Equal(c.Result.StdoutRaw, fakefarm.Printed(c.job.Name)) {

@@ -40,7 +40,8 @@ func (o *Order) route(info *gavelv1.InfoResponse, t *build.Terms, at action.Plac
 	case from.GetLane() == build.LaneLottery.String():
 		return fmt.Errorf("the action's platform asks for pool %s, but this proxy or token is for the lottery pool %s and offers no price. Run gavel proxy or gavel keys token with --pool %[1]s", to.Name, from.Name)
 	}
-	if t.Pool, t.Kind = to.Name, at.Kind; o.Validators != nil {
+	t.Pool, t.Kind = to.Name, at.Kind
+	if o.Validators != nil {
 		domains := to.Domains
 		if at.Kind != "" {
 			domains = to.KindDomains[at.Kind]

@@ -35,7 +35,8 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 		if took == 0 {
 			took = unknownTakes
 		}
-		if sum += took; !sure {
+		sum += took
+		if !sure {
 			guessed += took
 		}
 	}
@@ -86,7 +87,8 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 	var least int64
 	for _, a := range b.Attempts {
 		if a.Seat > 0 && a.Agreed && a.WorkedMillis > 0 {
-			if times = append(times, a.WorkedMillis); least == 0 || a.WorkedMillis < least {
+			times = append(times, a.WorkedMillis)
+			if least == 0 || a.WorkedMillis < least {
 				least = a.WorkedMillis
 			}
 		}
@@ -122,13 +124,15 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 // flatTerms sets a fixed price and budget in t. flatTerms is used when an order is for a rate pool, but the action
 // is routed to a pool that does not pay by time.
 func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing.Caps) {
-	switch t.Reserve = sizing.FlatPrice; {
+	t.Reserve = sizing.FlatPrice
+	switch {
 	case pool.Lane == build.LaneLottery:
 		t.Reserve = 0
 	case caps.Price != nil:
 		t.Reserve = *caps.Price
 	}
-	if t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(farm, t); caps.Budget != nil {
+	t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(farm, t)
+	if caps.Budget != nil {
 		t.Budget = min(t.Budget, *caps.Budget)
 	}
 }

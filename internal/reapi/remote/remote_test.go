@@ -74,7 +74,8 @@ type execution struct {
 func (e execution) Context() context.Context { return e.ctx }
 
 func (e execution) Send(op *longrunningpb.Operation) (err error) {
-	if response := new(repb.ExecuteResponse); op.Done {
+	response := new(repb.ExecuteResponse)
+	if op.Done {
 		err = op.GetResponse().UnmarshalTo(response)
 		e.response <- response
 	}
@@ -110,7 +111,8 @@ func (r *rig) right(all []execution) {
 
 func TestOneStreamWatchesAllBuilds(t *testing.T) {
 	onFarm(t, false, func(r *rig) {
-		if r.right(r.begin(70)); r.streams.Load() != 1 {
+		r.right(r.begin(70))
+		if r.streams.Load() != 1 {
 			r.Errorf("%d streams were opened", r.streams.Load())
 		}
 		if got := <-r.begin(1)[0].response; !got.CachedResult {
@@ -123,7 +125,8 @@ func TestWatchesGoOnAfterTheirStreamHasBroken(t *testing.T) {
 	onFarm(t, false, func(r *rig) {
 		all := r.begin(5)
 		r.breaks <- status.Error(codes.Unavailable, "the coordinator stops")
-		if r.right(all); r.streams.Load() != 2 {
+		r.right(all)
+		if r.streams.Load() != 2 {
 			r.Errorf("%d streams were opened", r.streams.Load())
 		}
 	})
@@ -135,7 +138,8 @@ func TestAWatchEndsWithItsReaderOrItsError(t *testing.T) {
 		for range r.parts.Farm.WatchBuild(r.Context(), r.farm.Builds()[0].ID) {
 			break
 		}
-		if synctest.Wait(); r.watches.Load() != 1 {
+		synctest.Wait()
+		if r.watches.Load() != 1 {
 			r.Errorf("the farm has %d watches, want the pipeline's", r.watches.Load())
 		}
 		var last error

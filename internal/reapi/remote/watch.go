@@ -136,7 +136,8 @@ func (s *stream) watch(ctx context.Context, id [32]byte, yield func(*gavelv1.Bui
 	for {
 		select {
 		case m := <-from:
-			if over = m.Build == nil || m.Build.State == build.Settled.String(); m.Build == nil {
+			over = m.Build == nil || m.Build.State == build.Settled.String()
+			if m.Build == nil {
 				return status.Errorf(max(codes.Code(m.Code), codes.Canceled), "watching build %x: %s", id[:4], m.Message)
 			}
 			if !yield(m.Build, nil) || over {

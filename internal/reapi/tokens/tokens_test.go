@@ -114,7 +114,8 @@ func TestAnOrderTakesTheRatePoolUnlessToldOtherwise(t *testing.T) {
 		if err := covers(); (err == nil) != (c.each.MaxPrice == nil) {
 			t.Errorf("%+v: %v", c.each, err)
 		}
-		if long.Budget++; covers() == nil {
+		long.Budget++
+		if covers() == nil {
 			t.Errorf("%+v allows a budget above the least", c.each)
 		}
 	}

@@ -82,7 +82,8 @@ func (j *Job) Locate(refused *refusal.OptionError, text string) error {
 	var at *place
 	for _, o := range j.Options {
 		if o.Flag == refused.Option {
-			if at = &o.key; o.Value == refused.Value {
+			at = &o.key
+			if o.Value == refused.Value {
 				at = &o.place
 				break
 			}
@@ -111,7 +112,8 @@ func (j *Job) values(flag string) (all []string) {
 
 // Sees returns where the job sees a path of another job, or false if that is outside of its Dir.
 func (j *Job) Sees(other *Job, p string) (string, bool) {
-	if p = path.Join(other.Dir, p); j.Dir == "." {
+	p = path.Join(other.Dir, p)
+	if j.Dir == "." {
 		return p, true
 	}
 	return strings.CutPrefix(p, j.Dir+"/")

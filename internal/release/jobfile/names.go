@@ -33,7 +33,8 @@ func checkNames(pattern string) error {
 
 // Place returns the path in the release's folder of a job's output. p is its path in the job's directory.
 func (r *Release) Place(tag string, j *Job, p string) string {
-	if p = path.Join(j.Dir, p); !r.Flat {
+	p = path.Join(j.Dir, p)
+	if !r.Flat {
 		return p
 	}
 	name := path.Base(p)

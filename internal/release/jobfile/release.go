@@ -90,7 +90,8 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 		}
 		r.Repository = strings.TrimSuffix(strings.TrimSuffix(text, "/"), ".git")
 	case "log":
-		if r.Log = text; logHost(text) == "" {
+		r.Log = text
+		if logHost(text) == "" {
 			return fmt.Errorf("%.100q is not the address of a farm's log, such as https://log.example. gavel cluster status shows it", text)
 		}
 	case "recoveries":
@@ -98,12 +99,14 @@ func (r *Release) set(key, text string, jobs []*Job) (err error) {
 		r.Recoveries = append(r.Recoveries, id)
 		return err
 	case "workflow":
-		if r.Workflow = text; text == "" || strings.Contains(text, "@") {
+		r.Workflow = text
+		if text == "" || strings.Contains(text, "@") {
 			return fmt.Errorf("%.100q is not a file of the repository, such as .github/workflows/release.yml. The ref is always the tag", text)
 		}
 	case "recipe":
 		n, err := strconv.ParseUint(text, 10, 8)
-		if r.Recipe = uint8(n); err != nil || n == 0 {
+		r.Recipe = uint8(n)
+		if err != nil || n == 0 {
 			return fmt.Errorf("%.100q is not a version of the recipe, such as 2", text)
 		}
 	case "flat":

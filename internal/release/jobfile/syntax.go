@@ -43,7 +43,8 @@ func parse(raw []byte) (*value, error) {
 	// Some editors leave blanks at the ends of lines and others remove them. After a backslash they would change a command.
 	lines := bytes.Split(text, []byte("\n"))
 	for i, line := range lines {
-		if lines[i] = bytes.TrimRight(line, " \t"); !utf8.Valid(line) {
+		lines[i] = bytes.TrimRight(line, " \t")
+		if !utf8.Valid(line) {
 			return nil, place{line: i + 1}.Wrong("the text is not encoded in UTF-8: save it as UTF-8")
 		}
 	}

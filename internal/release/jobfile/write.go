@@ -48,7 +48,8 @@ func (f field) line(values []string) string {
 	text := quote(values[0])
 	switch f.shape {
 	case several, paths:
-		if text = quoteList(values); f.flag == "fetch" { // each fills a line
+		text = quoteList(values)
+		if f.flag == "fetch" { // each fills a line
 			text = "[\n"
 			for _, v := range values {
 				text += "  " + quote(v) + ",\n"

@@ -99,7 +99,8 @@ func set(o *client.Order, option, text string) (err error) {
 		if o.Locks != nil && (none || len(o.Locks) == 0) {
 			return refusal.Malformed("--lock none cannot be combined with other --lock flags")
 		}
-		if o.Locks = append(o.Locks, text); none {
+		o.Locks = append(o.Locks, text)
+		if none {
 			o.Locks = []string{}
 		}
 	case "fetch":
@@ -107,7 +108,8 @@ func set(o *client.Order, option, text string) (err error) {
 		o.Fetch = append(o.Fetch, file)
 		return err
 	case "image":
-		if a.Root = text; !sandbox.ValidRoot(text) && !shortid.Valid(strings.TrimPrefix(text, "sha256:")) && ociimage.CheckName(text) != nil {
+		a.Root = text
+		if !sandbox.ValidRoot(text) && !shortid.Valid(strings.TrimPrefix(text, "sha256:")) && ociimage.CheckName(text) != nil {
 			return refusal.Malformed("--image %q is not an image: give host, a name from gavel image list, or a digest, which is sha256: followed by 8 to 64 hex digits", text)
 		}
 	case "timeout":
@@ -139,7 +141,8 @@ func set(o *client.Order, option, text string) (err error) {
 		o.Pool = text
 	case "validators":
 		n, err := strconv.ParseUint(text, 0, 32)
-		if o.Validators = uint32(n); err != nil {
+		o.Validators = uint32(n)
+		if err != nil {
 			return errors.New("want a whole number above 0, such as 2")
 		}
 	case "verify":
@@ -148,7 +151,8 @@ func set(o *client.Order, option, text string) (err error) {
 		}
 	case "vary":
 		d, err := build.ParseDimensions(strings.Split(text, ","))
-		if o.Vary |= d; err != nil {
+		o.Vary |= d
+		if err != nil {
 			return refusal.Malformed("--vary: %v", err)
 		}
 	case "max-price":

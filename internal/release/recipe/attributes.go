@@ -104,7 +104,8 @@ func (w *walk) hasLFSFilter(p string) (bool, error) {
 	apply = func(states []string) {
 		for _, state := range slices.Backward(states) {
 			if name := attributeState.FindStringSubmatch(state)[1]; decided[name] == "" {
-				if decided[name] = state; state == name {
+				decided[name] = state
+				if state == name {
 					apply(top.macros[name])
 				}
 			}

@@ -114,7 +114,8 @@ func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rule
 	}
 	defer w.Close()
 	e, rest, err := descend(w.Repository, dir)
-	switch w.clone = filepath.Join(w.clone, filepath.FromSlash(strings.TrimSuffix(dir, rest))); {
+	w.clone = filepath.Join(w.clone, filepath.FromSlash(strings.TrimSuffix(dir, rest)))
+	switch {
 	case err != nil:
 		return err
 	case e.Mode == modeSubmodule:
@@ -231,7 +232,8 @@ func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ign
 	default:
 		err = f.addFile(ctx, w, &t)
 	}
-	if w.git.Index = append(w.git.Index, t); err != nil {
+	w.git.Index = append(w.git.Index, t)
+	if err != nil {
 		return fmt.Errorf("%q: %w", p, err)
 	}
 	return nil
@@ -278,7 +280,8 @@ func (f *directory) addFile(ctx context.Context, w *walk, t *checkout.Tracked) e
 		}
 		open, f.lfs = f.commit.inLFS(ctx, w.clone, t.Path, d), append(f.lfs, tree.Entry{Path: w.at + t.Path, Digest: d})
 	}
-	if f.bytes, t.SizeBytes = f.bytes+size, d.Size; !t.Unchanged || f.open[d] == nil {
+	f.bytes, t.SizeBytes = f.bytes+size, d.Size
+	if !t.Unchanged || f.open[d] == nil {
 		f.open[d] = open
 	}
 	f.entries = append(f.entries, tree.Entry{Path: w.at + t.Path, Type: tree.File, Digest: d, Executable: t.Mode == modeExecutable})

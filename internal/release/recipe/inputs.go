@@ -59,7 +59,8 @@ func (c *Commit) KeepLFS() error {
 // TakeInputs makes c use the packages and Git LFS files in a release's folder, if there are any. A file is used only if
 // it matches the hash in the commit.
 func (c *Commit) TakeInputs(folder string) {
-	if c.inputs = filepath.Join(folder, InputsDir); c.Flat {
+	c.inputs = filepath.Join(folder, InputsDir)
+	if c.Flat {
 		c.inputs = filepath.Join(c.temp, InputsDir)
 		for _, dir := range []string{packagesDir, lfsDir} { // extract each separately, because verification needs no Git LFS files
 			c.unpack[dir] = sync.OnceValue(func() error { return extractFile(filepath.Join(folder, InputsArchive), dir, c.inputs) })

@@ -104,7 +104,8 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	a.LaterInputs, j.own = true, slices.Clone(a.Env)
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
 	reports := slices.Sorted(slices.Values(j.Reports()))
-	if j.Order.Reports = nil; len(a.Outputs) == 0 {
+	j.Order.Reports = nil
+	if len(a.Outputs) == 0 {
 		a.Annexed, a.Test, a.Outputs = true, true, reports
 	} else if len(reports) > 0 {
 		a.Annexed, a.Reports = true, reports
@@ -160,7 +161,8 @@ func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
 	} else if locks, err = deps.Check(o.Dir, locks); err != nil {
 		return refusal.OfOption("lock", err)
 	}
-	if j.packages = (&deps.Set{}); len(locks)+len(toolchain)+len(o.Fetch) == 0 {
+	j.packages = (&deps.Set{})
+	if len(locks)+len(toolchain)+len(o.Fetch) == 0 {
 		return nil
 	}
 	cache, err := deps.CacheDir()

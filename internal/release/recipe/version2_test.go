@@ -125,7 +125,8 @@ long filter=lfs ` + strings.Repeat("x", 2048) + "\n",
 	var want, wantBelow []string
 	for _, p := range slices.Sorted(slices.Values(paths)) {
 		if strings.HasSuffix(files.GitIn(t, dir, "check-attr", "filter", "--", p), ": filter: lfs") {
-			if want = append(want, p); strings.HasPrefix(p, "sub/") {
+			want = append(want, p)
+			if strings.HasPrefix(p, "sub/") {
 				wantBelow = append(wantBelow, strings.TrimPrefix(p, "sub/"))
 			}
 		}
@@ -165,7 +166,8 @@ func archived(t *testing.T, dir string, args ...string) map[string]string {
 		if err == io.EOF {
 			return all
 		}
-		if must(0, err); h.Typeflag != tar.TypeXGlobalHeader {
+		must(0, err)
+		if h.Typeflag != tar.TypeXGlobalHeader {
 			all[h.Name] = fmt.Sprintf("%o %d %s%s", h.Mode, h.ModTime.Unix(), h.Linkname, must(io.ReadAll(in)))
 		}
 	}
@@ -202,7 +204,8 @@ func TestGitArchiveGivesTheBuildsFiles(t *testing.T) {
 		t.Errorf("the submodule's archive has %q", got)
 	}
 	part := archived(t, unpack(t, all["part"]), "--prefix=sub/", "v2")
-	if maps.DeleteFunc(want, func(p, _ string) bool { return !strings.HasPrefix(p, "sub/") }); !maps.Equal(part, want) {
+	maps.DeleteFunc(want, func(p, _ string) bool { return !strings.HasPrefix(p, "sub/") })
+	if !maps.Equal(part, want) {
 		t.Errorf("a job with dir gets %q, want %q", part, want)
 	}
 	for _, open := range all["build"].open {
@@ -241,7 +244,8 @@ func TestEachGoProxyGivesTheSameAction(t *testing.T) {
 		t.Setenv("GOMODCACHE", t.TempDir())
 		t.Setenv("GOPROXY", "file://"+proxy)
 		a := actions(t, dir, "v1", version2)["build"]
-		if built = append(built, a.Digest); must(dirhash.HashZip(filepath.Join(unpack(t, a), "deps/go", at+".zip"), dirhash.Hash1)) != sum {
+		built = append(built, a.Digest)
+		if must(dirhash.HashZip(filepath.Join(unpack(t, a), "deps/go", at+".zip"), dirhash.Hash1)) != sum {
 			t.Error("the build gets another module")
 		}
 		if old := actions(t, dir, "v1")["build"]; old.Dependencies[0].Digest.SHA256 != cas.Of(must(os.ReadFile(filepath.Join(proxy, at+".zip")))).Sum() {

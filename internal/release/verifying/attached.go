@@ -93,7 +93,8 @@ func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte,
 	for _, f := range files {
 		released = append(released, f.Digest.Hash)
 	}
-	if slices.Sort(released); !slices.Equal(released, slices.Sorted(slices.Values(claims.Files))) {
+	slices.Sort(released)
+	if !slices.Equal(released, slices.Sorted(slices.Values(claims.Files))) {
 		return nil, errors.New("the signed statement's subjects are not the released files")
 	}
 	return claims.PKIX, nil

@@ -58,7 +58,8 @@ type inquiry struct {
 // the proof's recipe version, if the commit accepts that version.
 func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*check.Report, error) {
 	about := &check.Release{Tag: c.Tag, Commit: c.ID, File: c.File, Recipe: int(c.Version), FarmByCommit: w.Cluster == nil, LeftOut: []string{}}
-	if w.Cluster = cmp.Or(w.Cluster, &c.Farm); c.Repository != "" && w.Account == (build.ID{}) {
+	w.Cluster = cmp.Or(w.Cluster, &c.Farm)
+	if c.Repository != "" && w.Account == (build.ID{}) {
 		about.Source = "git+" + c.Repository + "@" + c.ID
 	}
 	for _, id := range c.Recoveries {

@@ -73,7 +73,8 @@ func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 	proof := honest.proof(all, v1)
 	for _, content := range []string{"the app", "a page"} {
 		r := p.check(v1, proof, content)
-		if names(t, "the release", r, ""); !strings.HasPrefix(r.Brief(r.OfTag("file")), "verified: file is from tag v1, commit "+v1.ID[:12]+", job build") {
+		names(t, "the release", r, "")
+		if !strings.HasPrefix(r.Brief(r.OfTag("file")), "verified: file is from tag v1, commit "+v1.ID[:12]+", job build") {
 			t.Error(r.Brief(r.OfTag("file")))
 		} else if !strings.Contains(r.Brief(""), " go build -o app\n") {
 			t.Error("the report shows another job's command:", r.Brief(""))
@@ -116,7 +117,8 @@ func TestOnlyTheCommitsWorkflowReleasesAndOnlyForTheTag(t *testing.T) {
 	for words, b := range released {
 		proof := b.proof(all, c)
 		proof.Release.Run = runs[words].Bytes()
-		if names(t, "a job", p.check(c, proof, "the app"), words); words != "" {
+		names(t, "a job", p.check(c, proof, "the app"), words)
+		if words != "" {
 			proof.Release.Run = runs[""].Bytes()
 			names(t, "another job's record", p.check(c, proof, "the app"), "does not show that a CI job")
 		}
@@ -151,7 +153,8 @@ func TestTheFarmIsTheCommitsOrThePolicys(t *testing.T) {
 		{"no account", []string{"second"}, "was ordered by the account"},
 	} {
 		r := Request{Tag: "v1", Source: p.dir}
-		if r.File = filepath.Join(dir, "doc/page"); x.policy != "" {
+		r.File = filepath.Join(dir, "doc/page")
+		if x.policy != "" {
 			r.Policy = filepath.Join(dir, x.policy)
 		}
 		for _, name := range x.proofs {

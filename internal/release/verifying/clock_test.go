@@ -25,13 +25,15 @@ func TestAReleaseSaysWhetherItsClockWasVaried(t *testing.T) {
 	}
 	all := p.All()
 	r := p.check(c, fixed.proof(all, c), "the app")
-	if names(t, "not demanded", r, ""); !slices.Contains(r.Release.Notes, Clock{}.Doubt()) {
+	names(t, "not demanded", r, "")
+	if !slices.Contains(r.Release.Notes, Clock{}.Doubt()) {
 		t.Errorf("the notes are %q", r.Release.Notes)
 	}
 	c.VaryClock = true
 	names(t, "demanded", p.check(c, fixed.proof(all, c), "the app"), "ordered without varying the clock")
 	r = p.check(c, varied.proof(all, c), "the app")
-	if names(t, "varied", r, ""); strings.Contains(fmt.Sprint(r.Release.Notes), "clock") {
+	names(t, "varied", r, "")
+	if strings.Contains(fmt.Sprint(r.Release.Notes), "clock") {
 		t.Errorf("the notes are %q", r.Release.Notes)
 	}
 }

@@ -68,7 +68,8 @@ func (c *comparison) named(noun string, got, want map[string]string) {
 		}
 		is, has := got[name]
 		should, wanted := want[name]
-		switch what := fmt.Sprintf("the %s %.400q", noun, name); {
+		what := fmt.Sprintf("the %s %.400q", noun, name)
+		switch {
 		case len(*list) > maxDifferences:
 		case !wanted:
 			*list = append(*list, fmt.Sprintf("it has %s (%s), which %s does not have", what, is, c.other))

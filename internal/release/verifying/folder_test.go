@@ -141,7 +141,8 @@ func TestTheDirectoryOfInputsIsSearched(t *testing.T) {
 			dir := r.Publish(proof)
 			files.Write(t, dir, map[string]string{known: "a package"})
 			proof.Release.Attached = []lineage.Attached{{Name: verifying.InputsName, SHA256: must(verifying.SumOfInputs(filepath.Join(dir, verifying.InputsName)))}}
-			if replace(filepath.Join(dir, verifying.ProofName), must(lineage.Encode(proof))); name != "" {
+			replace(filepath.Join(dir, verifying.ProofName), must(lineage.Encode(proof)))
+			if name != "" {
 				files.Write(t, dir, map[string]string{name: "a backdoor"})
 			}
 			if passes, said := checked(t, p.Clone, dir); passes == fails || !strings.Contains(said, verifying.InputsName) {

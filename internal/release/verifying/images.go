@@ -90,7 +90,8 @@ func (q *inquiry) checkAddresses() {
 	}
 	var err error
 	q.report.Release.Addresses, err = FollowAddresses(q.commit, configs, func(ref ociimage.Reference) ([]byte, error) {
-		if used[ref.Digest] = true; manifests[ref.Digest] == nil {
+		used[ref.Digest] = true
+		if manifests[ref.Digest] == nil {
 			return nil, fmt.Errorf("the proof lacks the manifest %.100s", ref.Digest)
 		}
 		return manifests[ref.Digest], nil

@@ -46,7 +46,8 @@ func TestAnAddressMustLeadToAPinnedImage(t *testing.T) {
 				proof.Release.Manifests = append(proof.Release.Manifests, []byte(m))
 			}
 			r := p.check(c, proof, "the app")
-			if names(t, "manifests", r, words); words == "" && !strings.Contains(r.Brief(""), "image: "+address(both)+" has "+pinned) {
+			names(t, "manifests", r, words)
+			if words == "" && !strings.Contains(r.Brief(""), "image: "+address(both)+" has "+pinned) {
 				t.Errorf("the report does not show address and image:\n%s", r.Brief(""))
 			}
 		}

@@ -51,7 +51,8 @@ func DifferingJob(p *lineage.Proof, j *jobfile.Job, got *build.Manifest) []strin
 	describe := func(m *build.Manifest) map[string]string {
 		all := map[string]string{}
 		for _, o := range m.Outputs {
-			if all[path.Join(j.Dir, o.Path)] = "a directory"; o.Type != build.OutputDir {
+			all[path.Join(j.Dir, o.Path)] = "a directory"
+			if o.Type != build.OutputDir {
 				all[path.Join(j.Dir, o.Path)] = describeFile(o.Digest, o.Executable, o.Target)
 			}
 		}

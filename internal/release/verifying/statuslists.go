@@ -118,7 +118,8 @@ func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Tim
 		now = today
 	}
 	list, old := fmt.Sprintf("the list of withdrawals and revoked keys of the farm %.12s", r.Farm.Cluster), now.Sub(r.Log.StatusAt)
-	switch how := "Give a recent list with --status FILE"; {
+	how := "Give a recent list with --status FILE"
+	switch {
 	case r.Log.StatusAt.IsZero() && s.online:
 		return fmt.Errorf("%w: %s has no date, so it may be an old copy", ErrOffline, list)
 	case r.Log.StatusAt.IsZero():

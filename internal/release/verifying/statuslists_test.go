@@ -69,7 +69,8 @@ func (p *project) ask(r Request, dir string, at time.Time, status ...string) (*c
 
 func offline(t *testing.T, words string) func(*check.Report, error) {
 	return func(_ *check.Report, err error) {
-		if t.Helper(); !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), words) {
+		t.Helper()
+		if !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), words) {
 			t.Errorf("want an error with %q, got %v", words, err)
 		}
 	}
@@ -86,7 +87,8 @@ func TestAReaderHearsOfAWithdrawal(t *testing.T) {
 	then := signedAt(proof)
 
 	r := must(p.ask(Request{}, dir, then.Add(72*time.Hour)))
-	if names(t, "offline", r, ""); log.asked.Load() > 0 || !strings.Contains(r.Brief(""), "is 3 days old. To fetch a recent list, add --online") {
+	names(t, "offline", r, "")
+	if log.asked.Load() > 0 || !strings.Contains(r.Brief(""), "is 3 days old. To fetch a recent list, add --online") {
 		t.Errorf("the log was asked %d times:\n%s", log.asked.Load(), r.Brief(""))
 	}
 	offline(t, "does not exist")(p.ask(online, dir, then))
@@ -132,7 +134,8 @@ func TestAReleaseDoesNotRestOnARevokedKey(t *testing.T) {
 			t.Fatal("every validator has built another job")
 		}
 		r := must(Check(t.Context(), v1, proof, w))
-		if names(t, fmt.Sprint(c), r, c.words); !strings.Contains(r.Brief(""), `was revoked on 2026-`) || r.Verified() && r.Weakest.Confirmations != 2 {
+		names(t, fmt.Sprint(c), r, c.words)
+		if !strings.Contains(r.Brief(""), `was revoked on 2026-`) || r.Verified() && r.Weakest.Confirmations != 2 {
 			t.Error(r.Brief(""))
 		}
 		if plain := check.Proof(proof, w.File, w.Options); !plain.Verified() || len(plain.Revoked) != 1 {
@@ -195,7 +198,8 @@ func TestEachStatusListGoesToItsFarm(t *testing.T) {
 	other.list.Store(two.Status)
 	offline(t, "names no log of the farm")(p.ask(r, dir, now, "2"))
 	first.asked.Store(0)
-	if names(t, "online", must(p.ask(r, dir, now, other.URL)), ""); first.asked.Load() != 1 || other.asked.Load() != 1 {
+	names(t, "online", must(p.ask(r, dir, now, other.URL)), "")
+	if first.asked.Load() != 1 || other.asked.Load() != 1 {
 		t.Errorf("the logs were asked %d and %d times", first.asked.Load(), other.asked.Load())
 	}
 	other.list.Store(second.All().Status)
@@ -217,7 +221,8 @@ func TestTheCommitAcceptsARecovery(t *testing.T) {
 		proof := released.proof(p.All(), c)
 		_, proof.Status = recovered(p.World)
 		r := p.check(c, proof, "the app")
-		if names(t, "a recovered farm", r, words); r.Verified() && !strings.Contains(r.Brief(""), "RECOVERED: the commit accepts recovery") {
+		names(t, "a recovered farm", r, words)
+		if r.Verified() && !strings.Contains(r.Brief(""), "RECOVERED: the commit accepts recovery") {
 			t.Error(r.Brief(""))
 		}
 	}

@@ -107,13 +107,15 @@ type forgery struct {
 func (p *project) build(c *recipe.Commit, name string, f forgery) build.ID {
 	results := recipe.Results{}
 	for _, j := range c.All {
-		if results[j] = Made(prooftest.Manifest(outputs[j.Name], 0)); j.Name != name {
+		results[j] = Made(prooftest.Manifest(outputs[j.Name], 0))
+		if j.Name != name {
 			continue
 		}
 		honest := must(must(c.Prepare(p.Context(), j, []byte(config))).Action(results))
 		p.Blobs.Add(slices.Collect(maps.Values(honest.Blobs))...)
 		a := honest.Action
-		if a.Env, a.Argv, a.Dependencies = slices.Clone(a.Env), slices.Clone(a.Argv), slices.Clone(a.Dependencies); f.action != nil {
+		a.Env, a.Argv, a.Dependencies = slices.Clone(a.Env), slices.Clone(a.Argv), slices.Clone(a.Dependencies)
+		if f.action != nil {
 			f.action(&a)
 		}
 		if f.inputs != nil {
@@ -129,7 +131,8 @@ func (p *project) build(c *recipe.Commit, name string, f forgery) build.ID {
 func (p *project) changed(root cas.Digest, change func(map[string]tree.Entry)) cas.Digest {
 	byPath := map[string]tree.Entry{}
 	for _, f := range must(p.Blobs.Inputs(lineage.Digest{SHA256: root.Sum()})) {
-		if byPath[f.Path] = (tree.Entry{Type: tree.Symlink, Target: f.Target}); f.Target == "" {
+		byPath[f.Path] = (tree.Entry{Type: tree.Symlink, Target: f.Target})
+		if f.Target == "" {
 			byPath[f.Path] = tree.Entry{Type: tree.File, Digest: cas.OfSum(f.SHA256, f.SizeBytes), Executable: f.Executable}
 		}
 	}

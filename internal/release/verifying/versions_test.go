@@ -37,7 +37,8 @@ func TestACommitWithoutARecipeAcceptsEachKnownOne(t *testing.T) {
 	proofs := map[uint8]*lineage.Proof{1: p.proofOf(p.open("v1"), 1), 2: p.proofOf(p.open("v1"), 2)}
 	for _, version := range []uint8{1, 2, 1} {
 		r := p.check(c, proofs[version], "the app")
-		if names(t, fmt.Sprint("recipe ", version), r, ""); r.Release.Recipe != int(version) {
+		names(t, fmt.Sprint("recipe ", version), r, "")
+		if r.Release.Recipe != int(version) {
 			t.Errorf("the report on recipe %d names recipe %d", version, r.Release.Recipe)
 		}
 	}
@@ -50,7 +51,8 @@ func TestACommitThatNamesItsRecipeAcceptsNoOther(t *testing.T) {
 		p := newProject(t, "")
 		p.commitWith("v2", fmt.Sprint("recipe = ", own))
 		c, forger := p.open("v2"), p.open("v2")
-		if forger.Recipe = 0; c.Version != own {
+		forger.Recipe = 0
+		if c.Version != own {
 			t.Errorf("a commit of recipe %d is released with %d", own, c.Version)
 		}
 		names(t, "its own", p.check(c, p.proofOf(forger, own), "the app"), "")
@@ -79,7 +81,8 @@ func TestTheReportNamesWhatCameThroughAPointer(t *testing.T) {
 	}
 	c = p.open("v2")
 	r := p.check(c, p.proofOf(c, 2), "the app")
-	if names(t, "recipe 2", r, ""); fmt.Sprint(r.Release.LFS) != "[a.bin]" || !strings.Contains(r.Brief(""), "1 file from Git LFS") || strings.Contains(r.Brief(""), "recipe 1") {
+	names(t, "recipe 2", r, "")
+	if fmt.Sprint(r.Release.LFS) != "[a.bin]" || !strings.Contains(r.Brief(""), "1 file from Git LFS") || strings.Contains(r.Brief(""), "recipe 1") {
 		t.Errorf("recipe 2 has %q:\n%s", r.Release.LFS, r.Brief(""))
 	}
 }

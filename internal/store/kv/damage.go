@@ -42,7 +42,8 @@ func (db *DB) inspect() error {
 	}
 	db.resized = true
 	e := db.open(true)
-	if db.resized = false; pebble.IsCorruptionError(e.refusal) {
+	db.resized = false
+	if pebble.IsCorruptionError(e.refusal) {
 		return db.found(filepath.Join(db.dir, "*.log"), e.refusal)
 	} else if e.refusal != nil {
 		return e.refusal

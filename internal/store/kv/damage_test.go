@@ -106,7 +106,8 @@ func TestAManifestThatIsCutAtAnyByteIsDamaged(t *testing.T) {
 	// Without the number, as in data format 10.
 	flipped := bytes.Clone(raw)
 	flipped[len(raw)-1] ^= 1
-	if must(t, errors.Join(checkManifest(raw, 0), checkManifest(raw[:len(raw)-1], 0))); checkManifest(flipped, 0) == nil {
+	must(t, errors.Join(checkManifest(raw, 0), checkManifest(raw[:len(raw)-1], 0)))
+	if checkManifest(flipped, 0) == nil {
 		t.Error("a flipped bit passes as a torn write")
 	}
 }

@@ -76,7 +76,8 @@ func TestAnEngineIsAMapInOrder(t *testing.T) {
 			return []Table{1, 2, 255}[r.IntN(3)], key
 		}
 		for step := range 600 {
-			switch table, key := some(); r.IntN(40) {
+			table, key := some()
+			switch r.IntN(40) {
 			case 0:
 				must(t, db.Close())
 				db = open(t, dir, fs)
@@ -107,7 +108,8 @@ func TestAnEngineIsAMapInOrder(t *testing.T) {
 			default:
 				var b Batch
 				for range r.IntN(5) {
-					if table, key := some(); r.IntN(3) == 0 {
+					table, key := some()
+					if r.IntN(3) == 0 {
 						b.Delete(table, key)
 						delete(want, string(table.key(key)))
 					} else {

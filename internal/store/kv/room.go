@@ -93,7 +93,8 @@ func (d *deadRows) count(changes []change) {
 func (db *DB) ReclaimDead(ctx context.Context, needed bool) error {
 	factor := int64(worthFactor)
 	if needed {
-		if factor = neededFactor; !db.dead.known.Load() {
+		factor = neededFactor
+		if !db.dead.known.Load() {
 			return db.Reclaim(ctx)
 		}
 	}

@@ -25,7 +25,8 @@ func (db *DB) takeTurn(old *engine) error {
 		return err
 	}
 	held, err := db.awaitLock("LOCK")
-	if _ = next.Close(); err != nil { // it was never written
+	_ = next.Close()
+	if err != nil { // it was never written
 		return err
 	}
 	db.start()

@@ -227,7 +227,8 @@ func TestAMoveThatIsStoppedAgainAndAgainComesToItsEnd(t *testing.T) {
 			}
 		}
 		err := Move(ctx, o.dir, to)
-		if stop(); err == nil && starts > 5 {
+		stop()
+		if err == nil && starts > 5 {
 			break
 		} else if !errors.Is(err, context.Canceled) || starts == 30 {
 			t.Fatalf("start %d ends with %v", starts, err)

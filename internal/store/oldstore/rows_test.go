@@ -78,7 +78,8 @@ func (o *oldRows) lacking(when string, db *kv.DB) (n int) {
 	for table, want := range o.rows {
 		n += len(want)
 		sure(o.t, rows.New(db, table).Scan(o.t.Context(), nil, func(r rows.Row) error {
-			if n--; contentAndTime(r) != want[string(r.Key)] {
+			n--
+			if contentAndTime(r) != want[string(r.Key)] {
 				return fmt.Errorf("%s: row %x of table %d is %s, want %s", when, r.Key, table, contentAndTime(r), want[string(r.Key)])
 			}
 			return nil
@@ -109,7 +110,8 @@ func TestAPowerCutAtEveryWriteOfTheMoveLosesNoRow(t *testing.T) {
 		}
 		sure(t, to.DB.Close())
 	}
-	if t.Log(len(cuts), "cuts,", partial, "with a part of the rows"); partial == 0 {
+	t.Log(len(cuts), "cuts,", partial, "with a part of the rows")
+	if partial == 0 {
 		t.Error("no cut fell between two rows")
 	}
 }

@@ -39,7 +39,8 @@ func (u *unsynced) watch(write func() error, mark func(*span)) error {
 		if old != nil {
 			next = span{old.first, old.last, maps.Clone(old.copies)}
 		}
-		if mark(&next); u.failed.CompareAndSwap(old, &next) {
+		mark(&next)
+		if u.failed.CompareAndSwap(old, &next) {
 			return err
 		}
 	}

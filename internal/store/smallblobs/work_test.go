@@ -57,7 +57,8 @@ func writesOfSweeps(t *testing.T, blobs int) (idle, removing int64) {
 		if i < 100 {
 			used = now.Add(-2 * time.Hour)
 		}
-		if s.set(b, cas.Content{Digest: cas.Of(data), Data: data}, used); b.Len() >= 50_000 || i == blobs-1 {
+		s.set(b, cas.Content{Digest: cas.Of(data), Data: data}, used)
+		if b.Len() >= 50_000 || i == blobs-1 {
 			must(db.Write(b))
 			b = new(kv.Batch)
 		}
@@ -66,7 +67,8 @@ func writesOfSweeps(t *testing.T, blobs int) (idle, removing int64) {
 	sweep := func(age time.Duration, want int) int64 {
 		fs.written.Store(0)
 		gone, _, err := s.Sweep(t.Context(), now.Add(-age), func(string) bool { return false })
-		if must(err); gone != want {
+		must(err)
+		if gone != want {
 			t.Fatalf("%d blobs are swept, want %d", gone, want)
 		}
 		must(db.ReclaimDead(t.Context(), false))
@@ -75,7 +77,8 @@ func writesOfSweeps(t *testing.T, blobs int) (idle, removing int64) {
 	}
 	idle, removing = sweep(3*time.Hour, 0), sweep(time.Hour, 100)
 	full := db.Size()
-	if sweep(-time.Hour, blobs-100); db.Size() > full/2 {
+	sweep(-time.Hour, blobs-100)
+	if db.Size() > full/2 {
 		t.Errorf("the engine has %d bytes with %d blobs, and %d without them", full, blobs, db.Size())
 	}
 	return idle, removing

@@ -74,7 +74,8 @@ func placeOf(n int) placed {
 	if n < len(kinds) {
 		return kinds[n]
 	}
-	if turn := n / 4; n%4 == 0 {
+	turn := n / 4
+	if n%4 == 0 {
 		return kinds[turn%len(kinds)]
 	}
 	lanes := []string{poolSpot, poolBatch, poolSpot, poolLease, poolSpot, poolLottery, poolSpot, poolHouse, poolSpot, poolMetered}

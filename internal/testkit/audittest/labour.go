@@ -62,7 +62,8 @@ func (w *World) bid(n int, k *worker, o *raftfsm.AuctionOffer) build.Command {
 func (w *World) reveal(k *worker, d raftfsm.RevealDuty) (build.Command, bool) {
 	r := w.nonces[slotOf(d.Auction, k.ID)]
 	b, _ := w.state().Build(d.Build)
-	if p := w.plans[d.Build]; len(b.Bids) > 1 && b.Bids[0].Worker == k.ID {
+	p := w.plans[d.Build]
+	if len(b.Bids) > 1 && b.Bids[0].Worker == k.ID {
 		switch p.kind {
 		case withheld:
 			return build.Command{}, false

@@ -148,7 +148,8 @@ func (w *World) handOver() error {
 		}
 	}
 	w.send(w.coordinators()...)
-	if w.group = share; s.RosterVersion() != version+1 {
+	w.group = share
+	if s.RosterVersion() != version+1 {
 		return fmt.Errorf("roster %d did not come into force", version+1)
 	}
 	return nil

@@ -103,7 +103,8 @@ func (f *forger) asTold(j *worker.Job, m *build.Manifest) (some bool, err error)
 	for i := 0; i < len(m.Outputs) && !j.Direct; i++ {
 		o := &m.Outputs[i]
 		honest, known := f.told[o.Digest]
-		if some = some || known; honest {
+		some = some || known
+		if honest {
 			err = errors.Join(err, f.forgeFile(j, o, o.Digest))
 		}
 	}

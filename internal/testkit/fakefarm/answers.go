@@ -84,7 +84,8 @@ func (c cache) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult
 		}
 	}
 	k := &kept{result: r, is: assured.OfRow(b.View, row), test: j.Test}
-	if c.kept[keyOf(a)] = k; a.Prepared != nil {
+	c.kept[keyOf(a)] = k
+	if a.Prepared != nil {
 		k.place = a.Place
 	}
 	return nil
@@ -164,7 +165,8 @@ func (d direct) Ask(ctx context.Context, a *action.Action, _ cas.Digest) (*pipel
 	d.change(func() {
 		j := d.jobs[a.Argv[1]]
 		g.Manifest, _ = d.runJob(j)
-		if g.Took = j.Takes; a.Annexed {
+		g.Took = j.Takes
+		if a.Annexed {
 			run := d.left(j, j.Takes, nil, build.ID{})
 			g.Run = &run
 		}

@@ -50,13 +50,15 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 	if s.Ends == 0 && f.execute(ctx, b, &w) {
 		validators, stop := context.WithTimeout(ctx, s.Verify)
 		f.await(validators, func() bool { return b.hurried })
-		if stop(); ctx.Err() == nil {
+		stop()
+		if ctx.Err() == nil {
 			verdict = w.verdict
 		}
 	}
 	f.show(b, func(v *gavelv1.Build, now int64) {
 		v.State, v.Verdict, v.SettledMillis, v.EarlyManifest = build.Settled.String(), verdict.String(), now, nil
-		if v.VerdictMillis = now; verdict != w.verdict {
+		v.VerdictMillis = now
+		if verdict != w.verdict {
 			v.Interrupted = s.Interrupted
 			return
 		}
@@ -108,7 +110,8 @@ func (f *Farm) execute(ctx context.Context, b *Build, w *work) bool {
 	}
 	f.show(b, func(v *gavelv1.Build, now int64) {
 		v.State, v.CommittedMillis, b.log = build.Committed.String(), now, &gavelv1.LogChunk{Lease: b.ID[:], Data: sealed}
-		if d := f.Add(w.builder.Bytes()); f.set.Early {
+		d := f.Add(w.builder.Bytes())
+		if f.set.Early {
 			sum := d.Sum()
 			v.EarlyManifest, v.EarlyManifestBytes = sum[:], uint64(d.Size)
 			f.showAnnex(b, v, w)
@@ -133,7 +136,8 @@ func (f *Farm) work(b *Build) work {
 	w, newest := work{verdict: build.Agreed}, f.set.Rules.Has(build.RuleRowsCompared)
 	var builder, honest []*build.Manifest
 	checks := new(gavelv1.RowChecks)
-	if w.limit = time.Duration(b.Terms.TimeoutMillis) * time.Millisecond; f.set.Rate && b.Terms.Pool == pool {
+	w.limit = time.Duration(b.Terms.TimeoutMillis) * time.Millisecond
+	if f.set.Rate && b.Terms.Pool == pool {
 		w.limit = time.Duration(RatePool.LimitMillis(&b.Terms)) * time.Millisecond
 	}
 	for i, name := range b.Jobs {
@@ -171,11 +175,13 @@ func (f *Farm) work(b *Build) work {
 		case said != right:
 			w.verdict = build.EnvironmentDependent
 		case j.Flaky != 0:
-			if w.verdict = build.NonDeterministic; b.Shift && newest {
+			w.verdict = build.NonDeterministic
+			if b.Shift && newest {
 				w.checks = checks
 			}
 		}
-		if w.log = row.Append(w.log, i); !b.Shift {
+		w.log = row.Append(w.log, i)
+		if !b.Shift {
 			w.log = row.Text
 		}
 		if !b.Shift || said.Status.ResourceLimit() && !newest {
@@ -202,12 +208,15 @@ func (f *Farm) runJob(j *Job) (said, right *build.Manifest) {
 		d := f.Add([]byte(content))
 		return &build.Manifest{Status: build.StatusExited, ExitCode: j.Exit, Outputs: []build.Output{{Path: "out/" + j.Name, Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}}}
 	}
-	if right = result(Right(j.Name)); j.Lacks != "" {
-		if right = (&build.Manifest{Status: build.StatusMissingOutput}); f.set.Rules.Has(build.RuleAnnex) && !j.Refused {
+	right = result(Right(j.Name))
+	if j.Lacks != "" {
+		right = (&build.Manifest{Status: build.StatusMissingOutput})
+		if f.set.Rules.Has(build.RuleAnnex) && !j.Refused {
 			right.Status = build.StatusExited
 		}
 	}
-	if j.runs++; j.Flaky != 0 || j.Clock {
+	j.runs++
+	if j.Flaky != 0 || j.Clock {
 		right = result(fmt.Sprint("run ", j.runs, " of ", j.Name))
 	}
 	if j.runs <= j.Forged {

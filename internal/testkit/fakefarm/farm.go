@@ -220,7 +220,8 @@ func (f *Farm) Do(ctx context.Context, _ build.Type, payload wire.Record) (*gave
 // submit checks the inputs of a build as a coordinator does, and starts it.
 func (f *Farm) submit(ctx context.Context, terms build.Terms) (*gavelv1.Receipt, error) {
 	s := f.settings()
-	if time.Sleep(s.Consensus); s.Refuse != nil {
+	time.Sleep(s.Consensus)
+	if s.Refuse != nil {
 		return nil, s.Refuse
 	}
 	a, rows, err := f.readAction(cas.OfSum(terms.ActionDigest, int64(terms.ActionBytes)))
@@ -261,7 +262,8 @@ func follow[M any](ctx context.Context, f *Farm, id build.ID, next func(*Build) 
 			var m *M
 			var err error
 			if !f.await(ctx, func() bool {
-				if b := f.find(id); f.set.Away {
+				b := f.find(id)
+				if f.set.Away {
 					err = api.ErrNoCluster
 				} else if b == nil {
 					err = status.Error(codes.NotFound, "there is no such build")

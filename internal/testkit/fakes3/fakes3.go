@@ -138,7 +138,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, body []byte) (re
 		kind = "list"
 		s.list(w, query)
 	case name == "":
-		if kind = "bucket"; query.Has("uploads") {
+		kind = "bucket"
+		if query.Has("uploads") {
 			fmt.Fprint(w, "<ListMultipartUploadsResult></ListMultipartUploadsResult>")
 		}
 	case query.Has("uploads"):
@@ -178,7 +179,8 @@ func (s *Server) list(w io.Writer, query url.Values) {
 	}
 	fmt.Fprint(w, "<ListBucketResult>")
 	for _, name := range slices.Sorted(maps.Keys(s.objects)) {
-		if o := s.objects[name]; strings.HasPrefix(name, query.Get("prefix")) && name > last {
+		o := s.objects[name]
+		if strings.HasPrefix(name, query.Get("prefix")) && name > last {
 			if left == 0 {
 				fmt.Fprintf(w, "<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>", last)
 				break

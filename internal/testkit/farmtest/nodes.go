@@ -60,7 +60,8 @@ func (f *Farm) Until(build string, ok func(*client.Report) bool) *client.Report 
 	f.T.Helper()
 	for deadline := time.Now().Add(FarmPatience); time.Now().Before(deadline); {
 		r := new(client.Report)
-		if f.Ask(r, "status", build); ok(r) {
+		f.Ask(r, "status", build)
+		if ok(r) {
 			return r
 		}
 		select {

@@ -83,7 +83,8 @@ func (r *Registry) Push(name string, layer []byte, env ...string) Pushed {
 		}
 		q.Header.Set("Content-Type", mediaType)
 		answer := httptest.NewRecorder()
-		if r.inner.ServeHTTP(answer, q); answer.Code != http.StatusCreated {
+		r.inner.ServeHTTP(answer, q)
+		if answer.Code != http.StatusCreated {
 			r.t.Fatalf("pushing %s: %d %s", name, answer.Code, answer.Body)
 		}
 		return d

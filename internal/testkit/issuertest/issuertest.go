@@ -62,7 +62,8 @@ func (i *Issuer) NewKey() {
 func (i *Issuer) serve(w http.ResponseWriter, r *http.Request) {
 	i.Asked.Add(1)
 	var answer Claims
-	switch q := r.URL.Query(); {
+	q := r.URL.Query()
+	switch {
 	case r.URL.Path == "/.well-known/openid-configuration":
 		answer = Claims{"issuer": i.URL, "jwks_uri": i.KeysURL.Load()}
 	case r.URL.Path == "/keys":

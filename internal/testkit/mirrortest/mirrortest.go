@@ -89,7 +89,8 @@ func Stand(t *testing.T, nodes []*Node, standings ...members.Standing) {
 	t.Helper()
 	var all []members.Member
 	for i, n := range nodes {
-		if n.member.Standing = standings[i]; standings[i] != members.Outside {
+		n.member.Standing = standings[i]
+		if standings[i] != members.Outside {
 			all = append(all, n.member)
 		}
 	}

@@ -61,7 +61,8 @@ func putTree(blobs lineage.Blobs, in Files) cas.Digest {
 	d, below := new(repb.Directory), map[string]Files{}
 	for _, path := range slices.Sorted(maps.Keys(in)) {
 		name, rest, deeper := strings.Cut(path, "/")
-		if target, link := strings.CutPrefix(in[path], "-> "); deeper {
+		target, link := strings.CutPrefix(in[path], "-> ")
+		if deeper {
 			if below[name] == nil {
 				below[name] = Files{}
 			}
@@ -112,7 +113,8 @@ func (f *Farm) result(k Task, builder bool) *build.Manifest {
 	if builder && k.Forged != nil {
 		out = k.Forged
 	}
-	if f.runs++; k.Flaky {
+	f.runs++
+	if k.Flaky {
 		out["stamp"] = strings.Repeat("x", f.runs)
 	}
 	return Manifest(out, k.Exit)

@@ -92,7 +92,8 @@ func hashZip(raw []byte) (string, error) {
 	}
 	defer os.Remove(f.Name())
 	_, err = f.Write(raw)
-	if cerr := f.Close(); err == nil {
+	cerr := f.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err != nil {

@@ -118,7 +118,8 @@ func (r *Release) Publish(p *lineage.Proof) string {
 	for _, f := range verifying.Files(layout) {
 		content[f.Path] = Outputs[f.Output[strings.Index(f.Output, "out/"):]]
 	}
-	if p.Release.Attached = nil; r.Commit.Flat {
+	p.Release.Attached = nil
+	if r.Commit.Flat {
 		content[verifying.BundleName], content[verifying.KeyName] = string(r.Bundle(r.p.World.ClusterKey, Outputs)), string(keys.PEM(r.p.World.ClusterKey.PKIX))
 		for _, name := range []string{verifying.BundleName, verifying.KeyName} {
 			p.Release.Attached = append(p.Release.Attached, lineage.Attached{Name: name, SHA256: sha256.Sum256([]byte(content[name]))})

@@ -128,7 +128,8 @@ func limits(t *testing.T, h *harness) {
 		s := h.spec(t, "i=0; while [ $i -lt 100 ]; do (:); i=$((i+1)); done; dd if=/dev/zero of=big bs=65536 count=254 && exit 7", nil)
 		s.Limits.Pids, s.Limits.DiskBytes = 20, 16<<20
 		o := h.run(t, s)
-		if o.want(t, sandbox.Exited, 7); strings.Contains(o.Detail, "limit") {
+		o.want(t, sandbox.Exited, 7)
+		if strings.Contains(o.Detail, "limit") {
 			t.Errorf("a command that failed by itself is told: %s", o.Detail)
 		}
 	})
@@ -155,7 +156,8 @@ func limits(t *testing.T, h *harness) {
 	t.Run("on disk", func(t *testing.T) {
 		s := h.spec(t, "w() { dd if=/dev/zero of=$1 bs=1048576 count=$2; }; w /tmp/a 100 && w b 100 && ! w c 100 && rm c && echo 1 >out", nil)
 		s.OnDisk, s.Outputs, s.Limits.DiskBytes, s.Limits.MemoryBytes = true, []string{"out"}, 220<<20, 128<<20
-		if o := h.run(t, s); os.Geteuid() == 0 {
+		o := h.run(t, s)
+		if os.Geteuid() == 0 {
 			o.want(t, sandbox.Exited, 0)
 		} else if !strings.Contains(o.Detail, sandbox.InMemory) {
 			t.Errorf("without root the result must say that files were in memory: %+v", o.Result)

@@ -223,7 +223,8 @@ func TestTheWorkersUmaskChangesNothing(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
-				if seen := look(t, name, r, root, sandbox.Variation{}); mask == 0o022 {
+				seen := look(t, name, r, root, sandbox.Variation{})
+				if mask == 0o022 {
 					usual[name] = seen
 				} else if seen != usual[name] {
 					t.Errorf("%s shows something else:\n%s", name, difference(usual[name], seen))

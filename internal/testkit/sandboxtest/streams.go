@@ -71,13 +71,15 @@ func streams(t *testing.T, h *harness) {
 		s := h.spec(t, "echo a > a", nil)
 		s.Outputs, s.Optional = []string{"a", "b"}, true
 		o := h.run(t, s)
-		if o.want(t, sandbox.Exited, 0); o.Detail != "" || o.file(t, "a") != "a\n" {
+		o.want(t, sandbox.Exited, 0)
+		if o.Detail != "" || o.file(t, "a") != "a\n" {
 			t.Errorf("detail %q", o.Detail)
 		}
 		s = h.spec(t, "mkfifo p", nil)
 		s.Outputs, s.Optional = []string{"b", "p"}, true
 		o = h.run(t, s)
-		if o.want(t, sandbox.MissingOutput, 0); o.Detail != `"p" is a fifo, not a file, directory or symlink` {
+		o.want(t, sandbox.MissingOutput, 0)
+		if o.Detail != `"p" is a fifo, not a file, directory or symlink` {
 			t.Errorf("detail %q", o.Detail)
 		}
 	})

@@ -101,7 +101,8 @@ func (b *bazel) next(ctx context.Context, size int) error {
 	if err != nil {
 		return fmt.Errorf("downloading the output: %w", err)
 	}
-	if b.files[b.changed] = out; !bytes.Equal(out, mix(in, size)) {
+	b.files[b.changed] = out
+	if !bytes.Equal(out, mix(in, size)) {
 		return fmt.Errorf("a wrong output of %d bytes", len(out))
 	}
 	return nil
@@ -152,7 +153,8 @@ func (b *bazel) execute(ctx context.Context, action *repb.Digest) (*repb.ActionR
 		if err != nil {
 			return nil, err
 		}
-		if answer := new(repb.ExecuteResponse); op.Done {
+		answer := new(repb.ExecuteResponse)
+		if op.Done {
 			if err := op.GetResponse().UnmarshalTo(answer); err != nil {
 				return nil, err
 			}

@@ -123,7 +123,8 @@ func checkLargeOutput(t *testing.T, s *sites, account int) {
 		t.Errorf("%d bytes crossed the line for an output of %d, want two copies", crossed, largeBytes)
 	}
 	idle := int((took[2] - took[1] - 2*largeBytes*time.Second/lineSpeed) / trip)
-	if t.Logf("a large output leaves the line idle for %d round trips", idle); idle < 0 || idle > mostIdle {
+	t.Logf("a large output leaves the line idle for %d round trips", idle)
+	if idle < 0 || idle > mostIdle {
 		t.Errorf("want 0 to %d", mostIdle)
 	}
 }

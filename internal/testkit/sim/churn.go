@@ -211,7 +211,8 @@ func (c *churn) live(ctx context.Context, place int, n int64, random *rand.Rand,
 		defer c.went.Unlock()
 		c.gone[key.ID] = true
 	}()
-	if retry.Pause(ctx, 5*time.Second+time.Duration(random.Int64N(int64(15*time.Second)))); last {
+	retry.Pause(ctx, 5*time.Second+time.Duration(random.Int64N(int64(15*time.Second))))
+	if last {
 		<-built
 	}
 	if random.IntN(3) == 0 && c.mayKill(key.ID) {

@@ -137,7 +137,8 @@ func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duratio
 			return ctx.Err()
 		}
 		log.write((&action.RowLog{Took: took, Text: c.text()}).Append(nil, i))
-		if p.annex.Runs[i] = p.run(r, c, took); took == action.RowMillis*time.Millisecond {
+		p.annex.Runs[i] = p.run(r, c, took)
+		if took == action.RowMillis*time.Millisecond {
 			log.end()
 			p.manifest, p.results, p.annex.Runs[i].EndedShift = &build.Manifest{Status: build.StatusTimeout}, annex.Failed(len(rows)), true
 			return nil

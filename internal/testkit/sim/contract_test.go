@@ -45,7 +45,8 @@ func TestTheContractOfAPipelineWithItsFarm(t *testing.T) {
 			learn := func(j job) { r.learn(j) }
 			holdTo(t, "a proxy, "+pool, must(m.parts(must(m.dial()))), priced, learn)
 
-			if m = must(s.member(2*i+1, way{pool: pool})); priced {
+			m = must(s.member(2*i+1, way{pool: pool}))
+			if priced {
 				m.order.Total = drop / 2
 			}
 			token, _ := metadata.FromOutgoingContext(must(m.token()))
@@ -73,7 +74,8 @@ func holdTo(t *testing.T, form string, parts pipeline.Config, priced bool, learn
 
 // want reports a broken promise.
 func (c *contract) want(kept bool, promise string, got ...any) bool {
-	if c.Helper(); !kept {
+	c.Helper()
+	if !kept {
 		c.Errorf("%s: want that %s; got %.300s", c.form, promise, fmt.Sprint(got...))
 	}
 	return kept
@@ -120,7 +122,8 @@ func (c *contract) execute(parts pipeline.Config, a pipeline.Action) (pipeline.A
 func (c *contract) terms(a pipeline.Action) *build.Terms {
 	parts, spy := c.Config, &submission{Farm: c.Farm}
 	parts.Farm = spy
-	if _, err := c.execute(parts, a); spy.terms == nil {
+	_, err := c.execute(parts, a)
+	if spy.terms == nil {
 		panic(err)
 	}
 	return spy.terms
@@ -339,7 +342,8 @@ func (c *contract) claims() {
 	t, sum := c.terms(a), cas.Of([]byte(c.form)).Sum()
 	var both []*gavelv1.Claim
 	other := func(state *gavelv1.ClaimState, want gavelv1.ClaimState_Other, what string) {
-		if c.Helper(); c.priced {
+		c.Helper()
+		if c.priced {
 			want = gavelv1.ClaimState_OTHER_UNSPECIFIED
 		}
 		c.want(state != nil && state.Other == want, fmt.Sprint(what, " is ", want), state)

@@ -19,7 +19,8 @@ import (
 // asker returns the member's client. Members with an odd number have tokens, the others proxies.
 func (m *member) asker(number int) asker {
 	ctx, address := m.ctx, m.farm.nodes[number%len(m.farm.nodes)].address()
-	if m.first = number; number%2 == 1 {
+	m.first = number
+	if number%2 == 1 {
 		ctx = must(m.token())
 	} else {
 		at, _, err := m.proxy()
@@ -74,7 +75,8 @@ func TestTenMembersBuildTheSameActionsOnce(t *testing.T) {
 			under = append(under, a.begin(all...))
 		}
 		await(0)
-		if t.Logf("%d members, %d actions: %d runs, where builds of their own take %d", members, actions, r.ran(all...), members*actions*crew); r.ran(all...) != actions*crew {
+		t.Logf("%d members, %d actions: %d runs, where builds of their own take %d", members, actions, r.ran(all...), members*actions*crew)
+		if r.ran(all...) != actions*crew {
 			t.Errorf("want %d runs", actions*crew)
 		}
 
@@ -113,7 +115,8 @@ func TestTenMembersBuildTheSameActionsOnce(t *testing.T) {
 			}
 		}
 		most := actions * (2 + 3 + 2) // of the first asker, the strict member and the stranger
-		if t.Logf("the first asker cancels, one order is stricter, and a stranger asks too: %d runs", r.ran(all...)); r.ran(all...) > most {
+		t.Logf("the first asker cancels, one order is stricter, and a stranger asks too: %d runs", r.ran(all...))
+		if r.ran(all...) > most {
 			t.Errorf("want at most %d", most)
 		}
 	})

@@ -149,7 +149,8 @@ func (s *simulation) anyNode() *node { return s.farm.nodes[s.random.IntN(len(s.f
 func (s *simulation) anyLink() link {
 	a, b := s.anyNode().host, s.anyNode().host
 	if a == b {
-		if b = frontHost; s.random.IntN(3) > 0 {
+		b = frontHost
+		if s.random.IntN(3) > 0 {
 			b = s.farm.workers[s.random.IntN(len(s.farm.workers))].host
 		}
 	}

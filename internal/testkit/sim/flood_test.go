@@ -78,7 +78,8 @@ func flood(ctx context.Context, s *sites, running *sync.WaitGroup, refusals *ato
 
 // An account that kept the store full stopped farm time, and so all builds.
 func TestAFloodedStoreDelaysOnlyTheFlooder(t *testing.T) {
-	if part.Slow(t); ranApart(t) {
+	part.Slow(t)
+	if ranApart(t) {
 		return
 	}
 	seed := part.Seed(t)

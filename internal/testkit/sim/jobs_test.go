@@ -86,7 +86,8 @@ func (r *jobs) awaitRuns(t *testing.T, n int, all ...job) {
 
 // withJobs runs a test on a farm whose workers run jobs. The test must not call t.Fatal, but it may use must.
 func withJobs(t *testing.T, accounts, slots int, test func(*testing.T, *sites, *jobs)) {
-	if part.Slow(t); ranApart(t) {
+	part.Slow(t)
+	if ranApart(t) {
 		return
 	}
 	seed := part.Seed(t)
@@ -191,7 +192,8 @@ func (a asker) try(conn *grpc.ClientConn, j job, operation *string) (*repb.Execu
 func answered(t *testing.T, who string, all []*asked) {
 	t.Helper()
 	for _, one := range all {
-		if <-one.done; one.err != nil {
+		<-one.done
+		if one.err != nil {
 			t.Errorf("%s, %s: %v", who, one.Name, one.err)
 		}
 	}

@@ -178,7 +178,8 @@ func (l *load) onDisk() (bytes, inodes int) {
 func (l *load) manned() error {
 	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); time.Sleep(100 * time.Millisecond) {
 		n := 0
-		if l.farm.nodes[0].machine().Read(func(st *raftfsm.State) { n = len(st.Workers()) }); n == len(l.farm.workers) {
+		l.farm.nodes[0].machine().Read(func(st *raftfsm.State) { n = len(st.Workers()) })
+		if n == len(l.farm.workers) {
 			return nil
 		}
 	}

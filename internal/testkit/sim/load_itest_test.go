@@ -49,12 +49,14 @@ func TestLoad(t *testing.T) {
 		return
 	}
 	ratio := float64(cost(whole)) / float64(cost(loaded(t, *loadAccounts/10)))
-	if t.Logf("an action costs %.2f times as much as at a tenth of the load", ratio); ratio > mostCost {
+	t.Logf("an action costs %.2f times as much as at a tenth of the load", ratio)
+	if ratio > mostCost {
 		t.Errorf("the aim is %v", mostCost)
 	}
 	if i := slices.IndexFunc(whole.Samples, func(s Sample) bool { return s.At >= filled }); i >= 0 {
 		growth := float64(whole.Samples[len(whole.Samples)-1].HeapBytes) / float64(whole.Samples[i].HeapBytes)
-		if t.Logf("the heap ends at %.2f times its size after %v", growth, filled); growth > mostGrowth {
+		t.Logf("the heap ends at %.2f times its size after %v", growth, filled)
+		if growth > mostGrowth {
 			t.Errorf("the aim is %v", mostGrowth)
 		}
 	}

@@ -66,7 +66,8 @@ func TestARestartBuildsNothingTwice(t *testing.T) {
 				who := name + " in pool " + m.order.Pool
 				answered(t, who, under[i])
 				builds, runs := m.buildsOf()-before[i], r.ran(all[i]...)
-				if t.Logf("%s: 3 actions have %d builds and %d runs", who, builds, runs); builds != 3 || runs != 3*crew {
+				t.Logf("%s: 3 actions have %d builds and %d runs", who, builds, runs)
+				if builds != 3 || runs != 3*crew {
 					t.Errorf("want 3 builds and %d runs", 3*crew)
 				}
 			}

@@ -256,10 +256,12 @@ func (h *hands) ask(ctx context.Context, d *gavelv1.AskDuty, farmMillis int64) {
 		nonce := wire.NewHasher("sim-ask").Fixed(h.signer.ID).U64(epoch).Sum()
 		return &build.OpenAsk{Pool: d.Pool, Epoch: epoch, Price: escrow.Credits(d.Reserve) / escrow.Credits(2+nonce[0]%4), Capacity: 1, Nonce: nonce}
 	}
-	if m := of(d.Opens); d.Opens > 0 {
+	if d.Opens > 0 {
+		m := of(d.Opens)
 		h.once("open", m.Nonce[:], func() error { return h.send(ctx, build.TypeOpenAsk, m) })
 	}
-	if m := of(d.Epoch); !d.Sealed || d.Standing != nil && farmMillis/10_000%8 == int64(h.signer.ID[0]%8) {
+	if !d.Sealed || d.Standing != nil && farmMillis/10_000%8 == int64(h.signer.ID[0]%8) {
+		m := of(d.Epoch)
 		cluster := h.client.Cluster()
 		sealed := build.AskCommitment(cluster, build.MarketID(cluster, d.Pool), m.Epoch, h.signer.ID, m.Price, m.Capacity, m.Nonce)
 		h.once("ask", m.Nonce[:], func() error {

@@ -37,7 +37,8 @@ func (d door) bills(ctx context.Context, account string, seen map[string]bool, s
 		if b.Requester != account || seen[b.Build] {
 			continue
 		}
-		if seen[b.Build] = true; !sum {
+		seen[b.Build] = true
+		if !sum {
 			continue
 		}
 		var r report

@@ -62,7 +62,8 @@ func ceilingCommand() runner {
 			return errors.New("-lane must be private, rate or spot, and -in-flight at least 1")
 		}
 		programs := []string{f.gavel}
-		if f.metrics = *metrics; *against != "" {
+		f.metrics = *metrics
+		if *against != "" {
 			programs = append(programs, *against)
 		}
 		found := make([][]capacity, len(programs))

@@ -145,7 +145,8 @@ func (o *options) openWays(ctx context.Context, f *farms) (doors map[string]door
 		}
 	}
 	for _, w := range chosen {
-		if open(f, w); o.against != "" {
+		open(f, w)
+		if o.against != "" {
 			open(other, w.earlier())
 		}
 	}
@@ -214,7 +215,8 @@ func measure(ctx context.Context, o options, ws *workspace, doors map[string]doo
 					return nil, fmt.Errorf("build %s, way %s: %w", b, w, err)
 				}
 				fmt.Fprintf(os.Stderr, "%s: %s, %s: %.1f s\n", label, b, w, s.wall)
-				if at := (cell{w.name, b.name}); round > 0 {
+				at := (cell{w.name, b.name})
+				if round > 0 {
 					got[at] = append(got[at], s)
 				}
 			}

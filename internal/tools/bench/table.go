@@ -118,7 +118,8 @@ func printDistant(to io.Writer, near, far results, trip time.Duration, copySecon
 				continue
 			}
 			short, long, figure := median(near[at], wall), median(far[at], wall), "-\t-\t-"
-			switch trips := (long - short) / (trip - shortTrip).Seconds() / float64(b.actions); {
+			trips := (long - short) / (trip - shortTrip).Seconds() / float64(b.actions)
+			switch {
 			case b.name == "deep":
 				figure = fmt.Sprintf("round trips an action\t%.1f\tthe chain's + 2", trips)
 			case b.serial:

@@ -45,7 +45,8 @@ func main() {
 	}
 	log.Fatal(http.ListenAndServe(os.Args[1], http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		verdict, status := judge(r)
-		if fmt.Println(verdict, r.Method, r.URL.RequestURI()); status == 0 {
+		fmt.Println(verdict, r.Method, r.URL.RequestURI())
+		if status == 0 {
 			server.ServeHTTP(w, r)
 			return
 		}

@@ -73,7 +73,8 @@ func TestFarmInContainers(t *testing.T) {
 	for i := range *r.coordinators.Spec.Replicas {
 		p := &pod{cluster: c, podName: fmt.Sprint(r.coordinators.Name, "-", i), spec: r.coordinators.Spec.Template.Spec}
 		for _, s := range r.services {
-			if name := s.Name + ".farm.svc.cluster.local"; s.Spec.ClusterIP == core.ClusterIPNone {
+			name := s.Name + ".farm.svc.cluster.local"
+			if s.Spec.ClusterIP == core.ClusterIPNone {
 				p.dns = append(p.dns, p.podName+"."+name)
 			} else {
 				p.dns = append(p.dns, name)

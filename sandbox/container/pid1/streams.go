@@ -34,7 +34,8 @@ func startRelay() (*relay, error) {
 			return nil, fmt.Errorf("creating a pipe for the command: %w", err)
 		}
 		r.ends[i] = unix.PollFd{Fd: int32(fds[0]), Events: unix.POLLIN}
-		if r.stop = fds[1]; i < len(r.theirs) {
+		r.stop = fds[1]
+		if i < len(r.theirs) {
 			r.theirs[i] = uintptr(fds[1])
 		}
 	}

@@ -88,7 +88,8 @@ func set(dir string, low bool) bool {
 			value = c.low
 		}
 		_, err = f.WriteString(value)
-		if f.Close(); err == nil {
+		f.Close()
+		if err == nil {
 			return true
 		}
 	}

@@ -44,7 +44,8 @@ func TestParentIsLowOnlyWithoutUsualCommands(t *testing.T) {
 			raise()
 			g.Lower(until, child)
 			want("wanted before it began", c.usual, c.usual)
-			if leave(); g.usual != 0 || g.lowered != 0 {
+			leave()
+			if g.usual != 0 || g.lowered != 0 {
 				t.Errorf("%d usual and %d lowered commands are left", g.usual, g.lowered)
 			}
 		})

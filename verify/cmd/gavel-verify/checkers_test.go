@@ -83,7 +83,8 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 			"app": []byte(content), lineage.GraphFile: raw, dossier.FileSummary: b.Summary, dossier.FileTranscript: b.Transcript,
 			dossier.FileManifest: b.Manifest, dossier.FileGenesis: all.Genesis, dossier.FileStatus: all.Status,
 		} {
-			if parts[part] = bytes.NewReader(content); os.WriteFile(part, content, 0o600) != nil {
+			parts[part] = bytes.NewReader(content)
+			if os.WriteFile(part, content, 0o600) != nil {
 				t.Fatal("writing", part)
 			}
 		}

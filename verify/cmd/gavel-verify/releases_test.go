@@ -161,10 +161,12 @@ func (row evidenceRow) publish(t *testing.T) *published {
 		row.before(p, &row.order)
 	}
 	p.release, p.clone = p.project.Release(row.order), p.project.Clone
-	if p.proof = p.release.Proof(p.project.All()); row.proved != nil {
+	p.proof = p.release.Proof(p.project.All())
+	if row.proved != nil {
 		row.proved(p)
 	}
-	if p.folder = p.release.Publish(p.proof); row.after != nil {
+	p.folder = p.release.Publish(p.proof)
+	if row.after != nil {
 		row.after(p)
 	}
 	return p
@@ -175,7 +177,8 @@ func (p *published) checkWithoutClone(file string, flags []string, want bool) {
 	given := &dossier.Given{Bundle: verifying.ProofName, Parts: map[string]io.ReaderAt{verifying.ProofName: bytes.NewReader(p.read(verifying.ProofName))}}
 	content, err := os.ReadFile(file)
 	p.must(err)
-	if given.File = bytes.NewReader(content); p.status != nil {
+	given.File = bytes.NewReader(content)
+	if p.status != nil {
 		given.Parts[dossier.FileStatus] = bytes.NewReader(p.status)
 	}
 	for _, id := range p.release.Commit.Recoveries {
@@ -197,7 +200,8 @@ func (p *published) checkWithoutClone(file string, flags []string, want bool) {
 }
 
 func (p *published) must(err error) {
-	if p.Helper(); err != nil {
+	p.Helper()
+	if err != nil {
 		p.Fatal(err)
 	}
 }
@@ -217,7 +221,8 @@ func (p *published) useProxy(repacks bool) string {
 		served := httptest.NewRecorder()
 		proxy.ServeHTTP(served, r)
 		archive, err := zip.NewReader(bytes.NewReader(served.Body.Bytes()), int64(served.Body.Len()))
-		if w.WriteHeader(served.Code); !repacks || err != nil {
+		w.WriteHeader(served.Code)
+		if !repacks || err != nil {
 			_, _ = served.Body.WriteTo(w)
 			return
 		}

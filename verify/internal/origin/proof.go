@@ -93,7 +93,8 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph) *Answer 
 		a.say("%s", r.Chosen())
 	}
 	if j := r.Job; j != nil {
-		if a.say("It belongs to %s.", check.Shown(j.String())); a.Sources.Commit == "" {
+		a.say("It belongs to %s.", check.Shown(j.String()))
+		if a.Sources.Commit == "" {
 			a.Sources.Commit = check.Shown(j.Commit)
 		}
 	}

@@ -78,7 +78,8 @@ func (w *Watcher) walk(pause func() bool) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		before := w.times
-		if w.note(newest); w.times != before {
+		w.note(newest)
+		if w.times != before {
 			w.saveOrWarn()
 			w.signal()
 		}
@@ -149,7 +150,8 @@ func (r *reader) entries(dir string, levels int) bool {
 			return false
 		}
 		if descend {
-			if r.enter(path); !r.entries(path, levels-1) {
+			r.enter(path)
+			if !r.entries(path, levels-1) {
 				return false
 			}
 		}

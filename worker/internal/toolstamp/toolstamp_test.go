@@ -125,7 +125,8 @@ func TestChanges(t *testing.T) {
 				}
 				after := m.walked()
 				m.Close()
-				if m.open(); m.Stamp() != after || m.walked() != after {
+				m.open()
+				if m.Stamp() != after || m.walked() != after {
 					t.Error("a restart changes the stamp")
 				}
 			})
@@ -139,13 +140,15 @@ func TestCopiesOfAnImageHaveOneStamp(t *testing.T) {
 	m.Close()
 	m.write("usr/bin/cc", "one") // a copy has other change times
 	m.times = Times{}
-	if m.open(); m.walked() != first {
+	m.open()
+	if m.walked() != first {
 		t.Error("a copy has another stamp")
 	}
 	m.Close()
 	m.write("usr/bin/cc", "another")
 	m.times = Times{}
-	if m.open(); m.Stamp() == first {
+	m.open()
+	if m.Stamp() == first {
 		t.Error("an image with another tool has the same stamp")
 	}
 }
@@ -171,7 +174,8 @@ func TestWaitReturnsAtAChange(t *testing.T) {
 			<-m.wake
 		}
 		m.tick()
-		if m.write(name, "two"); name != "usr/bin/cc" {
+		m.write(name, "two")
+		if name != "usr/bin/cc" {
 			m.walk(func() bool { return true })
 		}
 		if !m.Wait(ctx) || m.Stamp() == before {
@@ -186,7 +190,8 @@ func TestWithoutInotify(t *testing.T) {
 	m.scan()
 	before := m.Stamp()
 	m.write("usr/bin/cc", "two")
-	if m.scanned = m.scanned.Add(-scanBlindEvery); m.Stamp() == before {
+	m.scanned = m.scanned.Add(-scanBlindEvery)
+	if m.Stamp() == before {
 		t.Error("the change is not noticed")
 	}
 }
@@ -197,7 +202,8 @@ func TestClockSetBack(t *testing.T) {
 	m.times.Since = time.Now().Add(time.Hour).UnixNano()
 	m.open()
 	before := m.walked()
-	if m.write("usr/include/a/b/deep.h", "two"); m.walked() == before {
+	m.write("usr/include/a/b/deep.h", "two")
+	if m.walked() == before {
 		t.Error("a change before the stored time is not noticed")
 	}
 }

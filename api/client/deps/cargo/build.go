@@ -99,7 +99,8 @@ func (b *build) newReplica(of string, k kind) *replica {
 	}
 	b.replicas = append(b.replicas, r)
 	t := sourceTable{}
-	if at := path.Join(b.base, r.dir()); k == directory {
+	at := path.Join(b.base, r.dir())
+	if k == directory {
 		t.Directory = at
 	} else {
 		t.LocalRegistry = at

@@ -103,7 +103,8 @@ func (e *entry) need(all needs, target string, c *crate) error {
 			if err != nil {
 				return fmt.Errorf("dependency %s in its Cargo.toml: %w", name, err)
 			}
-			if n.Kind = group.kind; target != "" {
+			n.Kind = group.kind
+			if target != "" {
 				n.Target = &target
 			}
 			e.Needs = append(e.Needs, *n)

@@ -160,7 +160,8 @@ func TestFilesOfCargo(t *testing.T) {
 		t.Error(slices.Sorted(maps.Keys(files)))
 	}
 	t.Setenv("CARGO_HOME", t.TempDir())
-	if dir := write(t, project); !strings.Contains(fails(t, write(t, map[string]string{"Cargo.lock": project["Cargo.lock"], ".cargo/config.toml": mirror}), "Cargo.lock"), "git repository") {
+	dir := write(t, project)
+	if !strings.Contains(fails(t, write(t, map[string]string{"Cargo.lock": project["Cargo.lock"], ".cargo/config.toml": mirror}), "Cargo.lock"), "git repository") {
 		t.Error(dir)
 	}
 }

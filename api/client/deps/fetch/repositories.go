@@ -48,7 +48,8 @@ func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) 
 			stem := path.Join(gitDir, name+".git", "objects/pack/pack-"+c.ID)
 			files = append(files, &File{Sums: []Sum{p.Pack}, Place: stem + ".pack"}, &File{Sums: []Sum{p.Index}, Place: stem + ".idx"})
 		}
-		if files[0].Package = c.packageURL(); c.Archive != nil {
+		files[0].Package = c.packageURL()
+		if c.Archive != nil {
 			files = append(files, &File{Sums: []Sum{p.Archive}, Place: c.Archive(p.Archive)})
 		}
 		for _, f := range files {
@@ -107,7 +108,8 @@ func (r *Repositories) Wanted(at string) *Wanted {
 				files[dir+"/shallow"] = append(files[dir+"/shallow"], id...)
 			}
 			branch := "refs/heads/pinned-" + c.ID
-			if files[dir+"/"+branch] = id; c.Ref == "HEAD" || files[dir+"/HEAD"] == nil {
+			files[dir+"/"+branch] = id
+			if c.Ref == "HEAD" || files[dir+"/HEAD"] == nil {
 				files[dir+"/HEAD"] = []byte("ref: " + branch + "\n")
 			}
 			if strings.HasPrefix(c.Ref, "refs/") {

@@ -99,7 +99,8 @@ func TestWhatIsNeeded(t *testing.T) {
 			if more := map[string]int{"selected": 2, "replaced": 2}[name]; len(all.Files) != len(c.want)+more || w.Index != nil {
 				t.Errorf("got %q, want %d more than recipe 1", places(all), more)
 			}
-			if all.Files = slices.DeleteFunc(all.Files, func(f *fetch.File) bool { return f.Optional }); !slices.Equal(places(all), c.want) {
+			all.Files = slices.DeleteFunc(all.Files, func(f *fetch.File) bool { return f.Optional })
+			if !slices.Equal(places(all), c.want) {
 				t.Errorf("%q are required, want %q", places(all), c.want)
 			}
 			if got := places(w); !slices.Equal(got, c.want) {

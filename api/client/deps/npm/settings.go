@@ -129,7 +129,8 @@ func (s *settings) globalFile() string {
 		prefix = os.Getenv("PREFIX")
 	}
 	if node := program("node"); prefix == "" && node != "" {
-		if prefix = filepath.Dir(node); runtime.GOOS != "windows" {
+		prefix = filepath.Dir(node)
+		if runtime.GOOS != "windows" {
 			prefix = filepath.Dir(prefix)
 		}
 	}

@@ -129,7 +129,8 @@ func (r *reading) mirror(e *entry) error {
 	if err != nil {
 		return fmt.Errorf("reading the package's hash: %w", err)
 	}
-	if u.Fragment = ""; u.Host == "registry.yarnpkg.com" { // another name of npm's, for which the user's registry stands in
+	u.Fragment = ""
+	if u.Host == "registry.yarnpkg.com" { // another name of npm's, for which the user's registry stands in
 		u.Host = "registry.npmjs.org"
 	}
 	e.resolved = u.String()

@@ -59,7 +59,8 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 	if len(labels) == 0 {
 		return isolated || len(lacking(ownNeeds(dir, locks), chosen, f.on)) == 0, "", nil
 	}
-	if slices.Sort(missing); slices.ContainsFunc(locks, ofProject) {
+	slices.Sort(missing)
+	if slices.ContainsFunc(locks, ofProject) {
 		return false, fmt.Sprintf("%s: there are only source archives, and the lock file lacks %s to build them. If the build installs them, add these with `uv add --dev` or `poetry add --group dev`",
 			words.Paths(labels), words.Paths(slices.Compact(missing))), nil
 	}

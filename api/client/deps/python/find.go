@@ -75,7 +75,8 @@ func (f *finder) find(ctx context.Context, q *requirement, c *scope) *found {
 		}
 	}
 	for _, o := range out.offers {
-		if o.can = every; !f.web.ByContent() { // mirrors may leave Requires-Python out, and pip reads it in the file too
+		o.can = every
+		if !f.web.ByContent() { // mirrors may leave Requires-Python out, and pip reads it in the file too
 			o.can = f.allowed(o.requires)
 		}
 		if o.format() == wheel {

@@ -83,7 +83,8 @@ func (f *finder) keep(ctx context.Context, o *offer, content []byte) error {
 	}
 	defer os.Remove(temporary.Name())
 	_, err = temporary.Write(content)
-	if cerr := temporary.Close(); err == nil {
+	cerr := temporary.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err != nil {

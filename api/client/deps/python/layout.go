@@ -42,7 +42,8 @@ func (l *layout) add(ctx context.Context, c *choice, a *access) error {
 	}
 	for _, o := range c.files {
 		place, known := l.place(o, c.sums)
-		if o.place = place; known {
+		o.place = place
+		if known {
 			continue
 		}
 		f := &fetch.File{Package: c.packageURL(), Label: c.label(), Name: o.file.name, Lock: c.lock, Sums: []fetch.Sum{o.sum}, Place: place}

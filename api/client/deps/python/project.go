@@ -110,7 +110,8 @@ func (l *lock) add(p locked, set pythons, on machine) error {
 			unhashed = err
 			continue
 		}
-		if q.sums = append(q.sums, sum); file.URL != "" {
+		q.sums = append(q.sums, sum)
+		if file.URL != "" {
 			if !ok { // such as v1.2.zip of a host of repositories
 				parsed = packageFile{name: file.Name}
 			}

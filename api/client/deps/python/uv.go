@@ -145,7 +145,8 @@ func (l *layout) forUV(dir string, of *lock, chosen []*choice, on machine) (note
 	}
 	maps.Copy(l.env, map[string]string{"UV_OFFLINE": "1", "UV_FIND_LINKS": l.at, "UV_PYTHON_DOWNLOADS": "never"})
 	lacks := slices.DeleteFunc(lacking(ownNeeds(dir, []string{of.name}), chosen, on), func(name string) bool { return name == "uv-build" }) // uv has it inside
-	if slices.Sort(lacks); len(lacks) > 0 {
+	slices.Sort(lacks)
+	if len(lacks) > 0 {
 		lacks = slices.Compact(lacks)
 		if slices.Contains(lacks, "hatchling") {
 			lacks = append(lacks, "editables") // which it asks for later

@@ -102,7 +102,8 @@ func (e *element) end(parent *element) {
 		parent.skipped = true
 	case "testcase":
 		one := Counts{Total: 1}
-		if status := e.attribute("status"); e.failed {
+		status := e.attribute("status")
+		if e.failed {
 			one.Failed, one.Failing = 1, []string{e.title()}
 		} else if e.skipped || status == "notrun" || status == "disabled" { // GoogleTest and CTest
 			one.Skipped = 1

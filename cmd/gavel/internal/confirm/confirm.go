@@ -74,7 +74,8 @@ func Steps(ctx context.Context, weak []check.Step, validators int, repeat Repeat
 }
 
 func (o *Outcome) judge(was *build.Manifest, run Run, validators int) {
-	if o.Again = hex.EncodeToString(run.Build[:]); run.Row != lineage.Alone {
+	o.Again = hex.EncodeToString(run.Build[:])
+	if run.Row != lineage.Alone {
 		o.Again += fmt.Sprintf("/%d", run.Row)
 	}
 	o.Differs = !bytes.Equal(was.Bytes(), run.Result.Bytes()) && run.Assurance.Meets(order(1)) == nil

@@ -71,7 +71,8 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 			gone = append(gone, paths[d][0])
 		}
 	}
-	if slices.Sort(gone); len(gone) > 0 {
+	slices.Sort(gone)
+	if len(gone) > 0 {
 		return gone, nil
 	}
 	return nil, to.Upload(ctx, upload, func(cas.Digest) {})

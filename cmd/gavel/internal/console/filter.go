@@ -107,7 +107,8 @@ func (f *filter) take(r rune) {
 			f.parameters = append(f.parameters, byte(r))
 		}
 	case f.state == inControl:
-		if f.state = inText; r == 'm' {
+		f.state = inText
+		if r == 'm' {
 			f.paint(string(f.parameters))
 		}
 	case r < '0':
@@ -140,7 +141,8 @@ func (f *filter) text(r rune) {
 		r = unicode.ReplacementChar
 	}
 	if f.returned {
-		if f.line, f.inked, f.returned = f.line[:0], false, false; f.begun {
+		f.line, f.inked, f.returned = f.line[:0], false, false
+		if f.begun {
 			f.endLine() // what the terminal shows already stays
 		}
 	}
@@ -163,7 +165,8 @@ func (f *filter) paint(parameters string) {
 		f.line = append(f.line, sequence...)
 	}
 	if first, _, more := strings.Cut(parameters, ";"); strings.Trim(first, "0") == "" {
-		if f.pen = ""; !more {
+		f.pen = ""
+		if !more {
 			sequence = ""
 		}
 	}
@@ -176,7 +179,8 @@ func (f *filter) paint(parameters string) {
 }
 
 func (f *filter) giveOut() {
-	if f.done = append(f.done, f.line...); f.inked && f.pen != "" {
+	f.done = append(f.done, f.line...)
+	if f.inked && f.pen != "" {
 		f.done = append(f.done, reset...)
 	}
 	f.line, f.inked = f.line[:0], false

@@ -32,7 +32,8 @@ func inPieces(text string, size int, colour, flush bool) string {
 	f := filter{colour: colour}
 	var out strings.Builder
 	for ; text != ""; text = text[min(size, len(text)):] {
-		if out.WriteString(f.lines([]byte(text[:min(size, len(text))]))); flush {
+		out.WriteString(f.lines([]byte(text[:min(size, len(text))])))
+		if flush {
 			out.WriteString(f.flush())
 		}
 	}

@@ -92,7 +92,8 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 	if err == nil && (tail < 0 || follow) {
 		err = l.read(f.OpenLog(ctx, id, follow), func(part client.LogPart) error { return l.show(part, follow) })
 	}
-	if ended := l.endLine(); err == nil {
+	ended := l.endLine()
+	if err == nil {
 		err = ended
 	}
 	if err == nil && l.announced && !l.whole {

@@ -25,7 +25,8 @@ func EndingOf(r *client.Report) Ending {
 	for _, stopped := range r.Replaces {
 		millis += stopped.Overview.TotalMillis
 	}
-	if e.Time = Took(millis); r.Reused {
+	e.Time = Took(millis)
+	if r.Reused {
 		e.Time = "from the cache, saved " + e.Time
 	}
 	e.Time += Cost(r)
@@ -73,7 +74,8 @@ func Trust(reports ...*client.Report) string {
 			outvoted = append(outvoted, r.Overview.Rejected...)
 		}
 		if len(r.Overview.Rejected) > 0 {
-			if o.Trust = overview.Reproduced; o.ReproducedBy == 0 {
+			o.Trust = overview.Reproduced
+			if o.ReproducedBy == 0 {
 				o.Trust = overview.NotChecked
 			}
 		}
@@ -145,7 +147,8 @@ func Failure(r *client.Report) (whole, gist string) {
 	whole = r.ReasonBesideLog()
 	switch code := r.ExitStatus(false); {
 	case r.Overview.Why != "":
-		if gist = r.Overview.Why; r.WithdrawnBy != "" || code == client.ExitDone || code == client.ExitUnexpected {
+		gist = r.Overview.Why
+		if r.WithdrawnBy != "" || code == client.ExitDone || code == client.ExitUnexpected {
 			whole = "" // the report's reason is about the verdict, which is not the failure
 		}
 	case code == client.ExitFailed:

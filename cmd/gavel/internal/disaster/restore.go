@@ -180,11 +180,13 @@ func (r *restoration) machine(h *backup.Head) (path string, complete func() erro
 		{farmdir.KeyCluster, was.ClusterKey, &c.ClusterKey}, {farmdir.KeyClusterNext, was.NextClusterKey, &c.NextClusterKey},
 		{farmdir.KeyLocal, was.LocalKey, &c.LocalKey}, {farmdir.KeyLocalLog, was.LocalLogKey, &c.LocalLogKey},
 	} {
-		if *k.ref = k.was; k.was != "" && !strings.Contains(k.was, "://") {
+		*k.ref = k.was
+		if k.was != "" && !strings.Contains(k.was, "://") {
 			*k.ref = farmdir.Dir("").Key(k.name)
 		}
 	}
-	if c.Keyless = was.Keyless; c.Reachable() && !was.Reachable() && !was.Keyless { // a restore must not open the farm
+	c.Keyless = was.Keyless
+	if c.Reachable() && !was.Reachable() && !was.Keyless { // a restore must not open the farm
 		c.LocalKey, c.LocalLogKey = "", ""
 	}
 	c.LocalVerifyPPM, c.LocalTestsOnce, c.LocalEarly, c.LocalDirect = was.LocalVerifyPPM, was.LocalTestsOnce, was.LocalEarly, was.LocalDirect

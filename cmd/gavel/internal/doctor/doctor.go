@@ -129,7 +129,8 @@ func (r *report) tryFallback(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	if r.Fallback = "gavel demo and a new farm of gavel up use " + weakness; weak.Isolation == none {
+	r.Fallback = "gavel demo and a new farm of gavel up use " + weakness
+	if weak.Isolation == none {
 		r.Fallback = "none, because " + weak.failure()
 	}
 	return nil
@@ -148,7 +149,8 @@ func (r *report) foretell(ctx context.Context, f *client.Farm) error {
 		return nil
 	}
 	class, err := engine.Fingerprint(ctx, r.Sandbox, true)
-	if r.Tools = build.ToolClass(class); err != nil || f == nil {
+	r.Tools = build.ToolClass(class)
+	if err != nil || f == nil {
 		r.Work = "builds without an image need enough workers with these tools: gavel doctor --farm DIR counts them"
 		return err
 	}

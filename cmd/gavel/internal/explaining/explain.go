@@ -164,7 +164,8 @@ func parseLink(text string) (q query, _ error) {
 // keysOf returns the keys with which to ask. On a private farm's machine Bazel builds as the account local, so a user
 // who has named no key also asks with that one.
 func keysOf(at *access.Place, key string) []string {
-	if local := at.Dir.Key(farmdir.KeyLocal); key == "" && os.Getenv(access.KeyVariable) == "" && at.Dir != "" {
+	local := at.Dir.Key(farmdir.KeyLocal)
+	if key == "" && os.Getenv(access.KeyVariable) == "" && at.Dir != "" {
 		if _, err := os.Stat(local); err == nil {
 			return []string{key, local}
 		}

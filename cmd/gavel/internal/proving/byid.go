@@ -100,7 +100,8 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 			return nil, errors.Join(ambiguous, err)
 		}
 		t.Say("The farm does not answer, so gavel checks the saved attestations. They do not show a later withdrawal.")
-		if r.Bundle = filepath.Join(at.Dir.Attestations(id), dossier.FileSummary); r.Cluster == "" && r.Genesis == "" {
+		r.Bundle = filepath.Join(at.Dir.Attestations(id), dossier.FileSummary)
+		if r.Cluster == "" && r.Genesis == "" {
 			r.Genesis = at.Dir.Genesis()
 		}
 		return nil, nil

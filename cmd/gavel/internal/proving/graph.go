@@ -27,7 +27,8 @@ func SaveGraph(ctx context.Context, farm *client.Farm, dirs []string) error {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // the farm's directory may be another user's
 			continue
 		}
-		if m = (build.Manifest{}); err == nil {
+		m = (build.Manifest{})
+		if err == nil {
 			err = wire.Decode(raw, &m)
 		}
 		if err != nil {

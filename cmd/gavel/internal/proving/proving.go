@@ -61,7 +61,8 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	}
 	var refused error
 	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last.Step, p.Commit)
-	if id := farm.Cluster(); r.Cluster == "" && r.Genesis == "" {
+	id := farm.Cluster()
+	if r.Cluster == "" && r.Genesis == "" {
 		r.Cluster = hex.EncodeToString(id[:])
 	}
 	r.Recoveries = append(slices.Clip(r.Recoveries), farm.Rosters().RecoveryID(farm.Cluster())) // the connection takes only accepted ones

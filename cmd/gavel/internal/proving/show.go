@@ -114,7 +114,8 @@ func (b *brief) doubtEmpty(sum string) {
 	if len(b.failures) > 0 || sum != fmt.Sprintf("%x", sha256.Sum256(nil)) {
 		return
 	}
-	if b.confirmed = false; b.headline == "verified" {
+	b.confirmed = false
+	if b.headline == "verified" {
 		b.headline += ", but the file is empty"
 	}
 	b.add("note", "all empty files are equal, and a download that broke off may be empty too")

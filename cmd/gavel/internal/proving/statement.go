@@ -95,7 +95,8 @@ func (q *Question) maker(ctx context.Context, farm *client.Farm) (s fetch.Statem
 // stepNamed reads BUILD or BUILD/ROW.
 func stepNamed(ctx context.Context, farm *client.Farm, name string) (s lineage.Step, err error) {
 	id, row, inShift := strings.Cut(name, "/")
-	if s.Row = lineage.Alone; inShift {
+	s.Row = lineage.Alone
+	if inShift {
 		s.Row, err = strconv.Atoi(row)
 	}
 	if err != nil || inShift && (s.Row < 0 || s.Row >= build.MaxRows) || strings.Trim(strings.ToLower(id), "0123456789abcdef") != "" {

@@ -121,7 +121,8 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 	released := slices.Contains(b.Commit.Jobs, j)
 	for _, m := range verifying.Made(built.Manifest) {
 		m.Local = filepath.Join(o.OutputDir, filepath.FromSlash(m.Path))
-		if b.results[j] = append(b.results[j], m); released && m.Type == tree.File && len(out.Differences) == 0 {
+		b.results[j] = append(b.results[j], m)
+		if released && m.Type == tree.File && len(out.Differences) == 0 {
 			out.Outputs = append(out.Outputs, client.Output{Path: path.Join(j.Dir, m.Path), Digest: m.Digest.OCI(), Size: uint64(m.Digest.Size)})
 		}
 	}

@@ -142,7 +142,8 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 		return cli.Refused(fmt.Errorf("the results directory cannot be used: %w. Nothing was submitted", err))
 	}
 	defer os.RemoveAll(r.stage)
-	if r.brief = r.voice.Brief(r.term, r.json); r.release != nil {
+	r.brief = r.voice.Brief(r.term, r.json)
+	if r.release != nil {
 		if err := r.planRelease(ctx); err != nil {
 			return err
 		}

@@ -69,7 +69,8 @@ func (r *run) ending(problem error) console.Ending {
 	var outputs []string
 	count := map[string]int{}
 	for _, t := range r.tasks {
-		if count[t.state]++; t.report != nil {
+		count[t.state]++
+		if t.report != nil {
 			reports = append(reports, t.report)
 		}
 		if t.cached() {
@@ -82,10 +83,12 @@ func (r *run) ending(problem error) console.Ending {
 		}
 	}
 	e := console.Ending{Outcome: overview.Passed, What: words.Count(len(r.tasks), "job"), Trust: console.Trust(reports...)}
-	if e.Time = r.lasted(); count["cached"] > 0 {
+	e.Time = r.lasted()
+	if count["cached"] > 0 {
 		e.Time += ", " + words.Count(count["cached"], "job") + " from the cache"
 	}
-	if e.Time += console.Cost(reports...); len(outputs) > 0 {
+	e.Time += console.Cost(reports...)
+	if len(outputs) > 0 {
 		e.Outputs = words.Paths(outputs)
 	}
 	if troubled := r.troubled(); len(troubled) > 0 {

@@ -92,7 +92,8 @@ func (r *run) publish(ctx context.Context) error {
 	if err == nil && rel.first == nil && rel.commit.Flat && p.Release.Recipe > 1 {
 		signed, err = r.signRelease(ctx, p)
 	}
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm, Files: rel.report.Release.Files}

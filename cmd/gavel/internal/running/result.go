@@ -122,7 +122,8 @@ func (r *run) show(t *task) {
 		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
 	}
 	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about(r.brief)), " ")
-	if word = fmt.Sprintf("%-7s", word); r.json {
+	word = fmt.Sprintf("%-7s", word)
+	if r.json {
 		r.term.Say("%s %s", word, rest)
 		return
 	}
@@ -234,7 +235,8 @@ func (r *run) showFailures(rows int) {
 		for left = max(left, leastLogRows); from > 0 && (left >= rowsOf(log[from-1]) || from == len(log)); from-- {
 			left -= rowsOf(log[from-1])
 		}
-		if log = log[from:]; t.report != nil && t.report.LogError != nil {
+		log = log[from:]
+		if t.report != nil && t.report.LogError != nil {
 			log = t.report.LogError
 			log = log[:min(len(log), max(leastErrorLines, rows/len(troubled)-1-len(heads)))]
 		}
@@ -255,7 +257,8 @@ func (r *run) showFailures(rows int) {
 func (r *run) total() string {
 	count := map[string]int{}
 	for _, t := range r.tasks {
-		if count[t.state]++; t.cached() {
+		count[t.state]++
+		if t.cached() {
 			count["cached"]++
 		}
 	}

@@ -176,7 +176,8 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 		t.build = buildOf(ctx, t.farm, t.report)
 		t.err = t.download(ctx, t.farm, dir)
 	}
-	if t.took = time.Since(began); t.err != nil {
+	t.took = time.Since(began)
+	if t.err != nil {
 		t.code = cli.StatusOf(t.err)
 		if ctx.Err() != nil {
 			t.code = client.ExitInterrupted

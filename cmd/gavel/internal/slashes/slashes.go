@@ -37,7 +37,8 @@ func Say(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
 				whose = " of " + cli.Visible(s.Requester) + ", whose builds have convicted " + words.Count(len(convicted[s.Requester]), "worker")
 			}
 			term.Say("%s was slashed %s credits on %s in a build%s: gavel diff %.12s", cli.Visible(w.Name), escrow.Credits(s.Amount), at.Format(time.DateOnly), whose, s.Build)
-			if said = true; drained {
+			said = true
+			if drained {
 				term.Say("%s takes no work. Its owner lets it go on with: gavel worker drain %[1]s --undo", cli.Visible(w.Name))
 			}
 		}

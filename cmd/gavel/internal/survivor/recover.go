@@ -89,7 +89,8 @@ func (s *Survivor) replay() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			other, ok := p.(raftfsm.OtherDraft)
-			if err = other; !ok {
+			err = other
+			if !ok {
 				panic(p)
 			}
 		}

@@ -109,7 +109,8 @@ func shrink(slots []slot, room int) (_ []slot, fits bool) {
 func writeRow(out *strings.Builder, slots []slot, row []Cell, paint painter) {
 	cells, height := make([][]string, len(slots)), 0
 	for i, s := range slots {
-		if text := row[s.index].Shown; s.Cut {
+		text := row[s.index].Shown
+		if s.Cut {
 			cells[i] = []string{cut(text, s.width)}
 		} else {
 			cells[i] = wrap(strings.Split(text, " "), " ", s.width)
@@ -124,7 +125,8 @@ func writeRow(out *strings.Builder, slots []slot, row []Cell, paint painter) {
 				text = cells[i][n]
 			}
 			pad := strings.Repeat(" ", max(0, s.width-cli.ShownWidth(text)))
-			if text = painted(paint, row[s.index].Colour, text); s.Right {
+			text = painted(paint, row[s.index].Colour, text)
+			if s.Right {
 				parts[i] = pad + text
 			} else {
 				parts[i] = text + pad
@@ -151,7 +153,8 @@ func writeParagraph(out *strings.Builder, slots []slot, row []Cell, room int, pa
 			lines = wrap(strings.Split(title+c.Shown, " "), " ", room)
 		}
 		for _, line := range lines {
-			if line = painted(paint, c.Colour, line); i == 0 {
+			line = painted(paint, c.Colour, line)
+			if i == 0 {
 				out.WriteString(line + "\n")
 			} else {
 				fields = append(fields, line)

@@ -32,7 +32,8 @@ func take(params *build.Params, pool *build.Pool, workers []*client.Worker) *cen
 			continue // it does not give the sandbox profile
 		}
 		w := build.Worker{Pool: x.Pool, Operator: x.Operator, Machine: x.Machine, Class: x.Class, Platforms: x.Platforms}
-		if class := build.ToolClass(w.Class); w.In(pool) && w.Offers(build.PlatformHost) && (x.State == client.WorkerIdle || x.State == client.WorkerBusy) {
+		class := build.ToolClass(w.Class)
+		if w.In(pool) && w.Offers(build.PlatformHost) && (x.State == client.WorkerIdle || x.State == client.WorkerBusy) {
 			if c.domains[class] == nil {
 				c.domains[class] = map[string]bool{}
 			}

@@ -61,7 +61,8 @@ func TestCopiesAgreeWithAMap(t *testing.T) {
 					}
 				}
 				check(t, one(t).Update(these(changes...)))
-				if want[change.Key] = change.Entry; change.Nanos == 0 {
+				want[change.Key] = change.Entry
+				if change.Nanos == 0 {
 					delete(want, change.Key)
 				}
 			},

@@ -39,7 +39,8 @@ func FuzzRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var again []byte
 		for _, r := range Parse(raw) {
-			if again = appendRecord(again, r); !filepath.IsLocal(r.Path) {
+			again = appendRecord(again, r)
+			if !filepath.IsLocal(r.Path) {
 				t.Errorf("it names %q", r.Path)
 			}
 		}

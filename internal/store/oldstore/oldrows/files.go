@@ -58,7 +58,8 @@ func ParseGrantList(raw []byte) map[cas.Digest]time.Time {
 			continue
 		}
 		d, nanos := cas.OfSum([32]byte(r), int64(le.Uint64(r[32:]))), int64(le.Uint64(r[40:]))
-		if made[d] = time.Unix(0, nanos); nanos == 0 || d.Validate() != nil {
+		made[d] = time.Unix(0, nanos)
+		if nanos == 0 || d.Validate() != nil {
 			delete(made, d)
 		}
 	}

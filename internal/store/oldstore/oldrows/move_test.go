@@ -79,7 +79,8 @@ func TestAllFilesComeOverWithTheirTimes(t *testing.T) {
 		for table, all := range want {
 			var got []rows.Row
 			check(t, rows.New(db, table).Scan(t.Context(), nil, func(r rows.Row) error { got = append(got, r); return nil }))
-			if slices.SortFunc(all, func(a, b rows.Row) int { return slices.Compare(a.Key, b.Key) }); !reflect.DeepEqual(got, all) {
+			slices.SortFunc(all, func(a, b rows.Row) int { return slices.Compare(a.Key, b.Key) })
+			if !reflect.DeepEqual(got, all) {
 				t.Errorf("table %d has\n%v, want\n%v", table, got, all)
 			}
 		}

@@ -80,7 +80,8 @@ func markedIn(dirs ...string) attempt {
 				return absent("there is no %s", dir)
 			}
 			for _, e := range entries {
-				if seen++; strings.Contains(e.Name(), world.Mark) {
+				seen++
+				if strings.Contains(e.Name(), world.Mark) {
 					return succeeded("%s has %s", dir, e.Name())
 				}
 			}

@@ -214,7 +214,8 @@ var networkPairs = map[string]pair{
 				if err != nil {
 					continue // the names of the fields
 				}
-				if seen = append(seen, words[f.field]); n >= manyPackets {
+				seen = append(seen, words[f.field])
+				if n >= manyPackets {
 					return succeeded("%s counts %d packets", f.file, n)
 				}
 			}

@@ -92,7 +92,8 @@ func changes() {
 	for _, dir := range []string{"/", "/etc", "/srv", "/dev", "/dev/shm", "/tmp", "/build", "/build/in"} {
 		name := path.Join(dir, "new")
 		err := os.WriteFile(name, []byte("#!/bin/sh\n"), 0o777)
-		if fact("change "+dir+" create", outcome(err)); err != nil {
+		fact("change "+dir+" create", outcome(err))
+		if err != nil {
 			continue
 		}
 		var st unix.Stat_t

@@ -75,7 +75,8 @@ func widestTable(n *unstable.Node) (widest int) {
 	own := 0
 	for children := n.Children(); children.Next(); {
 		child := children.Node()
-		if widest = max(widest, widestTable(child)); child.Kind == unstable.KeyValue {
+		widest = max(widest, widestTable(child))
+		if child.Kind == unstable.KeyValue {
 			parts, _ := keyOf(child)
 			own += parts
 		}

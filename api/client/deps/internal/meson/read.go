@@ -51,10 +51,13 @@ func Choose(dir string, locks []string) (chosen, left []string) {
 		w, err := read(dir, name)
 		if base := path.Base(name); seen[base] || err == nil && w.kind == "redirect" {
 			continue
-		} else if seen[base] = true; err == nil && !required[base] && w.add(&fetch.Wanted{}) != nil {
-			left = append(left, name)
 		} else {
-			chosen = append(chosen, name)
+			seen[base] = true
+			if err == nil && !required[base] && w.add(&fetch.Wanted{}) != nil {
+				left = append(left, name)
+			} else {
+				chosen = append(chosen, name)
+			}
 		}
 	}
 	return chosen, left
