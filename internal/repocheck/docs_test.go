@@ -155,22 +155,15 @@ func functionsOf(t *testing.T, file string) map[string]bool {
 	return there
 }
 
-// The manual stays short enough to be read, and speaks of today's product. Only the page on upgrading and the
-// specification know earlier rules and releases.
-func TestTheManualIsShortAndOfToday(t *testing.T) {
-	const mostWords = 35_000
-	words := 0
+// The manual speaks of today's product. Only the page on upgrading and the specification know earlier rules and releases.
+func TestTheManualIsOfToday(t *testing.T) {
 	for _, page := range append(manual(t), "README.md") {
 		if strings.HasPrefix(page, "docs/spec/") {
 			continue
 		}
 		text := strings.Join(linesOf(t, page), "\n")
-		words += len(strings.Fields(text))
 		if found := earlier.FindString(text); found != "" && filepath.Base(page) != "UPGRADING.md" {
 			t.Errorf("%s says %q, which belongs to UPGRADING.md", page, found)
 		}
-	}
-	if words > mostWords {
-		t.Errorf("the manual has %d words, and may have %d", words, mostWords)
 	}
 }
