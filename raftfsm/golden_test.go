@@ -2,6 +2,8 @@ package raftfsm
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"gavel/raftfsm/auction"
@@ -104,4 +106,111 @@ func (c *chaos) ofRules10() build.Command {
 		t.Budget += 4 * credit
 	}
 	return c.command(c.requesters[n%2], build.TypeSubmit, &build.Submit{Terms: t})
+}
+
+// Rules 11 are released. These hashes come from the state machine of that release, 1997cb3f.
+func TestRules11ReachTheReleasedStates(t *testing.T) {
+	for _, c := range []struct {
+		lane    build.Lane
+		workers int
+		reaches string // what some build must have met
+		want    string
+	}{
+		{build.LaneSpot, 9, "image profile room", "05400aa29562f822b67536c7671911e7e0deff0ca043b43ab8d9d87ad720d203"},
+		{build.LaneHouse, 12, "class image profile", "22e3a6461c53c7430c0f53571b7a28b97b6ecd9574d01e8d3518a77bc7d0e4f0"},
+		{build.LaneHouse, 72, "class image profile shortlist", "06ed49f0664424c8435da7b1600142952e9efc67bf57a4048ae087c0daaa545f"},
+	} {
+		f := newChaosOf(t, build.RulesShared, c.lane, c.lane != build.LaneHouse, 18, 1, c.workers)
+		done, met := map[build.Type]int{}, map[string]bool{}
+		for f.applied < 12_000 {
+			f.step()
+			if f.rng.IntN(3) == 0 {
+				if m := f.ofRules11(); f.send(m)[0].Code == build.Done {
+					done[m.Type]++
+				}
+			}
+			for _, b := range f.state().Live() {
+				f.noteRules11(b, met)
+			}
+		}
+		if len(done) != 6 || slices.ContainsFunc(strings.Fields(c.reaches), func(what string) bool { return !met[what] }) {
+			t.Errorf("%v, %d workers: the farm took the commands %v, and its builds met %v", c.lane, c.workers, done, met)
+		}
+		if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != c.want {
+			t.Errorf("%v, %d workers: the state hash is %x, want %s", c.lane, c.workers, hash, c.want)
+		}
+	}
+}
+
+// noteRules11 notes what has decided a build's eligible workers.
+func (c *chaos) noteRules11(b *build.Build, met map[string]bool) {
+	if len(b.Eligible) == 0 {
+		return
+	}
+	lacksRoom := func(w *build.Worker) bool {
+		return c.state().Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes) && !w.Absent && !b.Involves(w.ID)
+	}
+	met["image"] = met["image"] || b.Terms.Platform != build.PlatformHost
+	met["profile"] = met["profile"] || b.Profile == oneUser1
+	met["room"] = met["room"] || slices.ContainsFunc(c.state().Workers(), lacksRoom)
+	met["class"] = met["class"] || b.Classes.Domains > 0 && len(b.Classes.Of) > 1
+	met["shortlist"] = met["shortlist"] || b.Domains == 64
+}
+
+// ofRules11 returns a random command that rules 11 have brought, or that they treat in a new way.
+func (c *chaos) ofRules11() build.Command {
+	n := c.rng.IntN(12)
+	switch c.rng.IntN(12) {
+	case 0:
+		return c.command(c.admin, build.TypeSetPool, &build.SetPool{Name: c.anyPool().Name, Profile: withRoot[n%2]})
+	case 1:
+		if n < 4 {
+			return c.setTeam("web", build.TeamMembers{Accounts: []ID{build.AccountID(c.requesters[n%2])}})
+		}
+		return c.command(c.admin, build.TypeTeamLogs, &build.SetTeamLogs{Name: "web", Shared: n%2 == 0})
+	case 2:
+		return c.command(nil, build.TypeTick, &build.Tick{ElapsedMillis: 10, WallMillis: int64(n+1) * 1_000, DoubtMillis: 1_000, RecentDoubtMillis: 500})
+	case 3: // a command that expires in two hours
+		m := c.setTeam("late", build.TeamMembers{})
+		m.ValidUntilMillis += 7_200_000
+		m.Signature = c.sign(c.admin, m.SigningBytes(c.state().Cluster()))
+		return m
+	case 4, 5:
+		t := c.randomTerms()
+		t.InputBytes = uint64(n%3) * 150 << 20
+		if n >= 6 {
+			inImage(&t)
+		}
+		return c.command(c.requesters[n%2], build.TypeSubmit, &build.Submit{Terms: t})
+	}
+	return c.randomStatement()
+}
+
+// randomStatement registers one of the first nine workers again. In every second phase of the run, three of them have other tools.
+func (c *chaos) randomStatement() build.Command {
+	i := c.rng.IntN(9)
+	w, k := c.worker(i), c.workers[i]
+	m := &build.Register{Key: k, Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: "linux/amd64", Slots: w.Slots,
+		Platforms: []string{build.PlatformHost, build.PlatformImages}, Sandbox: build.Sandbox{Profiles: withRoot, Release: "v1"}}
+	if i < 3 && c.applied/2_000%2 == 1 {
+		m.Class = "linux/amd64/v3/host-other"
+	}
+	if i == 3 && c.rng.IntN(2) == 0 {
+		m.Sandbox.Profiles = withoutRoot
+	}
+	if i == 4 {
+		m.Sandbox.Room = build.Room{InputBytes: 100 << 20, ImageBytes: 100 << 20, MemoryBytes: 1 << 30}
+	}
+	return c.command(k, build.TypeRegister, m)
+}
+
+// Random commands reach no recovery, so the debts of rules 11 have a state of their own. It also comes from 1997cb3f.
+func TestRules11KeepTheirOverpayments(t *testing.T) {
+	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 1, replicas: 1, under: build.RulesShared, unsealed: true})
+	s := f.state()
+	s.books.owe(ID{}, build.StrangerPayout{Name: "lost", Reference: "r", Amount: 30})
+	f.tick(1)
+	if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != "1362569311ecb2f3c20251d6e2dbec798b0812392ae2e7428c545d0187e93b3b" || len(s.Overpayments()) != 1 {
+		t.Errorf("the state hash is %x, with the overpayments %v", hash, s.Overpayments())
+	}
 }

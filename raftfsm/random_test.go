@@ -58,7 +58,11 @@ func newChaos(t *testing.T, lane build.Lane, mixed bool, seed uint64, replicas i
 }
 
 func newChaosUnder(t *testing.T, rules build.Rules, lane build.Lane, mixed bool, seed uint64, replicas int) *chaos {
-	o := farmOptions{lane: lane, workers: 9, replicas: replicas, drop: 5_000 * credit, stake: 800 * credit, seed: seed, retained: 60, rules: randomRules(seed), under: rules, unsealed: replicas == 1}
+	return newChaosOf(t, rules, lane, mixed, seed, replicas, 9)
+}
+
+func newChaosOf(t *testing.T, rules build.Rules, lane build.Lane, mixed bool, seed uint64, replicas, workers int) *chaos {
+	o := farmOptions{lane: lane, workers: workers, replicas: replicas, drop: 5_000 * credit, stake: 800 * credit, seed: seed, retained: 60, rules: randomRules(seed), under: rules, unsealed: replicas == 1}
 	if lane == build.LaneHouse {
 		o.drop, o.stake = 0, 0
 	}

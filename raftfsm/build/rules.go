@@ -37,8 +37,7 @@ const assuredDraft = 11
 // tolerantDraft is the draft in which RulesTolerant were released. It never changes.
 const tolerantDraft = 3
 
-// sharedDraft is the draft of RulesShared. Each amendment of a version before its release raises its draft, so that
-// two binaries which differ cannot both sign or store the same number.
+// sharedDraft is the draft in which RulesShared were released. It never changes.
 const sharedDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
