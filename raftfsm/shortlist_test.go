@@ -9,7 +9,7 @@ import (
 
 func TestALargePrivatePoolDrawsFromAShortlist(t *testing.T) {
 	const workers = 150
-	for under, want := range map[build.Rules]int{build.NewestRules: 64, build.NewestRules - 1: workers} {
+	for under, want := range map[build.Rules]int{build.NewestRules: 64, build.RulesTolerant: workers} {
 		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: workers, replicas: 2, under: under})
 		log, listed := f.certify(), map[ID]bool{}
 		var ids []ID

@@ -20,6 +20,8 @@ var deliberate = map[string]string{
 	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 9":                       "it names the newest rules, and all older ones still count",
 	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 10":                      "it names the newest rules, and all older ones still count",
 	"gavel/raftfsm, const DataFormat untyped int = 11":                                           "it names the newest format, and every older one is read",
+	"gavel/raftfsm, const DataFormat untyped int = 12":                                           "it names the newest format, and every older one is read",
+	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 11":                      "it names the newest rules, and all older ones still count",
 }
 
 // Whoever builds on gavel's packages can go on: each exported identifier is still there,

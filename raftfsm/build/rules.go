@@ -27,8 +27,9 @@ const (
 	RulesAssured      Rules = 9  // no result is delivered against a majority
 	RulesTolerant     Rules = 10 // a worker that was silent is tried again
 	RulesShared       Rules = 11 // the members of a team read each other's logs
+	RulesFair         Rules = 12 // nobody chooses validators by what they claim
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesShared
+	NewestRules = RulesFair
 )
 
 // assuredDraft is the draft in which RulesAssured were released. It never changes.
@@ -39,6 +40,10 @@ const tolerantDraft = 3
 
 // sharedDraft is the draft in which RulesShared were released. It never changes.
 const sharedDraft = 3
+
+// fairDraft is the draft of RulesFair. Each amendment of a version before its release raises its draft, so that
+// two binaries which differ cannot both sign or store the same number.
+const fairDraft = 1
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -197,6 +202,8 @@ func (r Rules) Draft() uint32 {
 		return tolerantDraft
 	case RulesShared:
 		return sharedDraft
+	case RulesFair:
+		return fairDraft
 	}
 	return 0
 }

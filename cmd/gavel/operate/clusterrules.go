@@ -74,7 +74,10 @@ for each result with any bytes, because it sends no salted digest.
   rules 11 A team can share its logs, and coordinators record the answers that
            each invocation of Bazel got. A pool has one sandbox profile, and
            workers of earlier releases get no work in pools with prices. Without
-           a number, this command names them and changes nothing.`,
+           a number, this command names them and changes nothing.
+  rules 12 Workers cannot choose a build's validators by the tools, images or
+           sizes that they claim. A private pool draws more validators if few
+           machines can take a build.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {

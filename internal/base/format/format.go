@@ -18,7 +18,7 @@ import (
 
 const (
 	// Current is the format that this release writes, raftfsm.DataFormat. It reads every older one.
-	Current = 12
+	Current = 13
 	// Name is the mark's file. A directory without it is of format 9 or older.
 	Name = "data-format"
 	// tempPrefix begins the name of a mark that is still being written.
