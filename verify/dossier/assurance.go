@@ -23,20 +23,20 @@ type Assurance struct {
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
 	Warm      bool `json:"warm,omitempty"` // every machine that built the file used directories from earlier builds
-	// Lacks says why the file does not pass --strict. It is empty if the file passes.
+	// Lacks says why the file does not pass --strict. It is empty if the file passes, or if only Report.FarmNamed is missing.
 	Lacks string `json:"lacks,omitempty"`
 
 	brief string // a short form of Lacks for the headline; empty if the only fault is a missing part of the dossier
 }
 
 // Confirmed reports whether the file passes --strict. The report must have no failures, and the command must have
-// succeeded. Other machines must have reproduced the file, and the dossier must be complete.
+// succeeded. Other machines must have reproduced the file, the dossier must be complete, and the user must have named the farm.
 func (r *Report) Confirmed() bool {
-	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == ""
+	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == "" && r.FarmNamed
 }
 
 // Headline returns the words that precede the file's name in a report's first line. It returns "verified" only for a file that
-// other machines reproduced. Unlike [Report.Confirmed], it does not require a complete dossier.
+// other machines reproduced. Unlike [Report.Confirmed], it requires neither a complete dossier nor a named farm.
 func (r *Report) Headline() string {
 	switch {
 	case !r.Verified() || r.Assurance == nil:
@@ -56,9 +56,17 @@ func (r *Report) Weaken(brief, lacks string) {
 	}
 }
 
-func (r *Report) demandConfirmed() {
-	if r.Verified() && !r.Confirmed() {
+// demandComplete applies --strict to the dossier itself.
+func (r *Report) demandComplete() {
+	if r.Verified() && r.Assurance.Lacks != "" {
 		r.fail("--strict: %s", r.Assurance.Lacks)
+	}
+}
+
+// demandNamedFarm applies --strict to the farm. Call it after Hold, because a policy can name the farm.
+func (r *Report) demandNamedFarm() {
+	if r.Verified() && !r.FarmNamed {
+		r.fail("--strict: %v", ErrFarmNotNamed)
 	}
 }
 

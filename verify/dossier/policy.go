@@ -25,6 +25,7 @@ func (r *Report) Hold(p *policy.Policy, now time.Time) {
 	}
 	if len(r.Violations) == 0 {
 		r.proven("every rule of the policy is met")
+		r.FarmNamed = r.FarmNamed || p.NamesFarm()
 	}
 }
 
@@ -52,6 +53,7 @@ func (q *inquiry) evidence() policy.Evidence {
 		return e
 	}
 	s := q.summary.Summary
+	q.report.FarmNamed = q.trust.Genesis != nil && q.trust.Names(s.Cluster) || bytes.Equal(q.summary.PKIX, q.trust.Key)
 	e.Summarised, e.ClusterKey, e.Verdict, e.DomainKind = true, keys.ID(q.summary.PKIX), s.Verdict.String(), s.DomainKind.String()
 	e.Platform, e.WallMillis, e.Simulated = s.Platform, s.WallMillis, e.Simulated || s.Simulated
 	e.Hosts = map[policy.Party]string{}

@@ -16,8 +16,10 @@ type Report struct {
 	Subjects []string `json:"subjects"`
 	Build    string   `json:"build,omitempty"`   // the build id, in hex
 	Cluster  string   `json:"cluster,omitempty"` // the cluster id, in hex
-	Verdict  string   `json:"verdict,omitempty"`
-	Level    string   `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
+	// FarmNamed says that the user has named this farm: by its id or genesis, by the key that signed its summary, or by a policy.
+	FarmNamed bool   `json:"farm_named"`
+	Verdict   string `json:"verdict,omitempty"`
+	Level     string `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
 	// Account names the requester, who submitted the build and chose its command. It is empty without a transcript.
 	Account string `json:"account,omitempty"`
 	// Domains is the number of independent parties that got this result. DomainKind says whether a party is an operator or
@@ -45,7 +47,7 @@ type Report struct {
 	// Violations are the broken rules of a policy; Hold sets them.
 	Violations []policy.Violation `json:"violations,omitempty"`
 	evidence   policy.Evidence
-	named      bool // true if the user said which farm or signer to trust
+	named      bool // true if the user said which farm or signer to trust, as a policy demands
 	//lint:ignore U1000 package failure reaches it through an interface
 	failureKinds
 

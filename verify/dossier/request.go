@@ -63,6 +63,8 @@ type Request struct {
 	Strict       bool     // fail unless the report is Confirmed
 	// MoreStatus and MorePolicies are paths of further status lists and policies. The newest list is used, and every policy must be met.
 	MoreStatus, MorePolicies []string
+	// Known has the same meaning as in Trust.
+	Known []ID
 
 	read *sync.Map // caches each file's content by path, as a func() ([]byte, error); see ReadOnce
 }
@@ -157,10 +159,13 @@ func (r *Request) check() (*Report, error) {
 	}
 	report.BundleBytes = files.Bundle
 	if r.Strict {
-		report.demandConfirmed()
+		report.demandComplete()
 	}
 	if rules != nil {
 		r.hold(report, rules, files, t.AsOf)
+	}
+	if r.Strict {
+		report.demandNamedFarm()
 	}
 	return report, nil
 }
@@ -278,7 +283,7 @@ func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
 
 // named reads the genesis, keys, witnesses and date that the request names.
 func (r *Request) named() (*Trust, error) {
-	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries}
+	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries, Known: r.Known}
 	var err error
 	if r.Key != "" {
 		if t.Key, err = r.publicKey(r.Key); err != nil {

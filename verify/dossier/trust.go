@@ -2,7 +2,9 @@ package dossier
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +20,9 @@ type Trust struct {
 	// confirmed the genesis, for example by its digest.
 	Genesis *raftfsm.Genesis
 	Pinned  bool
+	// Known lists the ids of the farms that the user works with. A strict check accepts them, but a policy does not. Known
+	// rejects no other farm.
+	Known []ID
 	// Key is the public key of the bundle's signer, as PKIX DER. If it is empty, a summary is checked with the key in the
 	// genesis, and a provenance with the keys in the transcript. With a genesis, only that cluster's keys may sign a
 	// summary.
@@ -30,6 +35,16 @@ type Trust struct {
 	Recoveries []ID
 	// AsOf is the time at which the result must have been valid. If it is zero, every withdrawal and revocation in the status list applies.
 	AsOf time.Time
+}
+
+// ErrFarmNotNamed is the reason why a strict check fails if [Trust.Names] is false.
+var ErrFarmNotNamed = errors.New("nothing that you named confirms which farm this is from, and anybody can start a farm. " +
+	"Name the farm that you trust with --cluster ID or --genesis FILE, and get that value from the farm's admin")
+
+// Names reports whether the user has named the farm that some evidence is from. cluster is that farm's id, which the caller has
+// compared with Genesis. Every strict check demands a named farm, because a stranger's farm signs anything.
+func (t *Trust) Names(cluster ID) bool {
+	return t.Pinned || slices.Contains(t.Known, cluster)
 }
 
 // pin compares the genesis with the cluster id that the user gave. It sets Pinned if they match, and returns a failed report if

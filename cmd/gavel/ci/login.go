@@ -16,11 +16,12 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/joblogin"
+	"gavel/cmd/gavel/internal/proving"
 	"gavel/raftfsm/build"
 )
 
 // clusterVariable is the environment variable with the farm's id.
-const clusterVariable = "GAVEL_CLUSTER"
+const clusterVariable = proving.ClusterVariable
 
 func loginCommand() *cobra.Command {
 	var farm, cluster string

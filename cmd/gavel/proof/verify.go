@@ -71,9 +71,12 @@ The first line begins with one of:
 --strict passes only the first two, and only with the genesis, status list,
 transcript and manifest at hand. Use it before you publish a file. A saved
 status list knows no later withdrawal: give a recent one with --status.
-With --proof it needs a farm that you name: by --cluster, --genesis, $GAVEL_FARM,
-$GAVEL_KEY, gavel login or the policy. With --source it refuses an input from
-another repository of Bazel, unless the policy pins its digest.
+--strict needs a farm that you name, because anybody can start one. Name it by
+--cluster, --genesis, --farm, $GAVEL_FARM, $GAVEL_CLUSTER, the line in $GAVEL_KEY,
+gavel login, the policy, or its own key in --key. Offline, an address names no
+farm. ./farm counts only if gavel asks it, and it runs on this machine's loopback.
+With --source, --strict refuses an input from another repository of Bazel, unless
+the policy pins its digest.
 
 FOLDER has all files of a release. Its release.proof names the tag, and
 --release TAG demands one. gavel computes each job's action from the gavel.toml
@@ -109,8 +112,9 @@ A terminal shows a few lines. With -v or in a pipe, the report lists all that is
 proven and all that is not.
 
 --cluster ID or --genesis FILE names the farm that you trust. Take its whole id or
-its genesis from another source than the bundle. Without them gavel trusts the genesis beside
-BUNDLE, and the report says so. With --key alone it checks only BUNDLE.
+its genesis from another source than the bundle. Without them gavel takes the
+genesis beside BUNDLE, and the report says so. That genesis names no farm for
+--strict. With --key alone gavel checks only BUNDLE.
 
 --policy FILE adds your own conditions: how many workers of how many operators
 got the same result, in which image, with whose keys, how long ago, and with how
@@ -140,6 +144,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
+			s.request.Known = proving.KnownFarms()
 			s.request.ReadOnce()
 			if s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
 				return s.verifyRelease(ctx, c, args)
@@ -182,7 +187,7 @@ Exit status:
 	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
 	f.BoolVar(&s.online, "online", false, "for a release: fetch each farm's list of withdrawals and revoked keys, and fail without a recent one")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
-	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines")
+	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust, in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")

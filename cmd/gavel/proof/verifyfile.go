@@ -10,9 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
@@ -36,7 +34,6 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 	var report *check.Report
 	var err error
 	if s.proof != "" {
-		r.Known = knownFarms()
 		report, err = r.Check(ctx)
 	} else {
 		report, err = s.ask(ctx, t, r)
@@ -95,24 +92,4 @@ func isProof(path string) bool {
 
 func misplaced(proof string) error {
 	return cli.Usage("%s is a proof, so give it with --proof: gavel verify FILE --proof %[1]s", proof)
-}
-
-// knownFarms returns the farms that the user's variables and login name. ./farm is none of them, because it could have
-// come with the proof.
-func knownFarms() (ids [][32]byte) {
-	if id := access.ClusterOfVariable(); id != [32]byte{} {
-		ids = append(ids, id)
-	}
-	if dir := strings.TrimSpace(os.Getenv(farmdir.FarmVariable)); dir != "" {
-		var o api.Options
-		if farmdir.Dir(dir).Trust(&o) == nil { // an address says nothing offline
-			ids = append(ids, o.Cluster)
-		}
-	}
-	if l, _ := access.ReadLogin(); l != nil { // a damaged login names no farm
-		if id, err := access.ParseCluster(l.Cluster); err == nil {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }

@@ -13,9 +13,12 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/shortid"
 	"gavel/internal/money/statement"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
+	"gavel/verify/dossier"
 )
 
 // invoiceSettings are the flags of gavel verify that say where an invoice's log is.
@@ -100,6 +103,8 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	case err != nil:
 	case key != nil && !bytes.Equal(key, r.Key):
 		err = fmt.Errorf("the invoice is signed by %s, whose key does not match --key %s", cli.Visible(r.Issuer), s.request.Key)
+	case s.request.Strict && key == nil && !s.namesFarmOf(audited):
+		err = fmt.Errorf("--strict: %w", dossier.ErrFarmNotNamed)
 	case r.Later > 0 && s.request.Strict:
 		err = errors.New(laterLines(r.Later))
 	case r.Later > 0:
@@ -121,6 +126,14 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 		}
 	}
 	return err
+}
+
+// namesFarmOf reports whether the user has named the farm of an audited log. A log's own genesis names no farm.
+func (s *verifySettings) namesFarmOf(audited *audit.Report) bool {
+	byFarm := s.invoice.log.Dir == "" && s.invoice.log.URL == "" && !proving.FoundHere(s.invoice.farm)
+	trust := dossier.Trust{Pinned: s.request.Cluster != "" || s.request.Genesis != "" || byFarm, Known: s.request.Known}
+	cluster, _ := shortid.Whole(audited.Cluster) // the audit wrote it
+	return trust.Names(cluster)
 }
 
 func laterLines(n int) string {

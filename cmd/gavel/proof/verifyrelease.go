@@ -75,7 +75,7 @@ func (s *verifySettings) verifyWorkflow(ctx context.Context, t *cli.Terminal, fi
 	if s.online {
 		return cli.Usage("--online needs a release with a recipe, whose commit names the farm's log: give a recent list with --status FILE")
 	}
-	r := check.Request{Request: s.request, Proof: s.proofs[0], Source: cmp.Or(s.further.source, "."), Tag: s.release, Known: knownFarms()}
+	r := check.Request{Request: s.request, Proof: s.proofs[0], Source: cmp.Or(s.further.source, "."), Tag: s.release}
 	r.File = file
 	report, err := r.Check(ctx)
 	if err != nil {

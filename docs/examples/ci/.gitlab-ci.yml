@@ -25,6 +25,7 @@ farm:
     - gavel wait "$build"
     - gavel download "$build" -o out
     - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
+    # The line in GAVEL_KEY names the farm that must have built the file. Elsewhere, give --cluster ID.
     - gavel verify --strict attestations/summary.sigstore.json out/hello
   # Whoever may download the artefacts can read the build's command and environment in them.
   artifacts:

@@ -45,6 +45,7 @@ jobs:
           gavel wait "$build"
           gavel download "$build" -o out
           cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
+      # The line in GAVEL_KEY names the farm that must have built the file. Elsewhere, give --cluster ID.
       - name: Verify the result
         run: gavel verify --strict attestations/summary.sigstore.json out/hello
       # An artefact loses modes, and has copies in place of links. A tar file keeps both.

@@ -33,7 +33,7 @@ farm:
     - gavel wait "$build"
     - gavel download "$build" -o out
     - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
-    - gavel verify --strict attestations/summary.sigstore.json out/hello
+    - gavel verify --strict attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
   # Whoever may download the artefacts can read the build's command and environment in them.
   artifacts:
     paths:

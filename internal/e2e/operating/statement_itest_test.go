@@ -66,6 +66,10 @@ func TestAStatementIsComputedAgainFromACopyOfTheLog(t *testing.T) {
 	verify(client.ExitDone, "requester has signed the invoice", "--key", filepath.Join(f.Dir, "keys", "requester.pub"))
 	verify(client.ExitFailed, "whose key does not match", "--key", filepath.Join(f.Dir, "keys", "admin.pub"))
 	verify(client.ExitUsage, "--policy is for attestations", "--policy", "any")
+	verify(client.ExitDone, "verified: ", "--strict")
+	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", "--strict", s.InvoiceFile, s.StatementFile, "--dir", log); code != client.ExitFailed || !strings.Contains(stderr, "--cluster ID") {
+		t.Errorf("--strict with the log's own genesis: exit status %d: %s%s", code, stdout, stderr)
+	}
 	lines, err := os.ReadFile(s.StatementFile)
 	if err == nil {
 		err = os.WriteFile(s.StatementFile, bytes.Replace(lines, []byte(",-"), []byte(",-1"), 1), 0o644)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/attest"
@@ -68,7 +69,7 @@ func TestAFailedRowIsNotVerified(t *testing.T) {
 			if code != client.ExitDone || !strings.HasPrefix(text, want+file+"\n") || !strings.Contains(text, "3 of the 3 workers that got this result share one machine") {
 				t.Errorf("want %q, got exit status %d and\n%s", want, code, text)
 			}
-			if code, text, _ := farmtest.Call(t.Context(), "verify", "--strict", bundle, file); (code == client.ExitDone) != (file == good) {
+			if code, text, _ := farmtest.Call(t.Context(), "verify", "--strict", bundle, file, "--genesis", farmdir.Dir(f.Dir).Genesis()); (code == client.ExitDone) != (file == good) {
 				t.Errorf("with --strict: exit status %d and\n%s", code, text)
 			}
 		}

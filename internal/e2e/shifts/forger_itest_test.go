@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/reapi/pipeline"
@@ -235,7 +236,7 @@ func (r *remote) verifies(t *testing.T, f *farmtest.Farm, id string, a answered)
 		f.Ask(report, "status", id, "--key", filepath.Join(f.Dir, "keys", "local"))
 		return report.Summary != ""
 	}, "build %s has no summary", id)
-	code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", report.Summary, file)
+	code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", report.Summary, file, "--genesis", farmdir.Dir(f.Dir).Genesis())
 	if code != client.ExitDone && code != client.ExitFailed {
 		t.Fatalf("gavel verify ends with %d: %s%s", code, text, stderr)
 	}

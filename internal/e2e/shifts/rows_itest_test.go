@@ -17,6 +17,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/api/execution"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
@@ -135,7 +136,7 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 	files, _ := filepath.Glob(filepath.Join(out, "outputs", "*", "*"))
 	passed := 0
 	for _, file := range files {
-		code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", filepath.Join(inputs, client.AttestationsDir, dossier.FileSummary), file)
+		code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", filepath.Join(inputs, client.AttestationsDir, dossier.FileSummary), file, "--genesis", farmdir.Dir(f.Dir).Genesis())
 		if code == client.ExitDone {
 			passed++
 		}

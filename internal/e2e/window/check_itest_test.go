@@ -204,7 +204,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 		t.Fatal("the tab is not offline")
 	}
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), append(parts, file)))
-	saysAs(t, "verified: "+file+"\n"+b.checked("genuine", "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
+	saysAs(t, "verified: "+file+"\n"+b.checked("unconfirmed", "you have not named the farm", "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
 	b.drop(other)
 	b.checked("tampered", markupName, "no subject has")
 	b.staysText()
@@ -255,7 +255,10 @@ func (s *scene) proofIsDropped(t *testing.T) {
 	b.drop(proof)
 	b.checked("unusable", "the proof file is missing")
 	b.drop(file)
-	r := check.Proof(p, p.File, check.Options{})
+	b.checked("unconfirmed", "you have not named the farm")
+	eval[string](b, fmt.Sprintf(`cluster.value = "%x"`, f.World.Cluster))
+	b.drop(file)
+	r := check.Proof(p, p.File, check.Options{Cluster: &f.World.Cluster})
 	_, want, _ := strings.Cut(r.Brief("app")+r.String(), "\n")
 	if got := b.checked("genuine", "in 20 steps", markupName); got != want {
 		t.Errorf("the page says\n%s\nbut the commands say\n%s", got, want)

@@ -25,7 +25,7 @@ func (f *farm) saved(t *testing.T, id build.ID, file string) *Request {
 	} {
 		must(0, os.WriteFile(name, content, 0o600))
 	}
-	return &Request{Request: dossier.Request{Bundle: dossier.FileSummary, File: "app"}}
+	return &Request{Request: dossier.Request{Bundle: dossier.FileSummary, File: "app", Known: []dossier.ID{f.World.Cluster}}}
 }
 
 func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {

@@ -27,8 +27,6 @@ type Options struct {
 	Policy      *policy.Policy
 	Now         time.Time // the time against which a policy's max_age is measured
 	Checkout    *Checkout
-	// Known lists the farms that the reader uses. They count as named (Farm.Named), but not for a policy. Known rejects no other farm.
-	Known []build.ID
 	// Strict fails the check if Report.Lacks is not empty, or if the reader has not said which farm to trust.
 	Strict bool
 	// AllowUnexplained makes the check report inputs of unknown origin without failing. An input from a faulty step is still a failure.
@@ -155,7 +153,7 @@ func (q *inquiry) demandStrict() {
 		r.fail("--strict: %s", lacks)
 	}
 	if !r.Farm.Named && q.Policy == nil { // with a policy, q.hold reports this failure
-		r.fail("--strict: nothing outside the proof confirms which farm it is from, and anybody can start a farm. Name the farm that you trust with --cluster ID or --genesis FILE")
+		r.fail("--strict: %v", dossier.ErrFarmNotNamed)
 	}
 }
 
@@ -181,7 +179,7 @@ func (q *inquiry) openFarm() {
 		}
 	}
 	t.Genesis, t.Key = g, nil
-	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Pinned || slices.Contains(q.Known, id), Simulated: g.Simulated}
+	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Names(id), Simulated: g.Simulated}
 	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err == nil {
 		q.farm, err = q.farm.With(q.StatusLists...)
 	}

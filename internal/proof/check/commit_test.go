@@ -11,6 +11,7 @@ import (
 	"gavel/api/action"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
+	"gavel/verify/dossier"
 )
 
 func with(base files, more files, without ...string) files {
@@ -97,8 +98,8 @@ func TestStrictNeedsAFarmThatTheReaderNames(t *testing.T) {
 	p := f.prove("A")
 	passes(t, p, Options{})
 	fails(t, p, Options{Strict: true}, "anybody can start a farm")
-	fails(t, p, Options{Strict: true, Known: []build.ID{{1}}}, "anybody can start a farm")
-	passes(t, p, Options{Strict: true, Known: []build.ID{{1}, f.World.Cluster}})
+	fails(t, p, Options{Strict: true, Trust: dossier.Trust{Known: []build.ID{{1}}}}, "anybody can start a farm")
+	passes(t, p, Options{Strict: true, Trust: dossier.Trust{Known: []build.ID{{1}, f.World.Cluster}}})
 	o := f.under(fmt.Sprintf(`"clusters": ["%x"]`, sum(string(f.World.ClusterKey.PKIX))))
 	o.Cluster, o.Strict = nil, true
 	passes(t, p, o)

@@ -15,7 +15,6 @@ import (
 
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/lineage"
-	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/source"
 )
@@ -35,7 +34,6 @@ type Request struct {
 	Checkout *Checkout
 	// These fields have the same meaning as in Options.
 	AllowUnexplained bool
-	Known            []build.ID
 	Tag              string // Source is read at this tag's commit
 }
 
@@ -128,7 +126,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 			return nil, fmt.Errorf("reading the proof: %w", err)
 		}
 	}
-	o := Options{Trust: d.Trust, Cluster: d.Cluster, Known: r.Known, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}

@@ -52,11 +52,12 @@ func main() {
 const manual = `gavel-verify checks what a build farm leaves behind, offline.
 
   gavel-verify FILE --proof PROOF [flags]           a file and all steps that made it
-  gavel-verify bundle --strict [flags] BUNDLE FILE  one bundle against a file
+  gavel-verify bundle [flags] BUNDLE FILE           one bundle against a file
   gavel-verify audit [flags] --dir DIR | --url URL  a whole log
   gavel-verify audit --export OUT --url URL         a copy of all that an audit needs
   gavel-verify page [FILE]                          write a page that checks in a browser
 
+Before you use a file, check it with --strict --cluster ID.
 --help after a command or --proof lists its flags. Exit status: 0 all is well,
 1 it is not, 2 there is nothing that could be checked.
 `
@@ -139,7 +140,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 // demands defines the flags that say what the reader trusts and demands. where is the place of the farm's own files.
 func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveryids.Accepted()
-	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines; with --proof, name the farm too")
+	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")

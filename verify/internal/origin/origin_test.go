@@ -38,15 +38,25 @@ func proofOf(t *testing.T, all *lineage.Proof, file string) *dossier.Given {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return given("proof", file, map[string][]byte{"proof": raw})
+	return named(all, given("proof", file, map[string][]byte{"proof": raw}))
+}
+
+// named enters the id of the proof's farm.
+func named(all *lineage.Proof, g *dossier.Given) *dossier.Given {
+	genesis, err := dossier.ReadGenesis(all.Genesis)
+	if err != nil {
+		panic(err)
+	}
+	g.Cluster = new(genesis.Digest())
+	return g
 }
 
 func bundleOf(all *lineage.Proof, id build.ID, file string) *dossier.Given {
 	b := all.Builds[slices.IndexFunc(all.Builds, func(b lineage.Build) bool { return b.ID == id })]
-	return given(dossier.FileSummary, file, map[string][]byte{
+	return named(all, given(dossier.FileSummary, file, map[string][]byte{
 		dossier.FileSummary: b.Summary, dossier.FileTranscript: b.Transcript, dossier.FileManifest: b.Manifest,
 		dossier.FileGenesis: all.Genesis, dossier.FileStatus: all.Status,
-	})
+	}))
 }
 
 func ends(t *testing.T, name string, g *dossier.Given, want Ending, says string) *Answer {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"gavel/internal/proof/check"
@@ -17,8 +18,19 @@ import (
 // PieceBytes is how much of a file is read at once. Each read in a browser is slow.
 const PieceBytes = 4 << 20
 
-// Check checks a file with its proof or its bundle. It returns an error only if nothing was checked.
+// Check checks a file with its proof or its bundle. It returns an error only if nothing was checked. The answer is Genuine only
+// if the reader has named the farm: by its id, or by asking it for the record of given.Build. A dropped key or genesis names no farm.
 func Check(given *dossier.Given) (*Answer, error) {
+	a, err := ofEvidence(given)
+	if err == nil && a.Ending == Genuine && given.Cluster == nil && given.Build == nil {
+		a.Ending = Unconfirmed
+		a.Title = "Genuine, but you have not named the farm"
+		a.Lines = slices.Insert(a.Lines, 0, "Anybody can start a farm. Enter the id of the cluster that you trust, and check again.")
+	}
+	return a, err
+}
+
+func ofEvidence(given *dossier.Given) (*Answer, error) {
 	if start, _ := read(given, given.Bundle, 32); !lineage.IsProof(start) { // the check of a bundle reports an error
 		return ofBundle(given)
 	}

@@ -65,7 +65,7 @@ func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place,
 		return nil, nil, q.advise(err)
 	}
 	t.Watch(farm)
-	g, err := Gather(ctx, farm, q.Request, q.Provenances)
+	g, err := gather(ctx, farm, q.Request, q.Provenances, !q.Strict || isReaders(q.Farm, at))
 	if err != nil {
 		farm.Close()
 		return nil, nil, err

@@ -31,6 +31,11 @@ type Gathered struct {
 // Gather gets the proof of the request's file and checks it. Unless the request names another farm, it trusts the one
 // that it is connected to. provenances keeps the workers' own statements.
 func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances bool) (*Gathered, error) {
+	return gather(ctx, farm, r, provenances, true)
+}
+
+// gather is Gather. If trusted is false, the connection names no farm.
+func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances, trusted bool) (*Gathered, error) {
 	asked, err := r.Demands() // so a mistake in a flag shows before the walk
 	if err != nil {
 		return nil, Usage(err)
@@ -62,7 +67,7 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	var refused error
 	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last.Step, p.Commit)
 	id := farm.Cluster()
-	if r.Cluster == "" && r.Genesis == "" {
+	if r.Cluster == "" && r.Genesis == "" && trusted {
 		r.Cluster = hex.EncodeToString(id[:])
 	}
 	r.Recoveries = append(slices.Clip(r.Recoveries), farm.Rosters().RecoveryID(farm.Cluster())) // the connection takes only accepted ones

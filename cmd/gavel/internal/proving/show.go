@@ -91,7 +91,7 @@ func (b *brief) add(label, format string, args ...any) {
 
 // ofFile takes the labelled lines of the report's own short form.
 func ofFile(name string, r *check.Report) *brief {
-	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed(), genuine: r.OfFailedBuild()}
+	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed() && r.Farm.Named, genuine: r.OfFailedBuild()}
 	if r.InRelease || r.Release != nil && len(r.Release.Dissent) > 0 {
 		b.confirmed = false
 	}
@@ -147,7 +147,7 @@ func (b *Bundle) brief() *brief {
 	}
 	switch {
 	case b.Cluster == "" || b.Request.Alone:
-	case b.Request.Cluster != "" || b.Request.Genesis != "":
+	case b.FarmNamed:
 		out.add("farm", "cluster %.12s, which you named", b.Cluster)
 	default:
 		out.add("farm", "not checked. If this is your farm, give --cluster %s", b.Cluster)

@@ -47,7 +47,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 	}
 	check("verify "+good, client.ExitDone, green+"verified")
 	check("verify --strict "+good+" good/out", client.ExitDone, "reproduced by 2 other machines")
-	check("verify "+bundle+" good/out", client.ExitDone, "not checked. If this is your farm")
+	check("verify "+bundle+" good/out", client.ExitDone, "which you named")
 	check("verify good/out", client.ExitDone, green+"verified")
 	check("verify good/out --proof proof", client.ExitDone, green+"verified")
 	check("verify "+failed, client.ExitFailed, yellow+"NOT verified, because the build failed")
@@ -73,4 +73,13 @@ func TestShortIDsAndScreens(t *testing.T) {
 	check("down", client.ExitDone, "Stopped")
 	check("verify --strict "+good+" good/out", client.ExitDone, "saved attestations")
 	check("verify "+good, client.ExitNoFarm, "does not answer")
+
+	// A stopped ./farm may have come with the file.
+	t.Setenv("GAVEL_FARM", "")
+	if err := os.Symlink(f.Dir, "farm"); err != nil {
+		t.Fatal(err)
+	}
+	check("verify "+bundle+" good/out", client.ExitDone, "not checked. If this is your farm")
+	check("verify --strict "+good+" good/out", client.ExitFailed, "anybody can start a farm")
+	check("verify --strict "+good+" good/out --farm farm", client.ExitDone, "saved attestations")
 }
