@@ -165,7 +165,7 @@ func checkWithdrawalAudited(t *testing.T, f *farmtest.Farm) {
 		if err := json.Unmarshal([]byte(said), &r); err != nil {
 			t.Fatalf("gavel audit printed %q: %v", said, err)
 		}
-		return r.Builds == 2 && r.Unpublished == 0
+		return r.Builds == 2 && r.Newer.Leaves == 0
 	}, "an audit of both builds")
 	// Challenges deliver nothing: one that was upheld, and the one that was right.
 	if r.Withdrawn != 1 || r.Undelivered != 2 || len(r.Deviations) > 0 || r.Stopped != "" {

@@ -154,9 +154,13 @@ check() {
 	job gavel verify --strict "$summary" "$out/out" &>"$WORK/logs/verify"
 }
 
-# audit N: the log has no violation, and at least so many builds.
+# audited N: an audit ends, and has replayed so many builds or has failed.
+audited() { ! job gavel audit --fresh --json | jq -e ".builds < $1 and .deviations == []"; }
+
+# audit N: the log has no violation, and at least so many builds. The newest are replayed once their epoch is published.
 audit() {
 	local builds
+	await "gavel audit has replayed $1 builds" audited "$1"
 	job gavel audit --fresh --json >"$WORK/logs/audit"
 	builds=$(jq -e .builds "$WORK/logs/audit")
 	((builds >= $1)) || fail "gavel audit has seen $builds builds, and there were at least $1"

@@ -145,6 +145,8 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 		return applied.Items, false, nil
 	}
 	a.recordTransfers(at, e)
+	a.report.Entries++
+	a.report.Transfers += uint64(len(e.Movements))
 	if a.o.Observe != nil {
 		a.o.Observe(a.replay.State(), &applied)
 	}
@@ -201,8 +203,6 @@ func (a *auditor) recordTransfers(at uint64, e *raftfsm.Entry) {
 	if left < maxFields {
 		a.ledgerSpoiled = true // stop checking the ledger, because all later balances would differ too
 	}
-	a.report.Entries++
-	a.report.Transfers += uint64(len(e.Movements))
 }
 
 func (a *auditor) tally(e *raftfsm.Entry, applied *raftfsm.Applied) {

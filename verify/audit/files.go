@@ -127,9 +127,16 @@ func (a *auditor) reportStrayFiles(ctx context.Context) error {
 	if err := a.checkSums(ctx, all); err != nil {
 		return err
 	}
+	unchecked := uint64(0)
 	for _, path := range all {
+		if a.known[strings.TrimSuffix(path, "/")] {
+			continue
+		}
 		// If the replay stopped early, the audit cannot tell which files in these four directories belong to the log.
-		if dir, _, _ := cutPath(path); a.known[strings.TrimSuffix(path, "/")] || a.halted && slices.Contains([]string{"transcript", "manifest", "vsa", "epoch"}, dir) {
+		if dir, name, _ := cutPath(path); a.halted && slices.Contains([]string{"transcript", "manifest", "vsa", "epoch"}, dir) {
+			if name != "" {
+				unchecked++
+			}
 			continue
 		}
 		faults, leftover, err := a.leaves.walk.Leftover(ctx, path)
@@ -146,6 +153,9 @@ func (a *auditor) reportStrayFiles(ctx context.Context) error {
 		default:
 			a.report.deviateOutsideLeaves(path, "no such file (the log does not need it)", "a file")
 		}
+	}
+	if unchecked > 0 {
+		a.report.warn("the copy has %s that no checked leaf names. Such files are not checked until the replay reaches the end of the log", counted(unchecked, "file"))
 	}
 	return nil
 }

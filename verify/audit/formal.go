@@ -18,6 +18,7 @@ import (
 func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 	for i := range leaves {
 		x := &leaves[i]
+		x.unreplayed = true
 		var err error
 		switch {
 		case x.raw == nil: // tlog.Walk reports unreadable leaves
@@ -27,6 +28,9 @@ func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 			err = a.formalEpoch(ctx, x)
 		case x.of.Build != nil:
 			err = a.formalBuild(ctx, x)
+		case a.isSummary(x):
+			a.checkProvenance(x)
+			err = a.formalSummary(ctx, x)
 		case x.of.Record != nil:
 			a.checkProvenance(x)
 		case x.of.Roster != nil:

@@ -18,6 +18,8 @@ type leaf struct {
 	err   error
 	// forged is true if the leaf records an attestation whose ECDSA signature does not match the recorded digest.
 	forged bool
+	// unreplayed is true if the leaf got only the checks that need no replay.
+	unreplayed bool
 }
 
 // segment is a sequence of leaves that ends with an epoch's leaf, or at the end of the log.

@@ -22,10 +22,10 @@ func (r *Report) String() string {
 	}
 	if r.Origin != "" {
 		say("log %s of cluster %s", r.Origin, r.Cluster)
-		say("checkpoint of %d leaves, root %s, cosigned by %s", r.Leaves, r.Root, orNobody(r.Cosigners))
+		say("checkpoint of %s, root %s, cosigned by %s", leafCount(r.Leaves), r.Root, orNobody(r.Cosigners))
 		for _, v := range r.Recoveries {
-			say("recovery %s in leaf %d: the farm kept its history up to entry %d (%d builds, %s), and may have lost the rest. Reason: %q",
-				v.ID, v.Leaf, v.Entry, v.Builds, time.UnixMilli(v.KeptMillis).UTC().Format(time.RFC3339), v.Reason)
+			say("recovery %s in leaf %d: the farm kept its history up to entry %d (%s, %s), and may have lost the rest. Reason: %q",
+				v.ID, v.Leaf, v.Entry, counted(v.Builds, "build"), time.UnixMilli(v.KeptMillis).UTC().Format(time.RFC3339), v.Reason)
 		}
 		if r.Rosters > 0 && len(r.Recoveries) > 0 {
 			say("roster %d of the coordinators is in force; the admin signed each recovery, and a majority of the previous roster signed every other change", r.Rosters)
@@ -36,14 +36,14 @@ func (r *Report) String() string {
 	if r.Resumed > 0 {
 		say("%s", r.Part())
 	}
-	say("replayed: %s, %d entries, %d commands", epochs(r.Epochs), r.Entries, r.Commands)
-	say("recomputed: %d auctions, %d draws, %d transfers", r.Auctions, r.Draws, r.Transfers)
+	say("replayed: %s, %s, %s", epochs(r.Epochs), countedAs(r.Entries, "entry", "entries"), counted(r.Commands, "command"))
+	say("recomputed: %s, %s, %s", counted(r.Auctions, "auction"), counted(r.Draws, "draw"), counted(r.Transfers, "transfer"))
 	say("builds: %d with a result, %d without", r.Builds, r.Undelivered)
 	if r.Books != nil {
 		say("money: %v", r.Books)
 	}
 	if r.Withdrawn > 0 {
-		say("withdrawn later: the results of %d builds", r.Withdrawn)
+		say("withdrawn later: the results of %s", counted(r.Withdrawn, "build"))
 	}
 	for _, o := range r.Outvoted {
 		say("outvoted: worker %s gave direct answers that were contradicted in %d of the builds, most recently in build %.12s", o.Worker, o.Builds, o.Last)
@@ -51,10 +51,17 @@ func (r *Report) String() string {
 	if r.Receipts > 0 {
 		say("receipts: %d, each with its command in the log", r.Receipts)
 	}
+	if r.Newer.Leaves > 0 {
+		say("newer, and not replayed: %v", &r.Newer)
+	}
 	list("warnings", r.Warnings)
 	switch {
-	case r.Clean() && r.Unpublished > 0:
-		say("no violation found in the published entries; the entries of %s are not published yet", epochs(r.Unpublished))
+	case r.Clean() && r.Newer.Leaves > 0:
+		waiting := "the open epoch"
+		if r.Unpublished > 0 {
+			waiting = epochs(r.Unpublished)
+		}
+		say("no violation found in the published entries; the entries of %s are not published yet, so audit again for the %s", waiting, countedAs(r.Newer.Leaves, "newer leaf", "newer leaves"))
 	case r.Clean():
 		say("no violation found")
 	default:
@@ -75,14 +82,20 @@ func (r *Report) String() string {
 
 // Part returns a sentence that says which leaves a resumed audit checked in this run.
 func (r *Report) Part() string {
-	return fmt.Sprintf("%d leaves were checked by an earlier audit; this audit checked the next %d. The totals include both audits", r.Resumed, r.Leaves-r.Resumed)
+	return fmt.Sprintf("%d leaves were checked by an earlier audit; this audit replayed the next %d. The totals include both audits", r.Resumed, r.Leaves-r.Resumed-r.Newer.Leaves)
 }
 
-func epochs(n uint64) string {
+func epochs(n uint64) string { return counted(n, "epoch") }
+
+func leafCount(n uint64) string { return countedAs(n, "leaf", "leaves") }
+
+func counted(n uint64, noun string) string { return countedAs(n, noun, noun+"s") }
+
+func countedAs(n uint64, one, many string) string {
 	if n == 1 {
-		return "1 epoch"
+		return "1 " + one
 	}
-	return fmt.Sprintf("%d epochs", n)
+	return fmt.Sprintf("%d %s", n, many)
 }
 
 func orNobody(names []string) string {
@@ -120,7 +133,7 @@ func (b *Bar) Show(p Progress) {
 		return
 	}
 	b.last, b.any = time.Now(), true
-	done := fmt.Sprintf("%d of %d leaves, %d builds, %d violations", p.Leaves, p.Size, p.Builds, p.Deviations)
+	done := fmt.Sprintf("%d of %s, %s, %s", p.Leaves, leafCount(p.Size), counted(p.Builds, "build"), counted(p.Deviations, "violation"))
 	if !b.live {
 		fmt.Fprintf(b.out, "audited %s\n", done)
 		return

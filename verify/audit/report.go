@@ -27,7 +27,7 @@ func (d *Deviation) String() string {
 	return fmt.Sprintf("%s: %s: want %s, got %s", where, d.Field, d.Want, d.Got)
 }
 
-// Report is the result of an audit. Its counters say how many things of each kind were checked.
+// Report is the result of an audit. Its counters say how many things of each kind were replayed. Newer counts the rest.
 type Report struct {
 	Cluster   string   `json:"cluster"` // the cluster's id (the digest of its genesis), in hex
 	Origin    string   `json:"origin"`  // the log's name
@@ -39,7 +39,7 @@ type Report struct {
 	// Recoveries lists the accepted recoveries, oldest first.
 	Recoveries []Recovery `json:"recoveries,omitempty"`
 
-	Leaves      uint64 `json:"leaves"`
+	Leaves      uint64 `json:"leaves"` // all leaves under the checkpoint, also the newer ones
 	Builds      uint64 `json:"builds"` // builds that delivered a result; each has a verification summary
 	Undelivered uint64 `json:"undelivered_builds"`
 	Withdrawn   uint64 `json:"withdrawn_builds"` // builds whose result a challenge refuted
@@ -57,6 +57,7 @@ type Report struct {
 	Start *Start `json:"-"`
 	// Unpublished is the number of epochs at the end of the log whose entries the farm has not published yet.
 	Unpublished uint64 `json:"unpublished_epochs"`
+	Newer       Newer  `json:"newer"`
 
 	// Books holds the money totals. It is set only if the farm has a treasurer, who handles deposits and payouts.
 	Books *Books `json:"books,omitempty"`

@@ -7,12 +7,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"gavel/internal/base/format"
 	"gavel/internal/base/shortid"
@@ -89,6 +92,9 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 		}
 		o.Sums = func() ([]byte, error) { return readSumsFile(r.Dir) }
 	}
+	if r.Served != "" && r.Source == nil {
+		o.Summaries = func() ([]string, error) { return newestSummaries(r.Served) }
+	}
 	if o.Cluster, err = r.cluster(); err != nil {
 		return o, err
 	}
@@ -112,6 +118,24 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 		o.Receipts = append(o.Receipts, receipt)
 	}
 	return o, nil
+}
+
+// newestSummaries lists the summary files in a coordinator's log, newest first. It leaves out those that are packed.
+func newestSummaries(logDir string) ([]string, error) {
+	entries, err := os.ReadDir(filepath.Join(logDir, summariesDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("listing the summaries: %w", err)
+	}
+	var paths []string
+	written := map[string]time.Time{}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // the coordinator may have packed the file since
+			paths = append(paths, summariesDir+e.Name())
+			written[summariesDir+e.Name()] = info.ModTime()
+		}
+	}
+	slices.SortStableFunc(paths, func(a, b string) int { return written[b].Compare(written[a]) })
+	return paths, nil
 }
 
 // cluster returns the id of the trusted cluster, or nil if none was given.

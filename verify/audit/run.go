@@ -28,6 +28,9 @@ type Options struct {
 	Receipts []*Receipt
 	// List returns the paths of all files in a local copy of the log. If List is set, a file that is not part of the log is a violation.
 	List func() ([]string, error)
+	// Summaries returns the paths of the log's summary files, newest first. It is used only if List is nil. With neither, the
+	// audit cannot find the files of builds that it has not replayed.
+	Summaries func() ([]string, error)
 	// Sums reads the checksum list of an exported log, or returns fs.ErrNotExist. Sums is nil if no list is expected.
 	Sums func() ([]byte, error)
 	// Progress, if set, is called from time to time.
@@ -85,6 +88,7 @@ type auditor struct {
 		there   bool
 	}
 	withheld      []withheldEpoch
+	summaries     summaryFiles
 	halted        bool // the replay has ended
 	untold        bool // the replay ended because later entries are not published
 	ledgerSpoiled bool
@@ -305,16 +309,24 @@ func (a *auditor) walk(ctx context.Context) error {
 func (a *auditor) count(s *segment) {
 	a.report.Leaves += uint64(len(s.leaves))
 	for i := range s.leaves {
-		switch x := s.leaves[i].of; {
-		case x == nil:
-		case x.IsEvent():
-			a.events = append(a.events, event{s.leaves[i].index, s.leaves[i].raw})
-		case x.Record != nil && a.isClusterKey(x.Record.PKIX):
+		x := &s.leaves[i]
+		if x.of != nil && x.of.IsEvent() {
+			a.events = append(a.events, event{x.index, x.raw})
+		}
+		switch {
+		case x.unreplayed:
+			a.report.Newer.count(x.of, a.isSummary(x))
+		case a.isSummary(x):
 			a.report.Builds++
-		case x.Build != nil:
+		case x.of != nil && x.of.Build != nil:
 			a.report.Undelivered++
 		}
 	}
+}
+
+// isSummary reports whether a leaf records the summary of a build with a result.
+func (a *auditor) isSummary(x *leaf) bool {
+	return x.of != nil && x.of.Record != nil && a.isClusterKey(x.of.Record.PKIX)
 }
 
 func (a *auditor) reportProgress() {
@@ -404,9 +416,13 @@ func (a *auditor) finish(ctx context.Context) error {
 	}
 	a.checkBooks()
 	a.receipts.warnUnpublished(a)
-	a.report.Unpublished, a.report.Withdrawn = uint64(len(a.withheld)), a.withdrawn()
+	a.report.Unpublished = uint64(len(a.withheld))
+	a.report.Withdrawn = a.withdrawn() - a.report.Newer.Withdrawn
 	a.report.Outvoted = a.outvoted()
 	a.listNotProven()
+	if err := a.reportUnmatchedSummaries(ctx); err != nil {
+		return err
+	}
 	if err := a.reportStrayFiles(ctx); err != nil {
 		return err
 	}
@@ -416,7 +432,7 @@ func (a *auditor) finish(ctx context.Context) error {
 // nothingReplayed returns an error if the log has build results, no epoch was replayed, and no violation was found. A clean
 // report would be misleading in that case.
 func (a *auditor) nothingReplayed() error {
-	if a.report.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
+	if a.report.Builds+a.report.Newer.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
 		return nil
 	}
 	of := "of the first epoch"
@@ -464,6 +480,9 @@ func (a *auditor) listNotProven() {
 	}
 	if r.Unpublished > 0 {
 		r.NotProven = append(r.NotProven, fmt.Sprintf("the farm's activity in the last %s, whose entries are not published yet", epochs(r.Unpublished)))
+	}
+	if r.Newer.Leaves > 0 {
+		r.NotProven = append(r.NotProven, "that the auctions, draws, verdicts and payments of the newer leaves follow the rules: only a replay shows that")
 	}
 }
 

@@ -32,13 +32,13 @@ func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, e
 		if err != nil {
 			return nil, fmt.Errorf("auditing the log: %w", err)
 		}
-		complete := report.Builds+report.Undelivered >= uint64(builds) && report.Auctions >= uint64(builds) && report.Unpublished == 0
+		complete := report.Builds+report.Undelivered >= uint64(builds) && report.Auctions >= uint64(builds) && report.Newer.Leaves == 0
 		if complete || !report.Clean() {
 			d.showAudit(report)
 			return report, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("the log shows only %d of %d builds after %v", report.Builds+report.Undelivered, builds, demoAuditPatience)
+			return nil, fmt.Errorf("after %v the audit has replayed only %d of %d builds. Not replayed: %v", demoAuditPatience, report.Builds+report.Undelivered, builds, &report.Newer)
 		}
 		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return nil, errors.Join(errors.New("the audit was interrupted"), ctx.Err())

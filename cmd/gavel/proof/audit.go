@@ -44,6 +44,10 @@ It starts from what was requested and signed, and computes every command, bid,
 reveal, score, award, draw, verdict, stake, fee, transfer and balance. It checks
 every file beside the log too, and with --dir every byte.
 
+It counts only what it has replayed. The newest leaves wait a few seconds for
+their epoch's entries, or until their sealed bids are opened. The report counts
+them as newer. Where it can list the log's directory, it checks their files.
+
 These flags compare the log with your own records:
   --cluster, --genesis  the farm's id or genesis as you know it from elsewhere.
                         The genesis decides whom the audit trusts.
@@ -56,7 +60,7 @@ An audit goes on where the last one of this log ended or was interrupted, and
 fails if the log does not continue that one. With --fresh it starts again.
 
 Exit status:
-  0  no difference
+  0  no difference in what was checked
   1  at least one difference
   2  there is nothing to audit, or the audit did not end
   4  there is no farm`,

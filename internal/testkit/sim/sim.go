@@ -297,7 +297,7 @@ func (s *simulation) audit() error {
 	if !r.Clean() {
 		s.farm.history.find("the audit of %s finds: %+v", n.name, r.Deviations)
 	}
-	if logged, settled := int(r.Builds+r.Undelivered), s.farm.history.builds(); logged != settled {
+	if logged, settled := int(r.Builds+r.Undelivered+r.Newer.Builds+r.Newer.Undelivered), s.farm.history.builds(); logged != settled {
 		s.farm.history.find("the log of %s has %d of %d builds", n.name, logged, settled)
 	}
 	return nil

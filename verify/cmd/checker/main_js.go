@@ -73,6 +73,10 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 		if err != nil {
 			return nil, err
 		}
+		if report.Clean() && report.Newer.Leaves > 0 {
+			lines := []string{"The replay found no broken rule.", fmt.Sprintf("Newer, and not replayed: %v. Check again in a moment.", &report.Newer)}
+			return &origin.Answer{Ending: origin.Genuine, Title: "The log is correct as far as it was replayed", Lines: lines, Report: report.String()}, nil
+		}
 		if report.Clean() {
 			return &origin.Answer{Ending: origin.Genuine, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
 		}

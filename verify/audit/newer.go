@@ -1,0 +1,239 @@
+package audit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/internal/base/shortid"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
+	"gavel/verify/evidence"
+	"gavel/verify/tlog"
+)
+
+// Newer counts the leaves that the replay did not reach, because their entries are not published yet, or because it stopped.
+// They were checked only as far as is possible without the farm state.
+type Newer struct {
+	Leaves      uint64 `json:"leaves"`
+	Builds      uint64 `json:"builds"` // builds that delivered a result
+	Undelivered uint64 `json:"undelivered_builds"`
+	Withdrawn   uint64 `json:"withdrawn_builds"`
+	// Unread is the number of these Builds whose files were not found. A summary's leaf does not name its build, so
+	// the audit finds the files only in a log whose directory it can list.
+	Unread uint64 `json:"unread_builds"`
+}
+
+// A summary's file is summariesDir, its build's id, and summarySuffix.
+const (
+	summariesDir  = "vsa/"
+	summarySuffix = ".dsse.json"
+)
+
+// summaryFiles finds the files of the summaries that the replay did not reach.
+type summaryFiles struct {
+	listed bool
+	unread []string // paths that the search has not looked at
+	// unmatched has the paths that the search has read, and that belong to no leaf so far. byPart finds them by their
+	// signature and by their statement's digest, so a file still meets its leaf if one of the two was changed.
+	unmatched []string
+	byPart    map[string]string
+	// firstUnread is the first leaf that has no file.
+	firstUnread *leaf
+}
+
+// buildOfSummary returns the build whose summary has this path.
+func buildOfSummary(path string) (raftfsm.ID, bool) {
+	id, ok := shortid.Whole(strings.TrimSuffix(strings.TrimPrefix(path, summariesDir), summarySuffix))
+	return id, ok && evidence.SummaryPath(id) == path
+}
+
+// listSummaries lists the summary files that the replay has not read.
+func (a *auditor) listSummaries() ([]string, error) {
+	list := a.o.List
+	if list == nil {
+		list = a.o.Summaries
+	}
+	if list == nil {
+		return nil, nil
+	}
+	paths, err := list()
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		_, ok := buildOfSummary(path)
+		return !ok || a.known[path]
+	}), err
+}
+
+// findSummary returns the path of the file that has a record's signature or statement, or "".
+func (a *auditor) findSummary(ctx context.Context, r *attest.Record) (path string, err error) {
+	s := &a.summaries
+	if !s.listed {
+		s.listed = true
+		s.byPart = map[string]string{}
+		if s.unread, err = a.listSummaries(); err != nil {
+			return "", err
+		}
+	}
+	for {
+		for _, part := range [][]byte{r.Signature, r.Digest} {
+			if at := slices.Index(s.unmatched, s.byPart[string(part)]); at >= 0 {
+				path = s.unmatched[at]
+				s.unmatched = slices.Delete(s.unmatched, at, at+1)
+				return path, nil
+			}
+		}
+		if len(s.unread) == 0 {
+			return "", nil
+		}
+		if err := a.lookAtSummary(ctx, s.unread[0], r.PKIX); err != nil {
+			return "", err
+		}
+		s.unread = s.unread[1:]
+	}
+}
+
+// lookAtSummary adds a file to the unmatched ones. key is a key of the cluster, whose kind says how a leaf hashes the statement.
+func (a *auditor) lookAtSummary(ctx context.Context, path string, key []byte) error {
+	s := &a.summaries
+	raw, err := a.read(ctx, path, tlog.MaxFileBytes)
+	if _, _, missing := missingFileDeviation(err); err != nil && !missing {
+		return err
+	}
+	s.unmatched = append(s.unmatched, path)
+	statement, signature, err := attest.ReadEnvelope(raw)
+	if err != nil {
+		return nil // reportUnmatchedSummaries reports the file, if a leaf has none
+	}
+	s.byPart[string(signature)] = path
+	entry, _ := attest.Leaf(statement, signature, key) // Read refuses the nil of an error
+	if x, err := evidence.Read(entry); err == nil && x.Record != nil {
+		s.byPart[string(x.Record.Digest)] = path
+	}
+	return nil
+}
+
+// formalSummary checks the files of a build with a result, without a replay. x is the leaf of the build's summary. The
+// summary must be the logged one, and must follow from the manifest and from the transcript that the coordinators certified.
+func (a *auditor) formalSummary(ctx context.Context, x *leaf) error {
+	path, err := a.findSummary(ctx, x.of.Record)
+	if err != nil {
+		return err
+	}
+	if path == "" {
+		a.report.Newer.Unread++
+		if a.summaries.firstUnread == nil {
+			a.summaries.firstUnread = x
+		}
+		return nil
+	}
+	c, err := a.openSummary(ctx, path, x.of.Record.PKIX)
+	if err != nil {
+		return err
+	}
+	if len(c.faults) == 0 {
+		if err := c.checkFilesOfSummary(ctx, x.index); err != nil {
+			return err
+		}
+		c.summarySlot().check(x)
+	}
+	c.reportFileFaults(x.index)
+	return nil
+}
+
+// openSummary reads a summary's file, which the given key must have signed for this cluster and for the build in the file's name.
+func (a *auditor) openSummary(ctx context.Context, path string, key []byte) (*certifiedBuild, error) {
+	id, _ := buildOfSummary(path) // listSummaries has checked the path
+	c := &certifiedBuild{a: a, name: fmt.Sprintf("build %x", id[:8]), key: key}
+	raw, err := a.read(ctx, path, tlog.MaxFileBytes)
+	if _, _, missing := missingFileDeviation(err); err != nil && !missing {
+		return nil, err
+	}
+	if c.has(file{path, raw, err}) {
+		c.checkEnvelope(path, raw)
+	}
+	if s := c.summary; s != nil && (s.Build != id || s.Cluster != a.cluster) {
+		c.fault(path, "the summary of "+c.name, fmt.Sprintf("that of build %x of cluster %x", s.Build[:8], s.Cluster[:8]))
+	}
+	return c, nil
+}
+
+// checkFilesOfSummary checks the transcript, the certificate and the manifest that c.summary names. `at` is the summary's leaf.
+func (c *certifiedBuild) checkFilesOfSummary(ctx context.Context, at uint64) error {
+	a, s := c.a, c.summary
+	c.item = &raftfsm.CertifiedItem{Build: s.Build, Transcript: s.Transcript, Certificate: s.Certificate}
+	f := file{path: evidence.TranscriptPath(s.Transcript)}
+	f.raw, f.err = a.read(ctx, f.path, tlog.MaxFileBytes)
+	if _, _, missing := missingFileDeviation(f.err); f.err != nil && !missing {
+		return f.err
+	}
+	if !c.has(f) {
+		return nil
+	}
+	t, err := build.ReadTranscript(f.raw, s.Transcript)
+	if err != nil {
+		c.fault(f.path, "a transcript whose digest matches the file name", err.Error())
+		return nil
+	}
+	a.certificate(at, s.Transcript, t.GroupKey, &s.Certificate)
+	c.raw = f.raw
+	if err := a.load(ctx, []*certifiedBuild{c}); err != nil {
+		return err
+	}
+	if c.content == nil {
+		c.fault(f.path, "the transcript of a build with a result", "one without a result")
+	}
+	c.check()
+	return nil
+}
+
+// reportUnmatchedSummaries reports the invalid summary files, if a leaf has no file: one of them may be that leaf's. A valid
+// file without a leaf is no violation, because a coordinator writes the file before the checkpoint has its leaf.
+func (a *auditor) reportUnmatchedSummaries(ctx context.Context) error {
+	s := &a.summaries
+	for _, path := range s.unmatched {
+		if s.firstUnread == nil {
+			delete(a.known, path) // the search has read the file, but has not checked it
+			continue
+		}
+		var c *certifiedBuild
+		for _, key := range a.clusterKeys {
+			var err error
+			if c, err = a.openSummary(ctx, path, key); err != nil {
+				return err
+			}
+			if len(c.faults) == 0 {
+				break
+			}
+		}
+		c.reportFileFaults(s.firstUnread.index)
+	}
+	return nil
+}
+
+// count adds a leaf that the replay did not reach. ofCluster says that a key of the cluster signed the leaf's record.
+func (n *Newer) count(x *evidence.Leaf, ofCluster bool) {
+	n.Leaves++
+	switch {
+	case x == nil:
+	case ofCluster:
+		n.Builds++
+	case x.Build != nil:
+		n.Undelivered++
+	case x.Withdrawal != nil:
+		n.Withdrawn++
+	}
+}
+
+// String says what the leaves are, and how far they were checked.
+func (n *Newer) String() string {
+	text := fmt.Sprintf("%s, among them %s with a result and %d without", leafCount(n.Leaves), counted(n.Builds, "build"), n.Undelivered)
+	if n.Withdrawn > 0 {
+		text += ", and " + counted(n.Withdrawn, "withdrawal")
+	}
+	if n.Unread > 0 {
+		text += fmt.Sprintf("; the files of %s were not checked", counted(n.Unread, "build"))
+	}
+	return text
+}
