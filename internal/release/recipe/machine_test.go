@@ -21,9 +21,34 @@ import (
 	"gavel/internal/testkit/registry"
 )
 
+// version2Architectures has the actions of recipe 2 by the image's architecture. The digests come from the release 1997cb3f, and never change.
+var version2Architectures = map[string]string{
+	"": `j0 d7bd8177daef467ca3c6e38624028383e8544b9172f99467ec526387ee2978f9
+j1 f1400a896d98a3c8a22a95c0637cb34f45ced53689969a72024065e34c49fb2d
+j2 41b9c9be56d993889d748fc8e48ca895d1ef24f5d9cd8baae7de31c2867fffe6
+j3 c4e4c2d152886f4dd6d76ae6f096738a7da4485ab181d79f8b5ca33132d6cae8
+j4 b39059bca6a01f2610fc508407e193b50c6738130c805de099ee9532ab2be2a7
+j5 bf2557299f67d777131568735b8eeb1222457d15c09b1171e0b52e08172e58ab
+`,
+	"amd64": `j0 0a6ee9d4204b6fbcd301a4f3ec304d49a86ac9c6439dd9e69601ce84b10af28e
+j1 2ac3837ddf5323a37d8b49e2e28dc60d2306730846297cd4d5032a6870f7641f
+j2 2a90ed3e2ff6bd25e122bb214457df8f217e6fba417dcadedb7d9e0399fe7a7a
+j3 0809c0adbaffb6eafb3d1d2ce40060c490f04ce17bf9660184085e97b0ff8739
+j4 a07e90b40a960937b179b3a3e08345a331213c566321ec46762b7d0191fd4e7d
+j5 4e7c2dfa7dad9bb03e9768f5380430d0cb3aaba6d154c96c3f3b5c87f1c73541
+`,
+	"arm64": `j0 559bf94a84671df5c18401bdeef1b61f7e336906b59edc15ce921ace8d2d4b24
+j1 c3dd85176a8b112747f8585278a1b11c480a2944f5bdb15ce4677a235c608f30
+j2 dcd24853941a96885f3aa312ce75d2e99616d8d7dd02cd6814c8fab5f36269a7
+j3 901ea94a9a617d699ae6223193c5b9134b61c0cf03050f0807c2c7ce81b1080a
+j4 398ec6763a98ac8d66d2a4ed34b75c4a2c46a6db9784abb780df0d4d476a83e2
+j5 d9037295adf151c4cccc284d44bdb2e4f1240004303ba74360fd60a9a9358850
+`,
+}
+
 // An honest release was NOT verified on another processor than the builder's.
 func TestTheImageChoosesTheArchitectureOfPackages(t *testing.T) {
-	dir, copies, index := t.TempDir(), t.TempDir(), t.TempDir()
+	copies, index := t.TempDir(), t.TempDir()
 	for name, value := range map[string]string{
 		"XDG_CACHE_HOME": t.TempDir(), "HOME": t.TempDir(), "npm_config_userconfig": os.DevNull, "PIP_CONFIG_FILE": os.DevNull,
 		"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": index,
@@ -34,7 +59,9 @@ func TestTheImageChoosesTheArchitectureOfPackages(t *testing.T) {
 		"package-lock.json": `{"lockfileVersion": 3, "packages": {"": {}`, "pnpm-lock.yaml": "lockfileVersion: '6.0'\npackages:\n",
 		"uv.lock": "version = 1\n", "poetry.lock": "[metadata]\nlock-version = '2.1'\n",
 	}
-	for arch, names := range map[string][2]string{"amd64": {"x64", "x86_64"}, "arm64": {"arm64", "aarch64"}} {
+	spellings := map[string][2]string{"amd64": {"x64", "x86_64"}, "arm64": {"arm64", "aarch64"}}
+	for _, arch := range []string{"amd64", "arm64"} {
+		names := spellings[arch]
 		// Each Python package has a marker, and its only wheel is for one architecture.
 		wheel := "for" + arch + "-1.0-py3-none-manylinux2014_" + names[1] + ".whl"
 		files.Write(t, copies, map[string]string{fmt.Sprintf("sha512-%x", sha512.Sum512([]byte(arch))): arch, "sha256-" + cas.Of([]byte(arch)).Hash: arch})
@@ -61,17 +88,23 @@ func TestTheImageChoosesTheArchitectureOfPackages(t *testing.T) {
 			jobs += fmt.Sprintf("[jobs.j%d]\ncommand = 'make'\noutputs = ['app%[1]d']\n%s\n", i, line)
 		}
 		project["gavel.toml"] = jobs + releaseTable + "jobs = ['j0', 'j1', 'j2', 'j3', 'j4', 'j5']\n"
+		dir := t.TempDir()
 		commit(t, dir, "v"+image, project)
 		c := must(Open(t.Context(), dir, "v"+image))
 		defer c.Close()
 		c.Packages.Copies = copies
 		for version, want := range map[uint8]string{1: hostos.WorkerArch(), 2: want} {
 			must(0, c.Use(version))
+			all := map[string]*Action{}
 			for i, j := range c.All {
-				got := must(must(c.Prepare(t.Context(), j, config)).Action(nil)).Dependencies
+				all[j.Name] = must(must(c.Prepare(t.Context(), j, config)).Action(nil))
+				got := all[j.Name].Dependencies
 				if len(got) != 1 || !strings.Contains(got[0].URL, want) {
 					t.Errorf("recipe %d, image %q, %s: got %v, want a package for %s", version, image, lines[i], got, want)
 				}
+			}
+			if got := digests(all); version == 2 && got != version2Architectures[image] {
+				t.Errorf("for the image %q, recipe 2 gives\n%s", image, got)
 			}
 		}
 	}
@@ -98,7 +131,7 @@ func serveToolchains(t *testing.T, architectures ...string) {
 	}
 }
 
-// This never changes once recipe 2 is released.
+// The digest comes from the release 1997cb3f, and never changes.
 const version2Git = "build 4010ea3c34ca8a078ab1ed596dcbcb2260aee7a95897d4ad67b2dd203423d5f0\n"
 
 // The action had the output of the reader's git pack-objects and git archive.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,9 +20,10 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/registry"
 )
 
-// These never change once recipe 2 is released.
+// The digests come from the release 1997cb3f, and never change.
 const (
 	version2Files = `build 691e19423d6a1fd366cf20f7ea54bdf66b33327bb781bb4673a53c0e4b87e197
 part 9b0f027f9fa0419ec16a217e9c3deff2c81a1bb1a2667dfa95a9e36d861f5757
@@ -41,6 +43,8 @@ go 67bdc98c2d2dcf1151a0e62aa84fe594d5214b65ec1a13476801e649268c1c92
 uv 5b750387de106480ba6868f2689cb13817d4d54a8b92c2a012c315e299eaf994
 yarn 96967fd2e1e0e0a94a9cf56d9b6c39f425b1888f4af3d1d2d3a88d9503185a0e
 `
+	version2Repacked = "edd014b3d1533bbc08eb439a946e2990f16182d9e4cbf22fdc256c463d8ab27e"
+	version2GoSum    = "a5afa562783dccc77d184af3b3e7b2f1b9f27d6c914db48420c59305964a029a"
 )
 
 func givesVersion2(t *testing.T, dir, copies, want string) {
@@ -254,5 +258,29 @@ func TestEachGoProxyGivesTheSameAction(t *testing.T) {
 	}
 	if built[0] != built[1] {
 		t.Error("the proxies give different actions")
+	}
+	if built[0].Hash != version2Repacked {
+		t.Errorf("recipe 2 gives %s", built[0].Hash)
+	}
+}
+
+// Recipe 2 takes each module whose hash go.sum has, also if go.mod does not select it.
+func TestVersion2GivesItsVectorForAllOfGoSum(t *testing.T) {
+	proxy := must(registry.NewGo(
+		registry.GoModule{Path: "example.org/lib", Version: "v1.0.0", Files: map[string]string{"lib.go": "package lib\n"}},
+		registry.GoModule{Path: "example.org/lib", Version: "v1.1.0", Files: map[string]string{"lib.go": "package lib // newer\n"}},
+		registry.GoModule{Path: "example.org/Unused", Version: "v0.1.0", Files: map[string]string{"unused.go": "package unused\n"}},
+	))
+	server := httptest.NewServer(proxy)
+	defer server.Close()
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("GOMODCACHE", t.TempDir())
+	t.Setenv("GOPROXY", server.URL)
+	dir := t.TempDir()
+	commit(t, dir, "v1", map[string]string{
+		"go.mod": "module app\n\ngo 1.20\n\nrequire example.org/lib v1.1.0\n", "go.sum": proxy.Sum, "gavel.toml": oneJob("lock = 'go.sum'"),
+	})
+	if a := actions(t, dir, "v1", version2)["build"]; a.Digest.Hash != version2GoSum || len(a.Dependencies) != 3 {
+		t.Errorf("recipe 2 gives %s with %v", a.Digest.Hash, a.Dependencies)
 	}
 }
