@@ -48,7 +48,7 @@ func TestBuildsSeeOnlyTheListedDifferences(t *testing.T) {
 	b, rows, seen := newBench(t), readTable(t), view{}
 	all := profiles(t)
 	for _, record := range must(os.ReadDir("testdata")) {
-		if !slices.ContainsFunc(all, func(p sandbox.Profile) bool { return p.String()+".txt" == record.Name() }) {
+		if !slices.ContainsFunc(all, func(p sandbox.Profile) bool { return strings.HasPrefix(record.Name(), p.String()+".") }) {
 			t.Errorf("testdata has %s, but root's native runner gives only %v. Old builds need every profile", record.Name(), all)
 		}
 	}
@@ -100,12 +100,15 @@ func TestBuildsSeeOnlyTheListedDifferences(t *testing.T) {
 // checkRecord compares the facts that gavel decides with the profile's record.
 func (rows table) checkRecord(t *testing.T, p sandbox.Profile, got view) {
 	t.Helper()
-	file, recorded := "testdata/"+p.String()+".txt", view{}
-	text, _ := os.ReadFile(file) // without a file all facts are new
-	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		recorded[name] = value
+	// A profile's first record is never written again, because a release freezes it. Later facts go into a second file.
+	file := "testdata/" + p.String() + ".txt"
+	first, added := readRecord(file), view{}
+	if len(first) > 0 {
+		file = "testdata/" + p.String() + ".later.txt"
+		added = readRecord(file)
 	}
+	recorded := maps.Clone(added)
+	maps.Copy(recorded, first)
 	var fresh []string
 	for _, name := range differing(recorded, got) {
 		was, known := recorded[name]
@@ -115,7 +118,8 @@ func (rows table) checkRecord(t *testing.T, p sandbox.Profile, got view) {
 			t.Errorf("profile %s has changed: %q was %q, and is %q. Workers of two releases would convict each other. "+
 				"Keep the old behaviour under number %d, and give the new one a new number: docs/spec/SANDBOX.md, \"Add a number\"", p, name, was, got[name], p.Number)
 		case !rows.allows(name, machines):
-			fresh, recorded[name] = append(fresh, name), got[name]
+			fresh = append(fresh, name)
+			added[name] = got[name]
 		}
 	}
 	if len(fresh) > 0 && !*update {
@@ -123,11 +127,22 @@ func (rows table) checkRecord(t *testing.T, p sandbox.Profile, got view) {
 			"If the probe or the profile is new, run this test with -update", file, fresh)
 	} else if len(fresh) > 0 {
 		var all strings.Builder
-		for _, name := range slices.Sorted(maps.Keys(recorded)) {
-			fmt.Fprintf(&all, "%s\t%s\n", name, recorded[name])
+		for _, name := range slices.Sorted(maps.Keys(added)) {
+			fmt.Fprintf(&all, "%s\t%s\n", name, added[name])
 		}
 		check(os.WriteFile(file, []byte(all.String()), 0o644))
 	}
+}
+
+// readRecord returns the facts in a file. A missing file has none.
+func readRecord(file string) view {
+	facts := view{}
+	text, _ := os.ReadFile(file)
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+		facts[name] = value
+	}
+	return facts
 }
 
 // The records lack the facts that depend on the machine. This test compares those too, with the release's own code.
@@ -152,8 +167,6 @@ func TestBuildsSeeTheSameAsInTheLastRelease(t *testing.T) {
 			var where []string
 			if w.kind != "native" {
 				where = []string{containers}
-				// The release's containers differed from its native sandbox in this.
-				released["change /dev/shm execute"], released["mount /dev/shm noexec"] = "ok", "false"
 			}
 			rows.compare(t, fmt.Sprintf("%s with %v", what, specs[i]), released, today[i], where...)
 		}
