@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"gavel/internal/proof/failure"
 	"gavel/verify/attest"
-	"gavel/verify/internal/failure"
 	"gavel/verify/policy"
 )
 

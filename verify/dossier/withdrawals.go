@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/failure"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
-	"gavel/verify/internal/failure"
 )
 
 // stoodBy adds a failure if the summary was made after Trust.AsOf, or says FAILED. FAILED is judged later for a whole build, and for a

@@ -18,10 +18,10 @@ import (
 
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/origin"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
-	"gavel/verify/internal/origin"
 	"gavel/verify/tlog"
 )
 

@@ -17,11 +17,11 @@ import (
 	commands "gavel/cmd/gavel/proof"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/origin"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/internal/origin"
 )
 
 // answer is what a checker says of a file.

@@ -15,6 +15,7 @@ import (
 	"gavel/api/client/release"
 	"gavel/cas"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/origin"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
@@ -22,7 +23,6 @@ import (
 	"gavel/internal/testkit/registry"
 	"gavel/internal/testkit/releasetest"
 	"gavel/verify/dossier"
-	"gavel/verify/internal/origin"
 )
 
 // published is a release on its way to a reader. A row of the table changes one part of it.

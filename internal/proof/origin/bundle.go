@@ -8,12 +8,12 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
-	"gavel/verify/internal/failure"
 )
 
 // lacksSigner reports whether the only failure is that the reader gave nothing that names a worker's key.
