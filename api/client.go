@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/dialer"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -104,6 +105,9 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	}
 	if o.Patience == 0 {
 		o.Patience = DefaultPatience
+	}
+	if o.Dial == nil {
+		o.Dial = dialer.Of(ctx)
 	}
 	if o.Dial == nil && o.NoProxy {
 		o.Dial = dialTCP

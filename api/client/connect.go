@@ -43,6 +43,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/base/dialer"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
@@ -209,8 +210,11 @@ const ReachTimeout = 3 * time.Second
 
 // reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in parallel, so a dead machine
 // causes no delay. If an endpoint is behind a proxy, reachable skips the check, because api.Dial itself fails quickly when
-// the proxy cannot connect.
+// the proxy cannot connect. It also skips the check on a simulated network.
 func reachable(ctx context.Context, o *api.Options) error {
+	if dialer.Of(ctx) != nil {
+		return nil
+	}
 	endpoints := o.Addresses()
 	if !o.NoProxy && slices.ContainsFunc(endpoints, func(e string) bool { return webproxy.For(e) != nil }) {
 		return nil
