@@ -45,20 +45,24 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 }
 
 // HasPeers reports whether a worker of a private pool can be the builder of a build without an image. It cannot if
-// its class of tools is too small for so many validators, and another class is large enough.
+// its class of tools is too small for so many validators or for the odds, and another class takes such builds.
 func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) bool {
 	class, domains := build.ToolClass(w.Class), map[string]bool{}
 	profile, _ := s.Profile(pool.Name)
-	for _, o := range s.participants.everyWorker() { // the usual answer needs only a few workers
+	all, enough := s.participants.everyWorker(), int(validators)
+	if s.Rules().Has(build.RuleOddsKept) {
+		enough = max(enough, len(all)/2) // the class is then the largest
+	}
+	for _, o := range all { // the usual answer needs only some of the workers
 		if o.In(pool) && !o.Absent && !o.Draining && !s.Suspended(o.ID) && s.Sandbox(o.ID).Gives(profile, build.PlatformHost, pool.Lane) && build.ToolClass(o.Class) == class {
 			domains[o.DomainIn(pool)] = true
-			if len(domains) > int(validators) {
+			if len(domains) > enough {
 				return true
 			}
 		}
 	}
 	f, _ := s.reading(pool).Field(&build.Terms{Platform: build.PlatformHost, Validators: validators}, ID{}, "", func(*build.Worker) escrow.Credits { return 0 })
-	return f.Classes.Domains == 0
+	return f.Classes.Domains == 0 || slices.Contains(f.Classes.Of, class)
 }
 
 // keysSince returns the keys that an account has had since a farm time.

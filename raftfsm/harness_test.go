@@ -15,6 +15,7 @@ import (
 	"sync"
 	"testing"
 
+	"gavel/internal/assurance"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -90,9 +91,10 @@ type farm struct {
 	verify     verifier
 	retained   int
 	judgedOnce map[ID]bool
-	claims     map[ID]build.Claim // of transcripts that were judged
-	unsealed   bool               // deals carry zeros for sealed shares
-	dead       map[ID]bool        // coordinators that do nothing; nil until bindKeys
+	claims     map[ID]build.Claim    // of transcripts that were judged
+	draws      map[ID]assurance.Draw // as the judge has read them, by build
+	unsealed   bool                  // deals carry zeros for sealed shares
+	dead       map[ID]bool           // coordinators that do nothing; nil until bindKeys
 }
 
 // key is the PKIX DER of a participant's Ed25519 key, the same at every run.
@@ -140,7 +142,7 @@ func (halfReal) signature(pkix, msg, sig []byte) error {
 
 func newFarm(t testing.TB, o farmOptions) *farm {
 	t.Helper()
-	f := &farm{t: t, current: map[ID][]byte{}, rng: rand.New(rand.NewPCG(o.seed, 1)), admin: key("admin", 0), sign: cheapSign, verify: cheap{}, retained: cmp.Or(o.retained, MaxSettled), judgedOnce: map[ID]bool{}, claims: map[ID]build.Claim{}, unsealed: o.unsealed}
+	f := &farm{t: t, current: map[ID][]byte{}, rng: rand.New(rand.NewPCG(o.seed, 1)), admin: key("admin", 0), sign: cheapSign, verify: cheap{}, retained: cmp.Or(o.retained, MaxSettled), judgedOnce: map[ID]bool{}, claims: map[ID]build.Claim{}, draws: map[ID]assurance.Draw{}, unsealed: o.unsealed}
 	if o.real {
 		f.sign, f.verify = realSign, halfReal{}
 	}

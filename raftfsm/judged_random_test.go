@@ -13,11 +13,11 @@ import (
 // Builds under the newest rules end in every way that a record can show, with runs that hit limits,
 // long builds, stakes that are held elsewhere and results that nobody uploads. The judge recomputes each.
 func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
-	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneHouse, build.LaneSpot} {
+	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneHouse, build.LaneSpot, build.LaneHouse} {
 		t.Run(fmt.Sprint(i+1, lane), func(t *testing.T) {
 			part.Slow(t)
 			t.Parallel()
-			c := newOddities(t, lane, 100*part.Seed(t)+uint64(i), i > 0)
+			c := newOddities(t, lane, 100*part.Seed(t)+uint64(i), i > 0 && i < 6) // the last has the usual γ, and so adds most seats
 			if i == 5 {
 				c.sharePools(uint64(i))
 			}

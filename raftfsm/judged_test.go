@@ -56,6 +56,10 @@ func (f *farm) judged(a Applied) {
 		if err := decided.Assurance().Meets(assurance.Order{}); b.Rules.Has(build.RuleNeverContradicted) && errors.Is(err, assurance.ErrContradicted) {
 			f.t.Errorf("build %x was delivered as %v: %v", of.Build[:4], b.Verdict, err)
 		}
+		f.draws[b.ID] = report.Facts.Draw
+		if own := b.AssuranceIn(&g.Params, -1).Draw; b.Delivers && own != report.Facts.Draw {
+			f.t.Errorf("build %x, %v: the farm has the draw %+v, and the judge %+v", of.Build[:4], b.Verdict, own, report.Facts.Draw)
+		}
 		for _, d := range report.Deviations {
 			f.t.Errorf("build %x, %v in a %v pool, auction %d: the judge says %v", of.Build[:4], b.Verdict, report.Facts.Lane, b.AuctionNumber, d)
 		}

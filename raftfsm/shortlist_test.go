@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"gavel/raftfsm/build"
@@ -76,7 +77,7 @@ func TestABuildGoesBeyondItsShortlistIfAllGiveUp(t *testing.T) {
 	}
 	f.tick(f.genesis.Params.RetryMillis + 1)
 	f.duties()
-	if b := f.finished(id, script("aaa", "", "")); b.Verdict != build.Agreed {
+	if b := f.finished(id, honest); b.Verdict != build.Agreed {
 		t.Errorf("the verdict is %v", b.Verdict)
 	}
 	f.judgedAgain(log, id)
@@ -99,7 +100,8 @@ func TestAForgerGainsNothingIfTheShortlistLeaves(t *testing.T) {
 				f.state().participants.setAbsent(w, true)
 			}
 		}
-		if b = f.finished(id, script(results, results, "aaa")); b.Verdict != build.Judged || b.Delivered == result2("f") {
+		all := results + strings.Repeat("a", 7) // the names that are passed over bring more validators
+		if b = f.finished(id, script(all, all, "aaa")); b.Verdict != build.Judged || b.Delivered == result2("f") {
 			t.Errorf("results %s: the verdict is %v, and the forgery is delivered: %v", results, b.Verdict, b.Delivered == result2("f"))
 		}
 		f.judgedAgain(log, id)

@@ -150,5 +150,10 @@ func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 	}
 	b, ok := s.builds.answering(requester, t)
 	ok = ok && b.Answers(t, pool.Lane == build.LaneHouse) && !b.Stopped(pool)
-	return b, ok && (!s.Rules().Has(build.RuleCacheKnowsTools) || s.Meets(b, t.Order()) == nil)
+	if !ok || !s.Rules().Has(build.RuleCacheKnowsTools) {
+		return b, ok
+	}
+	o := t.Order()
+	o.Unchosen = s.Rules().Has(build.RuleOddsKept) && s.wantsAnotherDraw(b, -1, o)
+	return b, s.meets(b, -1, o) == nil
 }

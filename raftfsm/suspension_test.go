@@ -158,7 +158,11 @@ func TestSuspendedWorkerBreaksATie(t *testing.T) {
 		"two others are not joined": {5, 1, "fa", "aa", 10},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := houseFarm(t, 0, c.workers)
+			rules := build.NewestRules
+			if len(c.panel) == 2 { // newer rules seat one of the two as a second validator
+				rules = build.RulesShared
+			}
+			f := houseFarm(t, rules, c.workers)
 			f.suspendFirst(c.suspended)
 			b := f.houseBuild(uint32(len(c.first)-1), script(c.first, c.first, c.panel+"fff"))
 			if seats := len(b.Round(build.RoundPanel)); b.Verdict != build.Judged || b.Delivered != result2("a") || seats != len(c.panel) {
@@ -174,10 +178,10 @@ func TestSuspendedWorkerBreaksATie(t *testing.T) {
 }
 
 func TestChallengeNamesTheSuspension(t *testing.T) {
-	f := houseFarm(t, 0, 5)
+	f := houseFarm(t, 0, 6)
 	r := f.certify()
 	f.suspendFirst(1)
-	old := f.houseBuild(1, honest)
+	old := f.houseBuild(2, honest)
 	f.duties()
 	out := f.send(f.command(f.requesters[1], build.TypeChallenge, r.challengeOf(r.find(old.ID))))[0]
 	if out.Code != build.CodeTooFew || !strings.Contains(out.Detail, "only 2, not counting 1 suspended") {

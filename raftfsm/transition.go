@@ -113,7 +113,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Owed:      s.participants.owed,
 		Accepts:   s.participants.accepts,
 		Kind:      s.participants.kindLookup(),
-		Suspended: s.participants.suspended,
+		Suspended: s.participants.suspended, Gone: s.attendance.left,
 		Outlook:   s.attendance.outlook(pool, s.admits),
 		Defer:     s.builds.room,
 		Sold:      func(x build.Sale) { s.markets.sold(pool.Name, x) },

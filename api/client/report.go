@@ -57,6 +57,8 @@ type Report struct {
 	// Warm lists the workers that had warm directories. WarmOnly says that no machine built the delivered result cold.
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
+	// Narrowed says from how few parties the validators came, if the result fails a strict check for that reason.
+	Narrowed string `json:"narrowed,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
 	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.
 	Poisoned []string `json:"poisoned,omitempty"`
@@ -239,6 +241,9 @@ func NewReport(b *gavelv1.Build) *Report {
 		r.Reason = sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
 	}
 	r.noteWarm(b)
+	if a := assured.Of(b); a.Verdict == assurance.Reproduced && a.Narrowed() {
+		r.Narrowed = a.Draw.Describe(a.Confirmations)
+	}
 	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}

@@ -32,6 +32,9 @@ func TestAViewHasTheAssuranceOfItsBuild(t *testing.T) {
 		if b.Verdict == build.Unsampled {
 			b.Sampling = build.SampledOut
 		}
+		if rng.IntN(2) == 0 {
+			b.Odds = build.Odds{Parties: 12, Accomplices: 2, AllowedPPM: 100_000, Others: 2 + rng.Uint32N(10), Seats: 2, Asked: 2}
+		}
 		v := view(b, phonebook{build.LaneHouse}, outsider)
 		if got, want := assured.Of(v), b.Assurance(); !reflect.DeepEqual(got, want) {
 			t.Fatalf("the view has %+v, and the record %+v", got, want)

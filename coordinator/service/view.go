@@ -225,7 +225,13 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	}
 	a := &b.Attempts[agreeing[0]]
 	summary := &a.Opening.Summary
-	v.Tools, v.RowChecks = b.Assurance().Tools, assured.RowChecks(b)
+	checked := b.Assurance()
+	v.Tools = checked.Tools
+	v.RowChecks = assured.RowChecks(b)
+	v.Draw = assured.DrawMessage(checked.Draw)
+	if v.Draw != nil {
+		v.Eligible = v.Draw.Others + 1
+	}
 	v.Result, v.Manifest, v.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
 	v.Status, v.ExitCode, v.Signal = summary.Status.String(), summary.ExitCode, summary.Signal
 	if x := b.DeliveredAnnex(); x != nil {

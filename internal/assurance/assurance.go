@@ -45,7 +45,12 @@ type Assurance struct {
 	Withdrawn bool
 	// Warm says that every machine that got the result used a cache from earlier builds.
 	Warm bool
+	// Draw says from whom the validators were drawn.
+	Draw Draw
 }
+
+// Narrowed reports whether workers' claims have left too few parties to draw the validators from.
+func (a Assurance) Narrowed() bool { return a.Draw.Narrowed(a.Confirmations) }
 
 // Order is a reader's requirement for how well a result must be checked. The zero value accepts any result with a
 // verdict, unless the result is contradicted or withdrawn.
@@ -60,6 +65,8 @@ type Order struct {
 	Succeeded bool
 	// Cold refuses a result that was only built warm.
 	Cold bool
+	// Unchosen refuses a result whose validators the builder may have chosen. See [Assurance.Narrowed].
+	Unchosen bool
 	// Pool, unless "", is the pool that must have built the result.
 	Pool string
 	// Tools, unless nil, identify the tools that are installed on the workers now. A result that was built without an
@@ -87,11 +94,11 @@ func (o Order) For(test bool, pool, kind string) Order {
 }
 
 // Strict returns the requirement of --strict, which also applies before a result is shared with another account. The command must have
-// succeeded, a second machine must have got the same files, and one of the machines must have built cold.
-func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true} }
+// succeeded, a second machine must have got the same files, one of the machines must have built cold, and the draw must have kept its odds.
+func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true, Unchosen: true} }
 
 // Confirmed is like Strict, but the command may have failed. A result that meets this requirement cannot be refuted by another run.
-func Confirmed() Order { return Order{Confirmations: 1, Cold: true} }
+func Confirmed() Order { return Order{Confirmations: 1, Cold: true, Unchosen: true} }
 
 // Meets wraps these errors. Each text completes a sentence that begins with "the result".
 var (
@@ -101,6 +108,7 @@ var (
 	ErrNotRebuilt      = errors.New("was not built again")
 	ErrNotReproducible = errors.New("does not reproduce")
 	ErrTooFew          = errors.New("was checked by too few machines")
+	ErrNarrowed        = errors.New("may have been checked only by its builder's accomplices")
 	ErrFailed          = errors.New("comes from a failed command")
 	ErrWarm            = errors.New("was only built warm")
 	ErrPool            = errors.New("was built in another pool")
@@ -127,6 +135,8 @@ func (a Assurance) Meets(o Order) error {
 		return lacks(ErrTooFew, ": %d drawn, %d required", a.Validators, o.Validators)
 	case a.Confirmations < o.Confirmations:
 		return lacks(ErrTooFew, ": %d confirm it, %d required", a.Confirmations, o.Confirmations)
+	case o.Unchosen && a.Narrowed():
+		return lacks(ErrNarrowed, ": %s", a.Draw.Describe(a.Confirmations))
 	case a.Warm && o.Cold:
 		return lacks(ErrWarm, "")
 	case o.Pool != "" && a.Pool != o.Pool:

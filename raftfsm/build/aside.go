@@ -29,8 +29,8 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 	if ended == nil {
 		return false
 	}
-	if parties[0].limited() && len(parties) == int(b.Terms.Validators)+1 {
-		seats = append(seats, b.Terms.Validators+1)
+	if parties[0].limited() && len(parties) == int(b.seats())+1 {
+		seats = append(seats, b.seats()+1)
 	}
 	for _, seat := range seats {
 		if !b.passOn(e, seat) {
@@ -48,7 +48,7 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 // builder's run hit a limit. A builder that only claims so risks little, so it must take more
 // colluders to forge this result than to confirm a builder's.
 func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
-	if !b.Rules.Has(RuleLimitedRunsSetAside) || len(parties) < int(b.Terms.Validators)+2 || !parties[0].limited() {
+	if !b.Rules.Has(RuleLimitedRunsSetAside) || len(parties) < int(b.seats())+2 || !parties[0].limited() {
 		return ID{}, false
 	}
 	for _, a := range parties[1:] {

@@ -104,6 +104,7 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 		}
 	}
 	needs := map[int]escrow.Credits{} // by the size of a class; −1 if it is too small
+	largest := e.largestClass(&f)
 	var best map[string]escrow.Credits
 	bestLevel, most := escrow.Credits(0), 0
 	for level := escrow.Credits(0); level >= 0; {
@@ -114,7 +115,7 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 			if _, known := needs[n]; !known {
 				s, out := e.stakeAmong(rules, t, n, min(colluders, n-1), by)
 				needs[n] = s
-				if out.Code != Done {
+				if out.Code != Done || e.classTooSmall(rules, t, &f, n, largest) {
 					needs[n] = -1
 				}
 			}
@@ -132,7 +133,7 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 	if best == nil {
 		return f
 	}
-	g := Field{Present: f.Present, Classes: Classes{Domains: uint32(f.Domains)}}
+	g := Field{Present: f.Present, Odds: f.Odds, Classes: Classes{Domains: uint32(f.Domains)}}
 	for i, c := range f.Eligible {
 		if s, ok := best[f.Classes.Of[i]]; ok && has[i] >= bestLevel {
 			if len(g.Eligible) == 0 || g.Eligible[len(g.Eligible)-1].Domain != c.Domain {
@@ -150,6 +151,7 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 }
 
 // LargeEnough says that a class of n domains among all domains of the pool gets builds without an image, if it has the stake.
+// Since RuleOddsKept a class of a private pool must also meet the odds, or be the largest.
 func (p *Pool) LargeEnough(farm *Params, validators uint32, n, all int) bool {
 	e, t := Env{Params: farm, Pool: p}, Terms{Validators: validators, SamplePPM: draw.PPM, Reserve: 1}
 	_, out := e.stakeAmong(NewestRules, &t, n, min(n-1, auction.Colluders(uint64(farm.GammaPPM), all-1)), fullMargin)

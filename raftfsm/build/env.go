@@ -61,6 +61,8 @@ type Env struct {
 	Kind func(worker ID) string
 	// Suspended says that a worker is suspended from the work of private pools. Nil stands for nobody.
 	Suspended func(worker ID) bool
+	// Gone says that a worker has said goodbye or missed a roll call, or that its record has expired. Nil stands for nobody.
+	Gone func(worker ID) bool
 	// Defer returns until when one more rebuild of a worker may wait for idle time, or false if the backlog
 	// is full. Nil stands for no backlog.
 	Defer func(worker ID) (until int64, ok bool)
@@ -99,10 +101,11 @@ type Field struct {
 	Eligible []Candidate // sorted by domain, then worker
 	Domains  int
 	Stake    escrow.Credits
-	// Present, Kinds and Classes are as in Build.
+	// Present, Kinds, Classes and Odds are as in Build.
 	Present uint32
 	Kinds   Kinds
 	Classes Classes
+	Odds    Odds
 }
 
 // stakeOf returns the stake that a worker could put up for a build.
@@ -167,6 +170,7 @@ func (e *Env) kindField(b *Build) kindField {
 // fix records the workers that are eligible for the build, and what is fixed with them.
 func (b *Build) fix(f *Field) {
 	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds, b.Classes = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds, f.Classes
+	b.Odds = f.Odds
 }
 
 // has says whether a worker is eligible, and returns its domain.
@@ -232,6 +236,9 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	stake, small := e.withRoom(rules, t, members, stake)
 	f, out := e.stakedField(rules, t, members, stake, m)
 	if out.Code == Done {
+		if rules.Has(RuleOddsKept) {
+			f.Odds = e.oddsOf(t, e.presentParties(all, operator))
+		}
 		if f = e.withinClasses(rules, t, f, stake, m); f.Classes.across() && t.ValueAtRisk > 0 {
 			return f, Refuse(CodeTooFew, "too few workers of pool %q have the same tools, so a forger could blame its tools and would lose no stake: a build with a value at risk needs an image (--image) or more --validators", e.Pool.Name)
 		}

@@ -34,7 +34,7 @@ func (b *Build) Agreeing() []int {
 func (b *Build) holders() []int {
 	var out []int
 	for _, round := range []Round{RoundFirst, RoundPanel} {
-		for seat := uint32(0); seat <= max(b.Terms.Validators+1, b.PanelSeats); seat++ {
+		for seat := uint32(0); seat <= max(b.seats()+1, b.PanelSeats); seat++ {
 			for i := range b.Attempts {
 				if a := &b.Attempts[i]; a.Round == round && a.Seat == seat && !a.Slashed && b.Has(a) {
 					out = append(out, i)

@@ -11,7 +11,7 @@ import (
 // RulesOperated. They never change which result is judged right. docs/spec/PROTOCOL.md, 8.3, has the odds.
 
 // fullPanel is the largest size of the first panel, 2k+1.
-func (b *Build) fullPanel() int { return 2*int(b.Terms.Validators) + 1 }
+func (b *Build) fullPanel() int { return 2*int(b.seats()) + 1 }
 
 // OnKindPanel says that an attempt is a seat of a kind's panel. These seats are numbered from 2k+2.
 func (b *Build) OnKindPanel(a *Attempt) bool {

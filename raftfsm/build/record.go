@@ -336,6 +336,8 @@ type Build struct {
 	// Profile is the sandbox profile of all its runs: the pool's at the submission, or for a challenge that of the
 	// challenged build. It is zero before RuleOneProfile. A rebuild passes it to sandbox.Spec.Profile.
 	Profile Profile
+	// Odds says how far the draw of the validators was narrowed. Only under RuleOddsKept.
+	Odds Odds
 }
 
 // Code is the canonical encoding.
@@ -424,6 +426,9 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleOneProfile) {
 		b.Profile.codeFields(c)
+	}
+	if b.Rules.Has(RuleOddsKept) {
+		b.Odds.Code(c)
 	}
 }
 

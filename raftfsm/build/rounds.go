@@ -27,7 +27,8 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	}
 	b.Names, b.NextName = b.suspendedLast(draw.Domains(seed, others)), 0
 	b.State = Drawn
-	for seat := uint32(1); seat <= b.Terms.Validators; seat++ {
+	b.countSeats(e)
+	for seat := uint32(1); seat <= b.seats(); seat++ {
 		if b.fillSeat(e, RoundFirst, seat) {
 			continue
 		}
@@ -36,6 +37,7 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 		}
 		return
 	}
+	b.addSeats(e)
 }
 
 // fillSeat gives a seat to the next worker in the drawn order that can take it. Skipped workers pay nothing.
@@ -44,6 +46,7 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 		c := b.Names[b.NextName]
 		b.NextName++
 		if b.seat(e, round, seat, c) {
+			b.noteAsked()
 			return true
 		}
 	}
@@ -77,6 +80,9 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	if !filled && round == RoundFirst && !b.awaitSeats(e) {
 		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
 		return
+	}
+	if round == RoundFirst {
+		b.addSeats(e)
 	}
 	b.advance(e)
 }
@@ -229,7 +235,7 @@ func (b *Build) slash(worker ID) {
 // parties returns the builder and the validators of the first round, in seat order.
 func (b *Build) parties() []*Attempt {
 	var out []*Attempt
-	for seat := uint32(0); seat <= b.Terms.Validators+1; seat++ { // +1: since RulesSecured, an extra validator replaces a builder that hit a limit
+	for seat := uint32(0); seat <= b.seats()+1; seat++ { // +1: since RulesSecured, an extra validator replaces a builder that hit a limit
 		for _, a := range b.Round(RoundFirst) {
 			if a.Seat == seat && a.State != AttemptSilent && a.State != AttemptLimited {
 				out = append(out, a)
@@ -257,7 +263,7 @@ func (b *Build) decideFirst(e *Env) {
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
-	if len(parties) > int(b.Terms.Validators)+1 { // an extra validator means that the builder hit a limit, and a recheck says nothing about that
+	if len(parties) > int(b.seats())+1 { // an extra validator means that the builder hit a limit, and a recheck says nothing about that
 		b.callPanel(e)
 		return
 	}
@@ -320,7 +326,7 @@ func (b *Build) decideRecheck(e *Env) {
 // only breaks a tie has 1 or 2 seats. The seats are filled no earlier than PanelGapMillis after the first round's last run started.
 func (b *Build) callPanel(e *Env) {
 	left := len(b.Names) - int(b.NextName)
-	seats := panelOf(b.Terms.Validators, left)
+	seats := panelOf(b.seats(), left)
 	if b.breaksTie(e, left) {
 		seats = left
 	} else if seats < leastPanel {

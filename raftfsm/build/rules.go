@@ -182,6 +182,8 @@ const (
 	RuleOneProfile = Rule(RulesShared) // a pool has one sandbox profile, and only workers that give it get its builds
 	RuleQuietTime  = Rule(RulesShared) // a far deadline gets a tick only every two hours, so a command may expire three hours ahead
 	RuleShortlist  = Rule(RulesShared) // a large private pool draws a build's machines from a shortlist
+
+	RuleOddsKept = Rule(RulesFair) // a build records how far claims have narrowed its draw, and a private pool makes up for that
 )
 
 // Has reports whether a version has a rule.

@@ -17,7 +17,7 @@ const leastListed = 64
 // A field with several classes stays whole, because each class must stay large enough. So does that of a build with one
 // validator: if the listed workers leave, no panel sits, and only two newcomers can outvote the builder.
 func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
-	size := max(leastListed, 4*int(b.Terms.Validators+1))
+	size := b.listSize()
 	if !b.Rules.Has(RuleShortlist) || !e.house() || b.Terms.Validators < 2 || len(b.Attempts) > 0 || f.Domains <= size || len(f.Classes.Of) > 1 || len(f.Kinds.Of) > 0 {
 		return
 	}
@@ -42,8 +42,14 @@ func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	for _, domain := range slices.Sorted(slices.Values(order[:size])) {
 		listed = append(listed, f.Eligible[starts[domain]:starts[domain+1]]...)
 	}
+	if b.Rules.Has(RuleOddsKept) {
+		f.Odds.Unlisted = uint32(e.trustedDomains(f.Eligible) - e.trustedDomains(listed))
+	}
 	f.Eligible, f.Domains = listed, size
 }
+
+// listSize is the number of domains on the build's shortlist, if it has one.
+func (b *Build) listSize() int { return max(leastListed, 4*int(b.Terms.Validators+1)) }
 
 // mayBeShortlisted says that the pool may have suitable workers which the build's eligible set lacks.
 func (b *Build) mayBeShortlisted(e *Env) bool {

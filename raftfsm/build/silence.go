@@ -50,7 +50,7 @@ func (b *Build) bidderWasSilent(e *Env) bool {
 	})
 }
 
-// awaitSeats fills the empty seats of the first round after the names have run out. If some stay empty, it sets the
+// awaitSeats fills the empty seats of the first round after the names have run out. If too many stay empty, it sets the
 // deadline at which it is called again. It returns false if the build has too few validators for good.
 func (b *Build) awaitSeats(e *Env) bool {
 	// Nobody is tried again once a result is open, because that worker could copy the result.
@@ -59,14 +59,14 @@ func (b *Build) awaitSeats(e *Env) bool {
 		return false
 	}
 	b.Deadline = 0
-	empty := 0
-	for seat := uint32(1); seat <= b.Terms.Validators; seat++ {
+	empty := -b.spareSeats()
+	for seat := uint32(1); seat <= b.seats(); seat++ {
 		held := func(a Attempt) bool { return a.Seat == seat && a.State != AttemptSilent }
 		if !slices.ContainsFunc(b.Attempts, held) && !b.fillSeat(e, RoundFirst, seat) && !b.reseat(e, seat) {
 			empty++
 		}
 	}
-	if empty == 0 {
+	if empty <= 0 {
 		return true
 	}
 	absent := slices.DeleteFunc(b.spareNames(), func(c Candidate) bool { w := e.Peek(c.Worker); return w == nil || !w.Absent })
@@ -107,6 +107,7 @@ func (b *Build) reseat(e *Env, seat uint32) bool {
 		if b.seat(e, RoundFirst, seat, c) {
 			b.Names = append(slices.Clone(b.Names), c) // a list is replaced and never changed
 			b.NextName++
+			b.noteAsked()
 			return true
 		}
 	}

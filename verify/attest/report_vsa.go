@@ -58,7 +58,7 @@ func (r *Report) claimSummary(s *Summary) {
 			claim("%d of the %d workers that got this result share one machine: %s", len(g), len(s.Agreed), strings.Join(names, ", "))
 		}
 	}
-	claim("the build asked for %d validators, to be drawn from %d eligible operators or machines", s.Validators, s.Domains)
+	claim("the build asked for %d validators. Only the transcript shows from how many operators or machines they were drawn", s.Validators)
 	if s.Status != build.StatusExited || s.ExitCode != 0 {
 		claim("the command did not succeed: %v, exit code %d, signal %d", s.Status, s.ExitCode, s.Signal)
 	}

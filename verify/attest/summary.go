@@ -82,7 +82,7 @@ type Summary struct {
 
 	Verdict    build.State // a verdict that delivers a result: Agreed, Judged, NonDeterministic, EnvironmentDependent or Unsampled
 	Validators uint32      // the number of validators requested
-	Domains    uint32      // the number of independent parties that were eligible for the draw
+	Domains    uint32      // the number of independent parties that were eligible for the build, of all classes of tools
 	DomainKind build.Domain
 	Agreed     []Agreement // sorted by Domain, then Worker
 	LeftOut    []LeftOut

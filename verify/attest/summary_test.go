@@ -301,7 +301,7 @@ func TestReportOnASummary(t *testing.T) {
 	}
 	for _, says := range []string{
 		"signed this verification summary", "subject bin/app (subjects in total: 2)", "PASSED, with the level GAVEL_REPRODUCED_2", "SIMULATED",
-		"agreed: 3 parties (one for each operator name) got this result: ada, bob, cyd", "the build asked for 2 validators, to be drawn from 7",
+		"agreed: 3 parties (one for each operator name) got this result: ada, bob, cyd", "the build asked for 2 validators. Only the transcript shows",
 		"is left out: its signature does not verify", "bin/app matches a digest that somebody else published", "log does NOT match the digest that somebody else published",
 		"not proven:", "the draw's signatures (2) were not checked", "their 2 provenance statements were not checked", "no log entry", "is harmless",
 	} {

@@ -82,6 +82,7 @@ func (q *inquiry) assure() {
 		a, files, names = s.Assurance(), s.Subjects, q.summary.Subjects
 		if q.recomputed {
 			a.Contradictions = q.record.Transcript.Build.Assurance().Contradictions
+			a.Draw = q.record.Facts.Draw
 		}
 		if q.byRows && !q.rowReproduced(&a, names) {
 			q.refuseFailed(q.summary)
@@ -99,6 +100,9 @@ func (q *inquiry) assure() {
 	out := &Assurance{
 		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.machines(), Pool: a.Pool, Image: a.Image,
 		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
+	}
+	if a.Draw.Parties > 0 && a.Verdict == assurance.Reproduced && !a.Narrowed() {
+		q.report.proven("%s", a.Draw.Describe(a.Confirmations))
 	}
 	if err := a.Meets(assurance.Strict()); err != nil {
 		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
@@ -146,6 +150,8 @@ func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) 
 		return "only its signer's word", "the cluster's summary is missing, so nothing shows that the result was built again"
 	case errors.Is(err, assurance.ErrNotRebuilt):
 		return "not built again", err.Error()
+	case errors.Is(err, assurance.ErrNarrowed):
+		return "checked after a narrowed draw", err.Error() + ". When more machines can take the build, run gavel confirm FILE"
 	case errors.Is(err, assurance.ErrWarm):
 		return "only built warm", err.Error() + ". To build the file cold, run gavel confirm FILE"
 	}

@@ -109,6 +109,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
 		b.assurance, b.shortcoming = b.Transcript.Build.Assurance(), b.summary.Shortcoming()
 		b.assurance.Confirmations = b.summary.Reproduced() // use the summary's count, which is of independent parties, not of workers
+		b.assurance.Draw = q.record.Facts.Draw
 	}
 	return b
 }
@@ -136,6 +137,7 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	}
 	if byRow {
 		a = record.RowAssurance(row)
+		a.Draw = b.assurance.Draw
 		b.agreeOn(row, &e)
 	}
 	switch {

@@ -28,7 +28,7 @@ type Report struct {
 	DomainKind string `json:"domain_kind,omitempty"`
 	Operators  int    `json:"operators"`
 	Validators int    `json:"validators"` // number of validators requested
-	Eligible   int    `json:"eligible"`   // number of parties from which the validators were drawn
+	Eligible   int    `json:"eligible"`   // number of parties from which the builder and its validators came
 	Simulated  bool   `json:"simulated"`
 	// Guessable says that the file's command produced no output bytes, so a validator could guess the result without building.
 	Guessable bool `json:"guessable,omitempty"`

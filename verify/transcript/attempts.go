@@ -47,6 +47,7 @@ type sorted struct {
 	panel    []at
 	kin      []at // the second panel, which asks other workers of a dissenting worker's kind (PROTOCOL 8.3)
 	late     int  // how many attempts at the end of seats were assigned after the drawn order of workers was used up (since rules version 10)
+	drawn    bool // validators were drawn
 	winner   *at  // the last builder, if it committed to a result or the build was cancelled while it ran
 }
 

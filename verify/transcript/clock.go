@@ -44,7 +44,7 @@ func (j *judge) clock() {
 	}
 	j.together(j.attempts.rechecks)
 	drawn := j.attempts.drawnSeats()
-	j.together(drawn[:min(len(drawn), int(min(b.Terms.Validators, build.MaxSeats)))])
+	j.together(drawn[:min(len(drawn), j.firstSeats())])
 	first := 0
 	for first < len(j.attempts.panel) && int64(j.attempts.panel[first].Seat) == int64(first)+1 {
 		first++

@@ -1,6 +1,7 @@
 package transcript
 
 import (
+	"gavel/internal/assurance"
 	"gavel/raftfsm/build"
 )
 
@@ -30,7 +31,9 @@ type Facts struct {
 	Validators                 int      // k, the number of validators requested
 	Seats, PanelSeats          int      // validators and panel members that opened a result
 	DomainKind                 build.Domain
-	Eligible                   int // N, the number of independent parties that could serve the build
+	Eligible                   int // the independent parties that could serve the build; once validators are drawn, only those that could take a seat, and the builder's
+	// Draw says from whom the validators were drawn, and decides whether the builder may have chosen them.
+	Draw assurance.Draw
 	// Agreed lists the workers that got the delivered result, in the order builder, validators, panel.
 	Agreed []Agreement
 	// Domains and Operators count the distinct independent parties and operators in Agreed.
@@ -55,6 +58,10 @@ func (j *judge) facts() {
 		Delivers: b.Delivers, Delivered: b.Delivered, Validators: int(b.Terms.Validators), DomainKind: t.Pool.Domain, Eligible: int(b.Domains),
 		Sampling: b.Sampling, SamplePPM: b.Terms.SamplePPM, Vary: b.Terms.Vary, Simulated: t.Simulated, WallMillis: t.WallMillis,
 		Expected: b.Terms.Expect, Paid: int64(b.Payment), Draws: b.Draws, Contest: b.Contest,
+	}
+	f.Draw = j.draw()
+	if f.Draw.Parties > 0 {
+		f.Eligible = f.Draw.Others + 1
 	}
 	domains, operators := map[string]bool{}, map[string]bool{}
 	for i := range b.Attempts {

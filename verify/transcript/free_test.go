@@ -17,6 +17,8 @@ const (
 // whose changes are all found must not be here.
 var free = map[string]string{
 	"Build.Profile.Number":               "the farm's log shows the pool's profile",
+	"Build.Odds.Parties":                 "the farm's log shows how many parties were present: the report names it as not checked",
+	"Build.Rules":                        "without its odds, a record of rules 12 is one of rules 11: the farm's log shows the switch",
 	"Build.Profile.OneUser":              "the farm's log shows the pool's profile",
 	"Build.Attempts[].AssignedAt":        ticks,
 	"Build.Attempts[].BoundUntil":        "of an uploader: " + ticks,

@@ -105,6 +105,7 @@ func (j *judge) life() {
 	} else {
 		j.build()
 	}
+	j.recordedParties()
 	j.unstaked()
 	j.ceiling()
 	j.keptBack()

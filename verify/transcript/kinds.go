@@ -11,7 +11,7 @@ import (
 // This file checks the rules for kinds of machines (build.RulesOperated, PROTOCOL 8.3).
 
 // fullPanel returns the size of a full panel: 2k + 1 for k validators.
-func (j *judge) fullPanel() int { return 2*int(min(j.b.Terms.Validators, build.MaxSeats)) + 1 }
+func (j *judge) fullPanel() int { return 2*int(j.seatCount()) + 1 }
 
 // readKinds checks the record's kinds, and fills j.kinds.
 func (j *judge) readKinds() {

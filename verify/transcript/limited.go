@@ -42,7 +42,7 @@ func (j *judge) disputes(limited []at) bool {
 // madeUp reports whether an extra validator was seated because the builder hit a limit.
 func (j *judge) madeUp() bool {
 	for _, a := range j.attempts.seats {
-		if j.has(build.RuleLimitedRunsSetAside) && int64(a.Seat) == int64(j.b.Terms.Validators)+1 {
+		if j.has(build.RuleLimitedRunsSetAside) && int64(a.Seat) == int64(j.seatCount())+1 {
 			return true
 		}
 	}
@@ -51,18 +51,23 @@ func (j *judge) madeUp() bool {
 
 // passes checks that validators were replaced only as the rules require. It returns how many were replaced because they hit a limit.
 func (j *judge) passes() (passed int) {
-	seats, k := j.attempts.drawnSeats(), int(min(j.b.Terms.Validators, build.MaxSeats))
-	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < k {
+	seats, first, k := j.attempts.drawnSeats(), j.firstSeats(), int(j.seatCount())
+	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < first {
 		return 0
 	}
-	holders := append([]at{*j.attempts.winner}, seats[:k]...) // by seat, the builder first
-	for next := k; next < len(seats); {
+	holders := append([]at{*j.attempts.winner}, seats[:first]...) // by seat, the builder first
+	for next := first; next < len(seats); {
 		a := seats[next]
 		if a.Seat < 1 || int64(a.Seat) > int64(k)+1 {
 			return passed // j.seats reports this violation
 		}
 		if int(a.Seat) < len(holders) && holders[a.Seat].State != build.AttemptLimited {
 			holders[a.Seat] = a
+			next++
+			continue
+		}
+		if int(a.Seat) == len(holders) && len(holders) <= k { // an added seat
+			holders = append(holders, a)
 			next++
 			continue
 		}
@@ -75,8 +80,8 @@ func (j *judge) passes() (passed int) {
 		next += n
 		passed += left
 	}
-	if passed > k+1 {
-		j.deviatef("Build.Attempts", fmt.Sprintf("at most %d runs that were replaced because they hit a limit", k+1), "%d", passed)
+	if most := int(min(j.b.Terms.Validators, build.MaxSeats)) + 1; passed > most {
+		j.deviatef("Build.Attempts", fmt.Sprintf("at most %d runs that were replaced because they hit a limit", most), "%d", passed)
 	}
 	return passed
 }
@@ -94,7 +99,7 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	for _, h := range holders {
 		opened = max(opened, h.CommittedAt)
 	}
-	more := holders[0].limited() && len(holders) == int(j.b.Terms.Validators)+1
+	more := holders[0].limited() && len(holders) == int(j.seatCount())+1
 	for seat := 1; seat <= len(holders) && given < len(next); seat++ {
 		fresh := seat == len(holders)
 		if fresh && !more || !fresh && !holders[seat].limited() {

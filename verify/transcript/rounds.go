@@ -136,9 +136,9 @@ func (j *judge) sampling() {
 	expect(j, "Build.Sampling", want, j.b.Sampling)
 }
 
-// seats checks the validators against the permutation. It reports whether every seat had a worker at the end of the round.
+// seats checks the validators against the permutation. It reports whether enough seats had a worker at the end of the round.
 func (j *judge) seats() bool {
-	b, k := j.b, j.b.Terms.Validators
+	b, k := j.b, j.seatCount()
 	seed, made := j.seed(build.PurposeSeats)
 	if !made {
 		j.deviate("Build.Draws", "the draw of the validators", "none")
@@ -146,8 +146,10 @@ func (j *judge) seats() bool {
 	}
 	w := j.attempts.winner
 	others := slices.DeleteFunc(j.peers(), func(c build.Candidate) bool { return c.Domain == w.Domain })
-	j.expectNames(j.addedNames(j.suspendedLast(names(seed, others))))
-	last := -1
+	drawn := j.suspendedLast(names(seed, others))
+	j.countOthers(drawn)
+	j.expectNames(j.addedNames(drawn))
+	first, last := j.firstSeats(), -1
 	holders := map[uint32]at{} // the last holder of each seat
 	for i, a := range j.attempts.seats {
 		late := i >= len(j.attempts.drawnSeats())
@@ -159,8 +161,9 @@ func (j *judge) seats() bool {
 		before, taken := holders[a.Seat]
 		switch {
 		case late && !taken && a.Seat <= k: // the seat has been empty since the draw
-		case i < int(k) && !late:
+		case i < first && !late:
 			expect(j, a.field("Seat"), uint32(i+1), a.Seat)
+		case a.Seat <= k && int(a.Seat) == len(holders)+1: // a seat that was added for names that were passed over
 		case !taken && j.has(build.RuleLimitedRunsSetAside) && w.limited() && int64(a.Seat) == int64(k)+1: // the extra seat for a builder that hit a limit
 		case !taken || !before.gone():
 			j.deviatef(a.field("Seat"), "the seat of a worker that went silent", "%d", a.Seat)
@@ -178,10 +181,15 @@ func (j *judge) seats() bool {
 	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
 		j.deviatef("Build.Attempts", "no other empty seat after a silent worker left one empty (the build ends as soon as one seat cannot be filled)", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
 	}
-	full := missing == 0 && empty == 0
 	_, extra := holders[k+1] // the extra seat for a builder that hit a limit is filled after the results are opened
 	setAside := slices.ContainsFunc(j.attempts.seats, func(a at) bool { return a.State == build.AttemptLimited })
-	j.ending.ranOut = full && j.ranOut(last)
+	vacant, spare := missing+empty, int(k)-int(min(b.Terms.Validators, k))
+	if setAside || extra || j.openedFirst() {
+		spare = 0
+	}
+	full := vacant <= spare
+	usedUp := j.countSeats(last+1-(len(holders)-empty), setAside || extra)
+	j.ending.ranOut = full && (vacant > 0 || usedUp || j.ranOut(last))
 	j.nextName(last, !full || j.ending.ranOut)
 	for _, a := range append([]at{*w}, j.attempts.seats...) {
 		switch {
@@ -198,7 +206,7 @@ func (j *judge) seats() bool {
 		j.notChecked("that the %d drawn workers that were skipped as validators were offline or short of stake at their turn", skipped)
 	}
 	if full {
-		j.proven("%d validators were seated in the drawn order, and any silent one was replaced by the next drawn worker", k)
+		j.proven("%d validators were seated in the drawn order, and any silent one was replaced by the next drawn worker", int(k)-vacant)
 	}
 	return full
 }
@@ -229,7 +237,7 @@ func (j *judge) nextName(last int, exhausted bool) {
 // firstParties returns the first round's attempts in seat order, builder first. It omits validators that were silent or set aside.
 func (j *judge) firstParties() []at {
 	out := []at{*j.attempts.winner}
-	for seat := uint32(1); seat <= j.b.Terms.Validators+1; seat++ { // seat k + 1 is the extra seat for a builder that hit a limit
+	for seat := uint32(1); seat <= j.seatCount()+1; seat++ { // seat k + 1 is the extra seat for a builder that hit a limit
 		for _, a := range j.attempts.seats {
 			if a.Seat == seat && !a.gone() {
 				out = append(out, a)
@@ -310,7 +318,7 @@ func (j *judge) panel(parties []at) {
 		used = len(j.b.Names) - 1
 	}
 	left := len(j.b.Names) - used - 1
-	size, seated := panelSize(j.b.Terms.Validators, left), 0
+	size, seated := panelSize(j.seatCount(), left), 0
 	switch {
 	case size >= 3:
 		seated = j.seatPanel(used, size)

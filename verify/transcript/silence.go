@@ -36,12 +36,16 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	if taken || !j.mayRetry(c.Worker, a.index) || !newcomer && !slices.Contains(drawn, c) {
 		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newly joined worker or a drawn worker that may try again, from an independent party with no other role in the build", show(c.Worker))
 	}
-	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > b.Terms.Validators }
-	seed, _ := j.seed(build.PurposeSample)
-	openedFirst := j.sampledAnyway() && (b.KeptBack || !sampled(seed, b.Terms.SamplePPM)) // the builder's result was opened before the draw
-	if !newcomer && (openedFirst || slices.ContainsFunc(j.attempts.seats, madeUp)) {
+	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > j.seatCount() }
+	if !newcomer && (j.openedFirst() || slices.ContainsFunc(j.attempts.seats, madeUp)) {
 		j.deviate(a.field("Worker"), "no retry of a worker after a result was opened", show(a.Worker))
 	}
+}
+
+// openedFirst reports whether the builder's result was opened before the validators were drawn.
+func (j *judge) openedFirst() bool {
+	seed, _ := j.seed(build.PurposeSample)
+	return j.sampledAnyway() && (j.b.KeptBack || !sampled(seed, j.b.Terms.SamplePPM))
 }
 
 // addedNames returns the drawn permutation plus the workers that Build.Names lists after it. It checks the seat of each added worker.

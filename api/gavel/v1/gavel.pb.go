@@ -1535,6 +1535,7 @@ type Build struct {
 	Rows               uint32                 `protobuf:"varint,371,opt,name=rows,proto3" json:"rows,omitempty"`                                                // of the delivered result, if it is a shift's
 	Interrupted        bool                   `protobuf:"varint,380,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                                  // it has no result because workers were silent, so another try may succeed; terms is set
 	SandboxProfile     string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`       // as in Pool
+	Draw               *ValidatorDraw         `protobuf:"bytes,750,opt,name=draw,proto3" json:"draw,omitempty"`                                                 // after the verdict, if validators were drawn; since rules 12
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2162,6 +2163,13 @@ func (x *Build) GetSandboxProfile() string {
 		return x.SandboxProfile
 	}
 	return ""
+}
+
+func (x *Build) GetDraw() *ValidatorDraw {
+	if x != nil {
+		return x.Draw
+	}
+	return nil
 }
 
 type Scoring struct {
@@ -7681,7 +7689,7 @@ var File_gavel_v1_gavel_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
-	"\x14gavel/v1/gavel.proto\x12\bgavel.v1\"9\n" +
+	"\x14gavel/v1/gavel.proto\x12\bgavel.v1\x1a\x13gavel/v1/draw.proto\"9\n" +
 	"\x13LoggedBuildsRequest\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\"E\n" +
@@ -7806,7 +7814,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xbd\x15\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\xeb\x15\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -7903,7 +7911,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x11began_wall_millis\x18\xf2\x02 \x01(\x03R\x0fbeganWallMillis\x12\x13\n" +
 	"\x04rows\x18\xf3\x02 \x01(\rR\x04rows\x12!\n" +
 	"\vinterrupted\x18\xfc\x02 \x01(\bR\vinterrupted\x12(\n" +
-	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\"d\n" +
+	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\x12,\n" +
+	"\x04draw\x18\xee\x05 \x01(\v2\x17.gavel.v1.ValidatorDrawR\x04draw\"d\n" +
 	"\aScoring\x12\x14\n" +
 	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
 	"\x06chance\x18\x02 \x01(\rR\x06chance\x12+\n" +
@@ -8541,6 +8550,7 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*RowChecks_Row)(nil),         // 92: gavel.v1.RowChecks.Row
 	nil,                           // 93: gavel.v1.NodeStatus.QueuedEntry
 	nil,                           // 94: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 95: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
@@ -8560,106 +8570,107 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	56, // 17: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	92, // 18: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	19, // 19: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	33, // 20: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	38, // 21: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	39, // 22: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	43, // 23: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	93, // 24: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	94, // 25: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
-	46, // 26: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	48, // 27: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	52, // 28: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	47, // 29: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	47, // 30: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	55, // 31: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	57, // 32: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	58, // 33: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	54, // 34: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	53, // 35: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	47, // 36: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	51, // 37: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	52, // 38: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	56, // 39: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 40: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 41: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	70, // 42: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	72, // 43: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	72, // 44: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	71, // 45: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	71, // 46: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	84, // 47: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 48: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	47, // 49: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,  // 50: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 51: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 52: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 53: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 54: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 55: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 56: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	44, // 57: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 58: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	49, // 59: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	59, // 60: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	61, // 61: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	63, // 62: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	65, // 63: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	34, // 64: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 65: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 66: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	73, // 67: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	74, // 68: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	76, // 69: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	78, // 70: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	80, // 71: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	82, // 72: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	85, // 73: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	87, // 74: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	67, // 75: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 76: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 77: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 78: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 79: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 80: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 81: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 82: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 83: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 84: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 85: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 86: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 87: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 88: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 89: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	50, // 90: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	60, // 91: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	62, // 92: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	64, // 93: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	66, // 94: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	35, // 95: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 96: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	69, // 97: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	71, // 98: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	75, // 99: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	77, // 100: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	79, // 101: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	81, // 102: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	83, // 103: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	86, // 104: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	88, // 105: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	68, // 106: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 107: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	89, // 108: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 109: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 110: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 111: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	81, // [81:112] is the sub-list for method output_type
-	50, // [50:81] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	95, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	56, // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	92, // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	19, // 20: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	33, // 21: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	38, // 22: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	39, // 23: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	43, // 24: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	93, // 25: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	94, // 26: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	46, // 27: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	48, // 28: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	52, // 29: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	47, // 30: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	47, // 31: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	55, // 32: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	57, // 33: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	58, // 34: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	54, // 35: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	53, // 36: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	47, // 37: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	51, // 38: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	52, // 39: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	56, // 40: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 41: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 42: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	70, // 43: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	72, // 44: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	72, // 45: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	71, // 46: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	71, // 47: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	84, // 48: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 49: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	47, // 50: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,  // 51: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 52: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 53: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 54: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29, // 55: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31, // 56: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	40, // 57: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	44, // 58: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 59: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	49, // 60: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	59, // 61: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	61, // 62: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	63, // 63: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	65, // 64: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	34, // 65: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 66: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 67: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	73, // 68: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	74, // 69: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	76, // 70: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	78, // 71: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	80, // 72: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	82, // 73: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	85, // 74: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	87, // 75: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	67, // 76: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	42, // 77: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 78: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 79: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 80: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 81: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 82: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 83: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 84: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 85: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 86: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 87: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 88: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	45, // 89: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 90: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	50, // 91: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	60, // 92: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	62, // 93: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	64, // 94: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	66, // 95: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	35, // 96: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 97: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	69, // 98: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	71, // 99: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	75, // 100: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	77, // 101: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	79, // 102: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	81, // 103: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	83, // 104: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	86, // 105: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	88, // 106: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	68, // 107: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	43, // 108: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	89, // 109: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 110: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 111: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 112: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	82, // [82:113] is the sub-list for method output_type
+	51, // [51:82] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -8667,6 +8678,7 @@ func file_gavel_v1_gavel_proto_init() {
 	if File_gavel_v1_gavel_proto != nil {
 		return
 	}
+	file_gavel_v1_draw_proto_init()
 	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
 	file_gavel_v1_gavel_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}

@@ -88,6 +88,7 @@ type StepAssurance struct {
 	Failed         bool                   `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
 	Withdrawn      bool                   `protobuf:"varint,9,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	Warm           bool                   `protobuf:"varint,340,opt,name=warm,proto3" json:"warm,omitempty"` // no machine built it cold
+	Draw           *ValidatorDraw         `protobuf:"bytes,750,opt,name=draw,proto3" json:"draw,omitempty"`  // may be missing if the draw has kept its odds
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -190,6 +191,13 @@ func (x *StepAssurance) GetWarm() bool {
 		return x.Warm
 	}
 	return false
+}
+
+func (x *StepAssurance) GetDraw() *ValidatorDraw {
+	if x != nil {
+		return x.Draw
+	}
+	return nil
 }
 
 type ProducersRequest struct {
@@ -1252,10 +1260,10 @@ var File_gavel_v1_lineage_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\n" +
-	"\x16gavel/v1/lineage.proto\x12\bgavel.v1\".\n" +
+	"\x16gavel/v1/lineage.proto\x12\bgavel.v1\x1a\x13gavel/v1/draw.proto\".\n" +
 	"\x04Step\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x10\n" +
-	"\x03row\x18\x02 \x01(\x05R\x03row\"\xa2\x02\n" +
+	"\x03row\x18\x02 \x01(\x05R\x03row\"\xd0\x02\n" +
 	"\rStepAssurance\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\rR\averdict\x12\x1e\n" +
 	"\n" +
@@ -1268,7 +1276,8 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x05tools\x18\a \x03(\tR\x05tools\x12\x16\n" +
 	"\x06failed\x18\b \x01(\bR\x06failed\x12\x1c\n" +
 	"\twithdrawn\x18\t \x01(\bR\twithdrawn\x12\x13\n" +
-	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\"P\n" +
+	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\x12,\n" +
+	"\x04draw\x18\xee\x05 \x01(\v2\x17.gavel.v1.ValidatorDrawR\x04draw\"P\n" +
 	"\x10ProducersRequest\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\fR\x05files\x12&\n" +
 	"\x06beside\x18\x02 \x03(\v2\x0e.gavel.v1.StepR\x06beside\"]\n" +
@@ -1389,36 +1398,38 @@ var file_gavel_v1_lineage_proto_goTypes = []any{
 	(*AnsweredRequest)(nil),   // 13: gavel.v1.AnsweredRequest
 	(*AnsweredResponse)(nil),  // 14: gavel.v1.AnsweredResponse
 	(*ProvisionalAnswer)(nil), // 15: gavel.v1.ProvisionalAnswer
+	(*ValidatorDraw)(nil),     // 16: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_lineage_proto_depIdxs = []int32{
-	0,  // 0: gavel.v1.ProducersRequest.beside:type_name -> gavel.v1.Step
-	4,  // 1: gavel.v1.ProducersResponse.producers:type_name -> gavel.v1.Producer
-	0,  // 2: gavel.v1.Producer.step:type_name -> gavel.v1.Step
-	1,  // 3: gavel.v1.Producer.assurance:type_name -> gavel.v1.StepAssurance
-	4,  // 4: gavel.v1.EvidenceRequest.of:type_name -> gavel.v1.Producer
-	7,  // 5: gavel.v1.EvidenceResponse.builds:type_name -> gavel.v1.BuildEvidence
-	8,  // 6: gavel.v1.BuildEvidence.actions:type_name -> gavel.v1.StepAction
-	11, // 7: gavel.v1.RecallResponse.steps:type_name -> gavel.v1.RecalledStep
-	0,  // 8: gavel.v1.RecalledStep.step:type_name -> gavel.v1.Step
-	1,  // 9: gavel.v1.RecalledStep.assurance:type_name -> gavel.v1.StepAssurance
-	12, // 10: gavel.v1.RecalledStep.outputs:type_name -> gavel.v1.StepOutput
-	0,  // 11: gavel.v1.AnsweredRequest.steps:type_name -> gavel.v1.Step
-	0,  // 12: gavel.v1.AnsweredResponse.given:type_name -> gavel.v1.Step
-	15, // 13: gavel.v1.AnsweredResponse.answers:type_name -> gavel.v1.ProvisionalAnswer
-	0,  // 14: gavel.v1.ProvisionalAnswer.refuted_by:type_name -> gavel.v1.Step
-	2,  // 15: gavel.v1.Lineage.Producers:input_type -> gavel.v1.ProducersRequest
-	5,  // 16: gavel.v1.Lineage.Evidence:input_type -> gavel.v1.EvidenceRequest
-	9,  // 17: gavel.v1.Lineage.Recall:input_type -> gavel.v1.RecallRequest
-	13, // 18: gavel.v1.Lineage.Answered:input_type -> gavel.v1.AnsweredRequest
-	3,  // 19: gavel.v1.Lineage.Producers:output_type -> gavel.v1.ProducersResponse
-	6,  // 20: gavel.v1.Lineage.Evidence:output_type -> gavel.v1.EvidenceResponse
-	10, // 21: gavel.v1.Lineage.Recall:output_type -> gavel.v1.RecallResponse
-	14, // 22: gavel.v1.Lineage.Answered:output_type -> gavel.v1.AnsweredResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	16, // 0: gavel.v1.StepAssurance.draw:type_name -> gavel.v1.ValidatorDraw
+	0,  // 1: gavel.v1.ProducersRequest.beside:type_name -> gavel.v1.Step
+	4,  // 2: gavel.v1.ProducersResponse.producers:type_name -> gavel.v1.Producer
+	0,  // 3: gavel.v1.Producer.step:type_name -> gavel.v1.Step
+	1,  // 4: gavel.v1.Producer.assurance:type_name -> gavel.v1.StepAssurance
+	4,  // 5: gavel.v1.EvidenceRequest.of:type_name -> gavel.v1.Producer
+	7,  // 6: gavel.v1.EvidenceResponse.builds:type_name -> gavel.v1.BuildEvidence
+	8,  // 7: gavel.v1.BuildEvidence.actions:type_name -> gavel.v1.StepAction
+	11, // 8: gavel.v1.RecallResponse.steps:type_name -> gavel.v1.RecalledStep
+	0,  // 9: gavel.v1.RecalledStep.step:type_name -> gavel.v1.Step
+	1,  // 10: gavel.v1.RecalledStep.assurance:type_name -> gavel.v1.StepAssurance
+	12, // 11: gavel.v1.RecalledStep.outputs:type_name -> gavel.v1.StepOutput
+	0,  // 12: gavel.v1.AnsweredRequest.steps:type_name -> gavel.v1.Step
+	0,  // 13: gavel.v1.AnsweredResponse.given:type_name -> gavel.v1.Step
+	15, // 14: gavel.v1.AnsweredResponse.answers:type_name -> gavel.v1.ProvisionalAnswer
+	0,  // 15: gavel.v1.ProvisionalAnswer.refuted_by:type_name -> gavel.v1.Step
+	2,  // 16: gavel.v1.Lineage.Producers:input_type -> gavel.v1.ProducersRequest
+	5,  // 17: gavel.v1.Lineage.Evidence:input_type -> gavel.v1.EvidenceRequest
+	9,  // 18: gavel.v1.Lineage.Recall:input_type -> gavel.v1.RecallRequest
+	13, // 19: gavel.v1.Lineage.Answered:input_type -> gavel.v1.AnsweredRequest
+	3,  // 20: gavel.v1.Lineage.Producers:output_type -> gavel.v1.ProducersResponse
+	6,  // 21: gavel.v1.Lineage.Evidence:output_type -> gavel.v1.EvidenceResponse
+	10, // 22: gavel.v1.Lineage.Recall:output_type -> gavel.v1.RecallResponse
+	14, // 23: gavel.v1.Lineage.Answered:output_type -> gavel.v1.AnsweredResponse
+	20, // [20:24] is the sub-list for method output_type
+	16, // [16:20] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_lineage_proto_init() }
@@ -1426,6 +1437,7 @@ func file_gavel_v1_lineage_proto_init() {
 	if File_gavel_v1_lineage_proto != nil {
 		return
 	}
+	file_gavel_v1_draw_proto_init()
 	file_gavel_v1_lineage_proto_msgTypes[9].OneofWrappers = []any{
 		(*RecallRequest_Worker)(nil),
 		(*RecallRequest_Image)(nil),

@@ -43,6 +43,7 @@ func (r page) writeWarnings(term *cli.Terminal) {
 	}
 	if len(r.Poisoned) > 0 {
 		r.writeWarm(term)
+		r.writeNarrowed(term)
 	}
 	r.writeVaried(term)
 	for _, line := range client.DeadLinkLines(r.DeadLinks) {
@@ -111,6 +112,7 @@ func (r page) write(term *cli.Terminal) error {
 	r.writeSeats(term, "panel", r.Panel)
 	r.writeGuessable(term)
 	r.writeWarm(term)
+	r.writeNarrowed(term)
 	for _, kind := range r.KindsLeftOut {
 		term.Print("  machines of kind %s were left out: they are too few for staked work (gavel worker list)", kind)
 	}
@@ -178,6 +180,13 @@ func (r page) writeTests(term *cli.Terminal) {
 	}
 	if t.Failed > 0 && !r.Failed() {
 		term.Print("    the command exited with status 0 all the same, and only that counts")
+	}
+}
+
+// writeNarrowed warns of a result whose validators came from too few parties.
+func (r page) writeNarrowed(term *cli.Terminal) {
+	if r.Narrowed != "" {
+		term.Print("  fails a strict check: %s", r.Narrowed)
 	}
 }
 

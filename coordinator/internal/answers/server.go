@@ -59,6 +59,11 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o a
 		return errors.New("this coordinator does not know the build that produced the result")
 	}
 	s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.MeetsRow(b, row, o) })
+	if errors.Is(err, assurance.ErrNarrowed) && !b.Rules.Has(build.RuleOddsKept) { // only its transcript has the size of an older build's class
+		if t, readErr := s.Farm.SettledBuild(id); readErr == nil && t != nil {
+			s.Farm.FSM.Read(func(st *raftfsm.State) { err = st.MeetsRow(&t.Build, row, o) })
+		}
+	}
 	if err != nil {
 		return err
 	}

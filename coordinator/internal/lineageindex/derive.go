@@ -183,7 +183,7 @@ func (s *settled) ran(i, variant int, result *build.Manifest) *ran {
 	}
 	r := &ran{result: result, run: run{
 		key: keyOf(s.item, row, variant), Step: lineage.Step{Build: s.Build.ID, Row: row}, owner: ownerOf(&s.Build),
-		WallMillis: s.WallMillis, Assurance: s.Build.RowAssurance(row),
+		WallMillis: s.WallMillis, Assurance: s.Build.AssuranceIn(&s.Params, row),
 	}}
 	r.Assurance.Failed = result.Status != build.StatusExited || result.ExitCode != 0
 	if p, ok := s.Party(s.Build.Requester); ok {

@@ -77,11 +77,31 @@ func (r *run) Code(c *wire.Coder) {
 	c.String(&a.Image, math.MaxUint16)
 	c.Strings(&a.Tools, build.MaxAttempts, math.MaxUint16)
 	c.Bool(&a.Failed)
-	if c.More(a.Warm) {
-		c.Bool(&a.Warm)
-		if !a.Warm {
-			c.Refuse("the mark of a warm run must be omitted from a cold one")
+	narrowed := a.Narrowed() // any other draw changes no verdict, and is not stored
+	if !c.More(a.Warm || narrowed) {
+		return
+	}
+	c.Bool(&a.Warm)
+	if c.More(narrowed) {
+		codeNarrowed(c, a)
+	} else if !a.Warm {
+		c.Refuse("the mark of a warm run must be omitted from a cold one")
+	}
+}
+
+// codeNarrowed codes the draw of a run whose draw was narrowed.
+func codeNarrowed(c *wire.Coder, a *assurance.Assurance) {
+	d := &a.Draw
+	for _, n := range []*int{&d.Parties, &d.Accomplices, &d.AllowedPPM, &d.Ordered, &d.Others, &d.Asked, &d.Answered} {
+		short := uint32(*n)
+		c.U32(&short)
+		if c.Decoding() {
+			*n = int(short)
 		}
+	}
+	c.Bool(&d.Older)
+	if max(d.Parties, d.Accomplices, d.Ordered, d.Others, d.Asked, d.Answered) > build.MaxAttempts || a.Confirmations < 0 || !a.Narrowed() {
+		c.Refuse("a run's draw must be omitted unless it was narrowed")
 	}
 }
 

@@ -73,7 +73,7 @@ func (e *opened) facts(step lineage.Step) (*provenance.Facts, error) {
 	}
 	f := &provenance.Facts{
 		Of:  a.Provenance(action.Author{Cluster: t.Cluster, Build: b.ID, Simulated: t.Simulated, Worker: new(build.Worker)}, result),
-		Row: step.Row, Transcript: sha256.Sum256(b.Transcript), Assurance: t.Build.RowAssurance(step.Row), Salt: a.Silo,
+		Row: step.Row, Transcript: sha256.Sum256(b.Transcript), Assurance: t.Build.AssuranceIn(&t.Params, step.Row), Salt: a.Silo,
 	}
 	f.Assurance.Withdrawn = e.withdrawn(b.ID)
 	f.Inputs, err = e.blobs.Inputs(recipe.InputRoot)
@@ -96,9 +96,9 @@ func resultOf(b lineage.Build, row int) (*build.Manifest, error) {
 	return rows[row], nil
 }
 
-// upheld refuses a result that nobody built again, or only warm, if a verified run of its action had other files.
+// upheld refuses a result that nobody built again, or only warm, or after a narrowed draw, if a verified run of its action had other files.
 func upheld(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
-	if f.Assurance.Verdict != assurance.Unsampled && !f.Assurance.Warm {
+	if f.Assurance.Verdict != assurance.Unsampled && !f.Assurance.Warm && !f.Assurance.Narrowed() {
 		return nil
 	}
 	var files []lineage.Sum

@@ -197,10 +197,21 @@ func (s *Step) checked() string {
 		return "not built again"
 	case s.Assurance.Warm:
 		return "only built warm"
+	case s.Assurance.Verdict == assurance.Reproduced && s.Assurance.Narrowed():
+		return "checked after a narrowed draw" + s.among()
 	case strength(s.Assurance) == 0:
 		return "not confirmed"
 	}
-	return assurance.ReproducedBy(s.Confirmations)
+	return assurance.ReproducedBy(s.Confirmations) + s.among()
+}
+
+// among says from how many parties the step's machines came, unless they came from the whole pool.
+func (s *Step) among() string {
+	d := s.Assurance.Draw
+	if d.Others+1 >= d.Parties {
+		return ""
+	}
+	return fmt.Sprintf(" among %d of %d parties", d.Others+1, d.Parties)
 }
 
 func (r *Report) logged() string {
@@ -268,7 +279,7 @@ func (r *Report) String() string {
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {
-		checked = "confirmed by " + count(s.Confirmations, "other worker")
+		checked = "confirmed by " + count(s.Confirmations, "other worker") + s.among()
 	}
 	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), checked)
 	if s.NoInputs {

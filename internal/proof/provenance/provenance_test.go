@@ -109,6 +109,7 @@ func TestAFilesProvenanceTellsItsWeakestStep(t *testing.T) {
 		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 3}, "", `"confirmations":2`},
 		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 1}, "", `"confirmations":1`},
 		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 3, Warm: true}, "/warm", `"warm":true`},
+		{assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: 3, Draw: assurance.Draw{Parties: 16, Accomplices: 3, Others: 3, Older: true}}, "/narrowed", `"row":4}`},
 		{assurance.Assurance{Verdict: assurance.Unsampled}, "/unsampled", `"verdict":"unsampled"`},
 		{assurance.Assurance{Verdict: assurance.Unsampled, Warm: true}, "/unsampled-warm", `"row":4}`},
 	} {

@@ -261,7 +261,7 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 
 // modes end builder.id, the weakest first. SLSA demands another id for each mode with other security attributes. Only
 // the strongest has the cluster's own id, so that a reader who trusts that id accepts no weaker result.
-var modes = []string{"/not-reproducible", "/unsampled-warm", "/unsampled", "/warm", ""}
+var modes = []string{"/not-reproducible", "/unsampled-warm", "/unsampled", "/narrowed-warm", "/narrowed", "/warm", ""}
 
 // modeOf returns an index of modes.
 func modeOf(a assurance.Assurance) int {
@@ -269,7 +269,10 @@ func modeOf(a assurance.Assurance) int {
 	if a.Verdict == assurance.Unsampled {
 		mode = 2
 	} else if a.Meets(assurance.Order{Confirmations: 1}) == nil {
-		mode = 4
+		mode = 6
+		if a.Narrowed() {
+			mode = 4
+		}
 	}
 	if a.Warm && mode > 0 {
 		mode--

@@ -31,6 +31,7 @@ func Of(b *gavelv1.Build) assurance.Assurance {
 		a.Validators = int(b.Validators)
 	}
 	a.Failed, a.Tools = b.Status != build.StatusExited.String() || b.ExitCode != 0, b.Tools
+	a.Draw = Draw(b.Draw)
 	all := runs(b)
 	a.Confirmations, a.Contradictions = verdict.Tally(build.ID(b.Result), assurance.Backed(all))
 	a.Warm = assurance.OnlyWarm(build.ID(b.Result), all)

@@ -6,6 +6,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/assured"
 )
 
 // MaxAsked is how many files or steps one call may name.
@@ -54,7 +55,7 @@ func Steps(list []*gavelv1.Step) (out []lineage.Step, err error) {
 func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
 	return &gavelv1.StepAssurance{
 		Verdict: uint32(a.Verdict), Validators: uint32(a.Validators), Confirmations: uint32(a.Confirmations), Contradictions: uint32(a.Contradictions),
-		Pool: a.Pool, Image: a.Image, Tools: a.Tools, Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
+		Pool: a.Pool, Image: a.Image, Tools: a.Tools, Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm, Draw: assured.DrawMessage(a.Draw),
 	}
 }
 
@@ -63,6 +64,7 @@ func Assurance(m *gavelv1.StepAssurance) assurance.Assurance {
 	return assurance.Assurance{
 		Verdict: assurance.Verdict(min(m.GetVerdict(), 255)), Validators: int(m.GetValidators()), Confirmations: int(m.GetConfirmations()),
 		Contradictions: int(m.GetContradictions()), Pool: m.GetPool(), Image: m.GetImage(), Tools: m.GetTools(), Failed: m.GetFailed(), Withdrawn: m.GetWithdrawn(), Warm: m.GetWarm(),
+		Draw: assured.Draw(m.GetDraw()),
 	}
 }
 

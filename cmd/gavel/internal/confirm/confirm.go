@@ -43,10 +43,10 @@ type Outcome struct {
 }
 
 func order(validators int) assurance.Order {
-	return assurance.Order{Confirmations: validators, Cold: true}
+	return assurance.Order{Confirmations: validators, Cold: true, Unchosen: true}
 }
 
-// Weak returns the steps that fewer machines than validators have confirmed, or that were only built warm.
+// Weak returns the steps that fewer machines than validators have confirmed, that were only built warm, or whose draw was narrowed.
 func Weak(steps []check.Step, validators int) []check.Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return s.Assurance.Meets(order(validators)) == nil })
 }

@@ -80,6 +80,18 @@ func TestWarmStepIsBuiltCold(t *testing.T) {
 	}
 }
 
+func TestNarrowedStepIsBuiltAgain(t *testing.T) {
+	narrowed := reproduced(2)
+	narrowed.Draw = assurance.Draw{Parties: 12, Accomplices: 2, AllowedPPM: 100_000, Ordered: 2, Others: 2, Asked: 2, Answered: 2}
+	weak := confirm.Weak([]check.Step{{Assurance: narrowed, Result: result(1, 0)}}, 2)
+	outcomes, err := confirm.Steps(t.Context(), weak, 2, func(context.Context, *check.Step) (confirm.Run, error) {
+		return confirm.Run{Assurance: narrowed, Result: result(1, 0)}, nil
+	})
+	if err != nil || len(outcomes) != 1 || !strings.Contains(outcomes[0].Failure, "3 of 12") {
+		t.Errorf("%+v, %v", outcomes, err)
+	}
+}
+
 // store implements confirm.Store.
 type store map[cas.Digest]bool
 

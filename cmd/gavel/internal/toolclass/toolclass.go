@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/assurance"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -23,16 +24,25 @@ type census struct {
 	pool    *build.Pool
 	domains map[string]map[string]bool // by class
 	all     map[string]bool
+	// present has all domains that the odds count, also those that take no builds without an image. It is nil unless the
+	// pool is private and has build.RuleOddsKept.
+	present map[string]bool
 }
 
-func take(params *build.Params, pool *build.Pool, workers []*client.Worker) *census {
-	c := &census{params, pool, map[string]map[string]bool{}, map[string]bool{}}
+func take(rules build.Rules, params *build.Params, pool *build.Pool, workers []*client.Worker) *census {
+	c := &census{params: params, pool: pool, domains: map[string]map[string]bool{}, all: map[string]bool{}}
+	if pool.Lane == build.LaneHouse && rules.Has(build.RuleOddsKept) {
+		c.present = map[string]bool{}
+	}
 	for _, x := range workers {
 		if pool.Lane != build.LaneHouse && len(x.LeftOut) > 0 {
 			continue // it does not give the sandbox profile
 		}
 		w := build.Worker{Pool: x.Pool, Operator: x.Operator, Machine: x.Machine, Class: x.Class, Platforms: x.Platforms}
 		class := build.ToolClass(w.Class)
+		if c.present != nil && w.In(pool) && x.State != client.WorkerAbsent && x.State != client.WorkerRemoved {
+			c.present[w.DomainIn(pool)] = true
+		}
 		if w.In(pool) && w.Offers(build.PlatformHost) && (x.State == client.WorkerIdle || x.State == client.WorkerBusy) {
 			if c.domains[class] == nil {
 				c.domains[class] = map[string]bool{}
@@ -43,14 +53,37 @@ func take(params *build.Params, pool *build.Pool, workers []*client.Worker) *cen
 	return c
 }
 
+// validators returns how many validators a build of a class gets. ok is false if no number keeps the odds.
+func (c *census) validators(class string) (n int, ok bool) {
+	if c.present == nil {
+		return client.DefaultValidators, true
+	}
+	d := assurance.NewDraw(len(c.present), client.DefaultValidators, c.params.GammaPPM, c.params.PMaxPPM)
+	d.Others = len(c.domains[class]) - 1
+	return d.Validators(build.MaxSeats)
+}
+
+// large reports whether a class gets builds without an image. One that misses the odds does only if no class is larger.
 func (c *census) large(class string) bool {
-	return c.pool.LargeEnough(c.params, client.DefaultValidators, len(c.domains[class]), len(c.all))
+	size := len(c.domains[class])
+	if !c.pool.LargeEnough(c.params, client.DefaultValidators, size, len(c.all)) {
+		return false
+	}
+	if n, ok := c.validators(class); ok && n == client.DefaultValidators {
+		return true
+	}
+	return !slices.ContainsFunc(slices.Collect(maps.Values(c.domains)), func(other map[string]bool) bool { return len(other) > size })
 }
 
 // says returns how many domains have a class, and which work that class gets.
 func (c *census) says(class string) string {
 	work := "they get builds with and without an image"
+	validators, ok := c.validators(class)
 	switch {
+	case c.large(class) && !ok:
+		work += ". So few could all collude, so results without an image fail a strict check: give more machines the same tools"
+	case c.large(class) && validators > client.DefaultValidators:
+		work += fmt.Sprintf(". The class is small, so a build without an image gets %d validators", validators)
 	case len(c.domains) == 1 || c.large(class):
 	case slices.ContainsFunc(slices.Collect(maps.Keys(c.domains)), c.large):
 		work = "that is too few, so they get only builds with an image"
@@ -73,7 +106,7 @@ func censuses(ctx context.Context, f *client.Farm, workers func(firstPool string
 	list := workers(sizing.WorkersPool(info.Pools))
 	for _, p := range info.Pools {
 		if slices.ContainsFunc(list, func(w *client.Worker) bool { return w.Pool == p.Name }) {
-			all = append(all, take(&g.Params, sizing.Rules(p), list))
+			all = append(all, take(build.Rules(info.Rules), &g.Params, sizing.Rules(p), list))
 		}
 	}
 	return all, nil

@@ -20,6 +20,11 @@ func TestSays(t *testing.T) {
 		{build.LaneSpot, "bb", "2 of 2 operators: they get builds with and without"},
 		{build.LaneHouse, "aaabbb", "3 of 6 operators: they get builds with and without"},
 		{build.LaneHouse, "aaabb", "2 of 5 operators: that is too few"},
+		{build.LaneHouse, "aaaaaaaaabbb", "3 of 12 operators: that is too few"},
+		{build.LaneHouse, "aaaaaaabbbbb", "5 of 12 operators: that is too few"},
+		{build.LaneHouse, "aaaaaabbbbbb", "6 of 12 operators: they get builds with and without"},
+		{build.LaneHouse, "aaaabbbbbccc", "gets 3 validators"},
+		{build.LaneHouse, "aaabbbcccddd", "fail a strict check"},
 	} {
 		var workers []*client.Worker
 		for i, letter := range strings.Split(c.tools, "") {
@@ -29,7 +34,7 @@ func TestSays(t *testing.T) {
 			}
 			workers = append(workers, w)
 		}
-		if got := take(new(build.DefaultParams()), &build.Pool{Lane: c.lane}, workers).says("linux/amd64/host-b"); !strings.Contains(got, c.want) {
+		if got := take(build.NewestRules, new(build.DefaultParams()), &build.Pool{Lane: c.lane}, workers).says("linux/amd64/host-b"); !strings.Contains(got, c.want) {
 			t.Errorf("%v, %s: %s", c.lane, c.tools, got)
 		}
 	}

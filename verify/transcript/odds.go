@@ -1,0 +1,183 @@
+package transcript
+
+import (
+	"fmt"
+	"math/big"
+	"slices"
+
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+)
+
+// This file checks from how many parties the validators were drawn. It follows PROTOCOL 8.9, and does not call the state machine.
+
+// accomplices returns c = ⌈γN⌉ − 1 for a pool of N parties.
+func (j *judge) accomplices(parties int) int { return max(0, j.colluders(parties)-1) }
+
+// seatCount returns the number of validators' seats. j.countSeats checks a number above the ordered one.
+func (j *judge) seatCount() uint32 {
+	return min(max(j.b.Terms.Validators, j.b.Odds.Seats), build.MaxSeats)
+}
+
+// allCollude returns the chance that k validators from m parties are all among the builder's accomplices, in parts per million, rounded up.
+func (j *judge) allCollude(m, k int) int64 {
+	c := j.accomplices(int(j.b.Odds.Parties))
+	if k > c {
+		return 0
+	}
+	if m <= c {
+		return ppm
+	}
+	ways, all := big.NewInt(ppm), big.NewInt(1)
+	for i := range k {
+		ways.Mul(ways, big.NewInt(int64(c-i)))
+		all.Mul(all, big.NewInt(int64(m-i)))
+	}
+	chance, rest := new(big.Int).QuoRem(ways, all, new(big.Int))
+	return chance.Int64() + int64(rest.Sign())
+}
+
+// meetsOdds reports whether k validators from m parties have odds no worse than p_max, or than the ordered ones from the whole pool.
+func (j *judge) meetsOdds(m, k int) bool {
+	whole := j.allCollude(int(j.b.Odds.Parties)-1, int(min(j.b.Terms.Validators, build.MaxSeats)))
+	return k <= m && j.allCollude(m, k) <= max(int64(j.t.Params.PMaxPPM), whole)
+}
+
+// firstSeats returns how many validators the draw seats at once.
+func (j *judge) firstSeats() int {
+	ordered := int(min(j.b.Terms.Validators, build.MaxSeats))
+	for k := ordered; k <= build.MaxSeats && j.house && j.has(build.RuleOddsKept); k++ {
+		if j.meetsOdds(int(j.b.Odds.Others), k) {
+			return k
+		}
+	}
+	return ordered
+}
+
+// recordedParties checks the part of Build.Odds that is fixed with the eligible workers.
+func (j *judge) recordedParties() {
+	b, o := j.b, &j.b.Odds
+	if !j.has(build.RuleOddsKept) || b.Contest != nil || len(b.Eligible) == 0 {
+		expect(j, "Build.Odds", build.Odds{}, *o)
+		return
+	}
+	j.between("Build.Odds.Parties", int64(o.Parties), int64(max(b.Domains+o.Unlisted, b.Classes.Domains, b.Present)), build.MaxAttempts)
+	expect(j, "Build.Odds.Accomplices", j.accomplices(int(o.Parties)), int(o.Accomplices))
+	expect(j, "Build.Odds.AllowedPPM", j.t.Params.PMaxPPM, o.AllowedPPM)
+	if !j.shortlisted() {
+		expect(j, "Build.Odds.Unlisted", 0, o.Unlisted)
+	}
+	if !j.attempts.drawn {
+		expect(j, "Build.Odds.Others", 0, o.Others)
+		expect(j, "Build.Odds.Seats", 0, o.Seats)
+	}
+	expect(j, "Build.Odds.Asked", j.namesAsked(), int(o.Asked))
+	j.smallClasses()
+	j.notChecked("that the pool had %d present independent parties: only an audit of the log can check this", o.Parties)
+}
+
+// shortlisted reports whether the eligible workers may be a shortlist (PROTOCOL 10.2).
+func (j *judge) shortlisted() bool {
+	b := j.b
+	return j.has(build.RuleShortlist) && j.house && len(b.Classes.Of) < 2 && int64(b.Domains) == max(64, 4*(int64(b.Terms.Validators)+1))
+}
+
+// smallClasses checks that a private pool has kept a class that misses the odds only if no class is larger.
+func (j *judge) smallClasses() {
+	if !j.house || j.across() {
+		return
+	}
+	groups := map[string][]build.Candidate{}
+	for _, c := range j.b.Eligible {
+		if !slices.Contains(j.b.Suspended, c.Worker) {
+			groups[j.classes[c.Worker]] = append(groups[j.classes[c.Worker]], c)
+		}
+	}
+	smallest, largest := build.MaxWorkers, 0
+	for _, group := range groups {
+		smallest = min(smallest, domainsOf(group))
+		largest = max(largest, domainsOf(group))
+	}
+	if smallest < largest && !j.meetsOdds(smallest-1, int(min(j.b.Terms.Validators, build.MaxSeats))) {
+		j.deviatef("Build.Classes.Of", "only classes that meet the odds, or else the largest", "a class of %d independent parties beside one of %d", smallest, largest)
+	}
+}
+
+// namesAsked counts the names up to the last that took a validator's seat or a seat on the first panel.
+func (j *judge) namesAsked() (n int) {
+	if j.attempts.late > 0 {
+		return len(j.b.Names)
+	}
+	for _, a := range slices.Concat(j.attempts.seats, j.attempts.panel) {
+		n = max(n, place(j.b.Names, a.Attempt)+1)
+	}
+	return n
+}
+
+// countOthers checks Build.Odds.Others against the drawn permutation.
+func (j *judge) countOthers(drawn []build.Candidate) {
+	j.attempts.drawn = true
+	if j.has(build.RuleOddsKept) {
+		trusted := slices.DeleteFunc(slices.Clone(drawn), func(c build.Candidate) bool { return slices.Contains(j.b.Suspended, c.Worker) })
+		expect(j, "Build.Odds.Others", len(trusted)+int(j.b.Odds.Unlisted), int(j.b.Odds.Others))
+	}
+}
+
+// countSeats checks Build.Odds.Seats. passed counts the names that were passed over. opened says that some of them were passed
+// over after the results were opened, which adds no seat. countSeats reports whether the farm used up the names to add a seat.
+func (j *judge) countSeats(passed int, opened bool) (usedUp bool) {
+	if !j.has(build.RuleOddsKept) {
+		return false
+	}
+	b, least := j.b, j.firstSeats()
+	most := least
+	if j.house {
+		most = max(least, min(least+2*passed, j.accomplices(int(b.Odds.Parties))+1, build.MaxSeats))
+	}
+	j.between("Build.Odds.Seats", int64(b.Odds.Seats), int64(least), int64(most))
+	if int(b.Odds.Seats) >= most || opened {
+		return false
+	}
+	if b.Panelled || int(b.NextName) != len(b.Names) {
+		j.deviatef("Build.Odds.Seats", fmt.Sprintf("%d, because %d drawn workers were passed over and others were left", most, passed), "%d", b.Odds.Seats)
+	}
+	return true
+}
+
+// draw returns from whom the validators were drawn. It is zero if none were drawn.
+func (j *judge) draw() assurance.Draw {
+	b := j.b
+	if !j.attempts.drawn {
+		return assurance.Draw{}
+	}
+	d := assurance.Draw{AllowedPPM: int(j.t.Params.PMaxPPM), Ordered: int(b.Terms.Validators), Older: !j.has(build.RuleOddsKept)}
+	refused := 0
+	for _, a := range slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin) {
+		switch {
+		case a.opened():
+			d.Answered++
+		case a.GaveUp, a.State == build.AttemptLimited:
+			refused++
+		}
+	}
+	switch {
+	case !d.Older:
+		d.Parties = int(b.Odds.Parties)
+		d.Others = int(b.Odds.Others)
+		d.Asked = j.namesAsked() + len(j.attempts.kin)
+		if !j.house && d.Asked-d.Answered > refused { // one party may have failed by chance
+			d.Others--
+			d.Asked--
+		}
+	case j.shortlisted(): // the record does not say how large the class was
+		d.Parties = int(b.Domains)
+		d.Others = d.Parties - 1
+		d.Asked = d.Answered
+	default:
+		d.Parties = int(max(b.Domains, b.Classes.Domains))
+		d.Others = domainsOf(j.peers()) - 1
+		d.Asked = d.Answered
+	}
+	d.Accomplices = j.accomplices(d.Parties)
+	return d
+}
