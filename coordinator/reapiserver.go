@@ -66,7 +66,8 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
 			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
-			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Hit: n.answers.NoteHit, Note: n.answers.NoteUpload, Log: n.log,
+			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Hit: n.answers.NoteHit, Log: n.log,
+			Note: n.answers.NoteUpload, Made: n.answers.NoteOwnUpload,
 			MayUpload: func(ctx context.Context, caller [32]byte) error {
 				return files.access.Access().MayWrite(ctx, caller, cas.Empty)
 			},

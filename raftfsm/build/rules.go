@@ -183,7 +183,8 @@ const (
 	RuleQuietTime  = Rule(RulesShared) // a far deadline gets a tick only every two hours, so a command may expire three hours ahead
 	RuleShortlist  = Rule(RulesShared) // a large private pool draws a build's machines from a shortlist
 
-	RuleOddsKept = Rule(RulesFair) // a build records how far claims have narrowed its draw, and a private pool makes up for that
+	RuleOddsKept         = Rule(RulesFair) // a build records how far claims have narrowed its draw, and a private pool makes up for that
+	RuleRequestsRecorded = Rule(RulesFair) // coordinators also record answers under Bazel's build request id, which changes no farm state
 )
 
 // Has reports whether a version has a rule.

@@ -77,8 +77,8 @@ func (x *NoteAnswerRequest) GetAnswer() *InvocationAnswer {
 
 type InvocationRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Invocation    string                 `protobuf:"bytes,1,opt,name=invocation,proto3" json:"invocation,omitempty"`
-	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // for InvocationHere
+	Invocation    string                 `protobuf:"bytes,1,opt,name=invocation,proto3" json:"invocation,omitempty"` // tool_invocation_id or correlated_invocations_id of REAPI's RequestMetadata
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`       // for InvocationHere
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,9 +176,9 @@ type InvocationRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // for Copy: names account and invocation
 	Answers       []*InvocationAnswer    `protobuf:"bytes,2,rep,name=answers,proto3" json:"answers,omitempty"`
-	Uploads       []*UploadedResult      `protobuf:"bytes,3,rep,name=uploads,proto3" json:"uploads,omitempty"`                                // that were used; Invocation leaves out the confirmed ones
+	Uploads       []*UploadedResult      `protobuf:"bytes,3,rep,name=uploads,proto3" json:"uploads,omitempty"`                                // that were used or made; Invocation lists a confirmed one as an answer
 	Torn          bool                   `protobuf:"varint,4,opt,name=torn,proto3" json:"torn,omitempty"`                                     // this coordinator has lost answers that it had taken
-	Unshared      bool                   `protobuf:"varint,5,opt,name=unshared,proto3" json:"unshared,omitempty"`                             // an answer was given under rules before 11, and is in no record
+	Unshared      bool                   `protobuf:"varint,5,opt,name=unshared,proto3" json:"unshared,omitempty"`                             // an answer was given under rules that did not record it under this id
 	AgeMillis     int64                  `protobuf:"varint,6,opt,name=age_millis,json=ageMillis,proto3" json:"age_millis,omitempty"`          // since this coordinator took the first answer
 	CoversMillis  int64                  `protobuf:"varint,7,opt,name=covers_millis,json=coversMillis,proto3" json:"covers_millis,omitempty"` // since this coordinator began to keep records
 	Open          [][]byte               `protobuf:"bytes,8,rep,name=open,proto3" json:"open,omitempty"`                                      // the actions of the direct answers that a coordinator is still confirming
@@ -751,19 +751,22 @@ func (x *GivenBuild) GetHow() uint32 {
 
 // UploadedResult is a result that a client has put into the action cache, and that no build of the farm delivered.
 type UploadedResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`         // the same for all uploads of one result of one action within a team
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"` // as the client named it: HASH/SIZE
-	Instance      string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	Uploader      []byte                 `protobuf:"bytes,4,opt,name=uploader,proto3" json:"uploader,omitempty"` // its account
-	UploaderName  string                 `protobuf:"bytes,5,opt,name=uploader_name,json=uploaderName,proto3" json:"uploader_name,omitempty"`
-	Team          string                 `protobuf:"bytes,6,opt,name=team,proto3" json:"team,omitempty"`        // of the uploader at that time
-	Outputs       []string               `protobuf:"bytes,7,rep,name=outputs,proto3" json:"outputs,omitempty"`  // the first few
-	Command       []string               `protobuf:"bytes,8,rep,name=command,proto3" json:"command,omitempty"`  // its beginning; only of a withdrawn upload
-	Build         []byte                 `protobuf:"bytes,9,opt,name=build,proto3" json:"build,omitempty"`      // the verified build that it was compared with; empty if there is none
-	Row           int32                  `protobuf:"varint,10,opt,name=row,proto3" json:"row,omitempty"`        // the action's number in that build, or -1
-	Differs       string                 `protobuf:"bytes,11,opt,name=differs,proto3" json:"differs,omitempty"` // how it differs from that build's result; empty unless it is withdrawn
-	Wrong         []*UploadedFile        `protobuf:"bytes,12,rep,name=wrong,proto3" json:"wrong,omitempty"`     // the first 1000 of its files that this result lacks; not in a list of withdrawals
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Id           []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`         // the same for all uploads of one result of one action within a team
+	Action       string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"` // as the client named it: HASH/SIZE
+	Instance     string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	Uploader     []byte                 `protobuf:"bytes,4,opt,name=uploader,proto3" json:"uploader,omitempty"` // its account
+	UploaderName string                 `protobuf:"bytes,5,opt,name=uploader_name,json=uploaderName,proto3" json:"uploader_name,omitempty"`
+	Team         string                 `protobuf:"bytes,6,opt,name=team,proto3" json:"team,omitempty"`        // of the uploader at that time
+	Outputs      []string               `protobuf:"bytes,7,rep,name=outputs,proto3" json:"outputs,omitempty"`  // the first few
+	Command      []string               `protobuf:"bytes,8,rep,name=command,proto3" json:"command,omitempty"`  // its beginning; only of a withdrawn upload
+	Build        []byte                 `protobuf:"bytes,9,opt,name=build,proto3" json:"build,omitempty"`      // the verified build that it was compared with; empty if there is none
+	Row          int32                  `protobuf:"varint,10,opt,name=row,proto3" json:"row,omitempty"`        // the action's number in that build, or -1
+	Differs      string                 `protobuf:"bytes,11,opt,name=differs,proto3" json:"differs,omitempty"` // how it differs from that build's result; empty unless it is withdrawn
+	Wrong        []*UploadedFile        `protobuf:"bytes,12,rep,name=wrong,proto3" json:"wrong,omitempty"`     // the first 1000 of its files that this result lacks; not in a list of withdrawals
+	// These are set only in the record of an invocation.
+	Made          bool   `protobuf:"varint,13,opt,name=made,proto3" json:"made,omitempty"` // the invocation has uploaded the result itself
+	Target        string `protobuf:"bytes,14,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -880,6 +883,20 @@ func (x *UploadedResult) GetWrong() []*UploadedFile {
 		return x.Wrong
 	}
 	return nil
+}
+
+func (x *UploadedResult) GetMade() bool {
+	if x != nil {
+		return x.Made
+	}
+	return false
+}
+
+func (x *UploadedResult) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
 }
 
 // UploadedFile is a file of an upload.
@@ -1167,7 +1184,7 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\x05build\x18\x02 \x01(\v2\x0f.gavel.v1.BuildR\x05build\x12\x14\n" +
 	"\x05early\x18\x03 \x01(\bR\x05early\x12\x1a\n" +
 	"\bwithheld\x18\x04 \x01(\bR\bwithheld\x12\x10\n" +
-	"\x03how\x18\x05 \x01(\rR\x03how\"\xcd\x02\n" +
+	"\x03how\x18\x05 \x01(\rR\x03how\"\xf9\x02\n" +
 	"\x0eUploadedResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
@@ -1181,7 +1198,9 @@ const file_gavel_v1_answers_proto_rawDesc = "" +
 	"\x03row\x18\n" +
 	" \x01(\x05R\x03row\x12\x18\n" +
 	"\adiffers\x18\v \x01(\tR\adiffers\x12,\n" +
-	"\x05wrong\x18\f \x03(\v2\x16.gavel.v1.UploadedFileR\x05wrong\":\n" +
+	"\x05wrong\x18\f \x03(\v2\x16.gavel.v1.UploadedFileR\x05wrong\x12\x12\n" +
+	"\x04made\x18\r \x01(\bR\x04made\x12\x16\n" +
+	"\x06target\x18\x0e \x01(\tR\x06target\":\n" +
 	"\fUploadedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\"\x0e\n" +

@@ -79,6 +79,8 @@ type Config struct {
 	MayUpload func(ctx context.Context, caller build.ID) error
 	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
 	Note func(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error
+	// Made, unless nil, records for the invocation of a call that it has uploaded this result.
+	Made func(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error
 	Log  *slog.Logger
 }
 

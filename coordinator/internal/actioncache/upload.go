@@ -43,6 +43,11 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	if err != nil {
 		return nil, s.refusal(ctx, n, err)
 	}
+	if made := s.config.Made; made != nil { // before any refusal, because the client uses its result in either case
+		if err := made(ctx, who.account, u.shown(n, q.Instance)); err != nil {
+			return nil, err
+		}
+	}
 	lists, results := s.lists(n, q.Instance, who.writes()...), s.places(who, n, q.Instance)
 	var judgements []string
 	for _, circle := range who.reads() {

@@ -48,15 +48,20 @@ func (s *Server) Invocation(in *gavelv1.InvocationRequest, out grpc.ServerStream
 	if err := s.Farm.CatchUp(ctx); err != nil {
 		return err
 	}
-	if !s.recordsAnswers() {
+	if !s.has(build.RuleAnswersRecorded) {
 		return status.Errorf(codes.FailedPrecondition, "the farm records the answers of an invocation only under rules %d. Its admin switches to them with gavel cluster rules newest", build.RuleAnswersRecorded.Since())
 	}
 	all, err := s.gather(ctx, account, in.Invocation)
-	if err == nil {
-		all.Uploads, err = s.doubted(ctx, all.Uploads)
-	}
 	if err != nil {
 		return err
+	}
+	doubted, confirmed, err := s.sortUploads(ctx, all.Uploads)
+	if err != nil {
+		return err
+	}
+	all.Uploads = doubted
+	for _, u := range confirmed { // the reader checks the evidence of the build, and the steps below it
+		all.Answers = append(all.Answers, &gavelv1.InvocationAnswer{Step: &gavelv1.Step{Build: u.Build, Row: u.Row}, Target: u.Target})
 	}
 	return sendRecord(out.Send, all)
 }
@@ -124,10 +129,11 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 			majority--
 		}
 	}
-	const again = "Run bazel clean, and build again with a new --invocation_id"
+	const again = "Run bazel clean, and build again with a new id"
 	switch {
 	case all.Unshared:
-		return nil, status.Errorf(codes.FailedPrecondition, "the invocation began before the farm had rules %d, so its answers are not recorded. %s", build.RuleAnswersRecorded.Since(), again)
+		return nil, status.Errorf(codes.FailedPrecondition, "the farm has not recorded all answers under this id. It records them for an --invocation_id since rules %d, "+
+			"and for a --build_request_id since rules %d. Its admin switches with gavel cluster rules newest. %s", build.RuleAnswersRecorded.Since(), build.RuleRequestsRecorded.Since(), again)
 	case time.Since(began) > invocationsFor:
 		return nil, status.Errorf(codes.FailedPrecondition, "the invocation began more than %.0f hours ago, so its record is not kept. %s", invocationsFor.Hours(), again)
 	case majority > 0:

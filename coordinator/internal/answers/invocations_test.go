@@ -155,7 +155,7 @@ func TestAMergeHasEveryAnswerOrFails(t *testing.T) {
 		t.Errorf("%d merges succeeded and %d failed", merged, refused)
 	}
 	for want, r := range map[string]*gavelv1.InvocationRecord{
-		"before the farm had rules 11": {Unshared: true},
+		"since rules 11": {Unshared: true},
 		"more than 72 hours ago":       {AgeMillis: invocationsFor.Milliseconds() + 1, CoversMillis: invocationsKept.Milliseconds()},
 	} {
 		if _, err := merge([]report{{counts: true, at: time.Now(), record: r}}, 1); err == nil || !strings.Contains(err.Error(), want) {
@@ -176,5 +176,21 @@ func TestRecordsAreBounded(t *testing.T) {
 	})
 	if r := recordOf(t, b, run); err != nil || !r.Torn || len(r.Answers) > 0 {
 		t.Errorf("a full record is %v (%v)", r, err)
+	}
+}
+
+// Bazel 8.2 tries a build again under a new invocation id, and keeps its build request id. The gate once saw only the first attempt.
+func TestABuildRequestHasTheAnswersOfAllAttempts(t *testing.T) {
+	for _, recorded := range []bool{true, false} {
+		b := open(t, filepath.Join(t.TempDir(), "answers.db"))
+		for row, attempt := range []string{"RUN", "retry"} { // the first attempt has the request's id too
+			if err := b.invocations.add(withRequest(partWith(invocationKey(account, attempt), row), account, "run", recorded)...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		all, retry := recordOf(t, b, run), recordOf(t, b, invocationKey(account, "retry"))
+		if whole := len(all.Answers) == 2 && !all.Unshared; whole != recorded || all.Unshared == recorded || !slices.Equal(rowsOf(retry), []int{1}) {
+			t.Errorf("with the rule: %t, the request has %v and the retry %v", recorded, all, retry)
+		}
 	}
 }

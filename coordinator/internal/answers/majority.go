@@ -49,12 +49,16 @@ func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation st
 	if _, err := remote.Step(a.GetStep()); err != nil && (a.GetStep() != nil || len(a.GetManifest()) == 0) || proto.Size(a) > len(a.Target)+maxAnswerBytes {
 		return status.Errorf(codes.InvalidArgument, "the answer to record must have a step or a manifest, and may have at most %d bytes", maxAnswerBytes)
 	}
-	if a = proto.CloneOf(a); a.Plain {
+	a = proto.CloneOf(a)
+	a.Target = shortTarget(a.Target)
+	if a.Plain {
 		a.Target = ""
-	} else if len(a.Target) > maxTargetBytes {
-		a.Target = strings.ToValidUTF8(a.Target[:maxTargetBytes], "")
 	}
 	return s.share(ctx, account, invocation, &gavelv1.InvocationRecord{Answers: []*gavelv1.InvocationAnswer{a}}, a.Plain)
+}
+
+func shortTarget(label string) string {
+	return strings.ToValidUTF8(label[:min(len(label), maxTargetBytes)], "")
 }
 
 // NoteHit records a hit of the action cache for the caller's Bazel invocation.
@@ -73,9 +77,9 @@ func (s *Server) NoteStart(ctx context.Context, account build.ID) {
 	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may not find the invocation
 }
 
-// recordsAnswers reports whether the farm's rules require all coordinators to keep the records of invocations.
-func (s *Server) recordsAnswers() (has bool) {
-	s.Farm.FSM.Read(func(st *raftfsm.State) { has = st.Rules().Has(build.RuleAnswersRecorded) })
+// has reports whether the farm has a rule now.
+func (s *Server) has(rule build.Rule) (has bool) {
+	s.Farm.FSM.Read(func(st *raftfsm.State) { has = st.Rules().Has(rule) })
 	return has
 }
 
@@ -89,28 +93,44 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 	if !s.quota.take(account, proto.Size(part), time.Now()) {
 		return status.Errorf(codes.FailedPrecondition, "this account has reached today's (UTC) limit of %d MiB for recorded answers: give each team or job its own account", dailyBytes>>20)
 	}
-	if !s.recordsAnswers() {
-		_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: part.Key, Unshared: true}) // Unshared matters only if the farm upgrades its rules during the invocation
+	parts := withRequest(part, account, assured.MetadataOf(ctx).GetCorrelatedInvocationsId(), s.has(build.RuleRequestsRecorded))
+	if !s.has(build.RuleAnswersRecorded) {
+		for _, p := range parts {
+			_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: p.Key, Unshared: true}) // Unshared matters only if the farm upgrades its rules during the invocation
+		}
 		return nil
 	}
 	if plain {
-		_ = s.copyOnce(ctx, part, true)
+		_ = s.copyOnce(ctx, parts, true)
 		return ctx.Err()
 	}
-	return members.Patiently(ctx, func() error { return s.copyOnce(ctx, part, false) })
+	return members.Patiently(ctx, func() error { return s.copyOnce(ctx, parts, false) })
 }
 
-// copyOnce sends part of a record to all coordinators, and waits for a majority. If hurried is set, it does not wait for
+// withRequest returns a part, and a copy for the record of Bazel's build request id. That id stays the same when Bazel tries a build again.
+// recorded is false while a coordinator of an earlier release may give answers. The copy then only says that its record is not whole.
+func withRequest(part *gavelv1.InvocationRecord, account build.ID, request string, recorded bool) []*gavelv1.InvocationRecord {
+	key := invocationKey(account, request)
+	switch {
+	case request == "" || key == build.ID(part.Key):
+		return []*gavelv1.InvocationRecord{part}
+	case !recorded:
+		return []*gavelv1.InvocationRecord{part, {Key: key[:], Unshared: true}}
+	}
+	return []*gavelv1.InvocationRecord{part, {Key: key[:], Answers: part.Answers, Uploads: part.Uploads}}
+}
+
+// copyOnce sends parts of records to all coordinators, and waits for a majority. If hurried is set, it does not wait for
 // a coordinator whose last call has failed.
-func (s *Server) copyOnce(ctx context.Context, part *gavelv1.InvocationRecord, hurried bool) error {
+func (s *Server) copyOnce(ctx context.Context, parts []*gavelv1.InvocationRecord, hurried bool) error {
 	counts, others, lacking := s.quorum()
 	results, awaited := make(chan error, len(others)), 0
 	for _, p := range others {
-		if s.outboxOf(p).put(p, part, results, hurried) {
+		if s.outboxOf(p).put(p, parts, results, hurried) {
 			awaited++
 		}
 	}
-	if err := s.Book.invocations.add(part); err != nil {
+	if err := s.Book.invocations.add(parts...); err != nil {
 		s.Farm.Log.Warn("the answers of an invocation cannot be recorded", "error", err)
 	} else if counts {
 		lacking--
@@ -145,7 +165,7 @@ func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
 type outbox struct {
 	mu      sync.Mutex // guards the fields below
 	parts   []*gavelv1.InvocationRecord
-	results []chan<- error // results[i] receives the outcome of sending parts[i]; nil if nobody waits for it
+	results []chan<- error // each receives the outcome of sending these parts; nil if nobody waits for it
 	sending bool
 	failing bool // the last call has failed
 }
@@ -158,14 +178,14 @@ func (s *Server) outboxOf(p members.Peer) *outbox {
 	return o.(*outbox)
 }
 
-// put queues a part, and reports whether `result` will receive the outcome. It will not if hurried is set and the last call failed.
-func (o *outbox) put(to members.Peer, part *gavelv1.InvocationRecord, result chan<- error, hurried bool) bool {
+// put queues some parts, and reports whether `result` will receive the outcome. It will not if hurried is set and the last call failed.
+func (o *outbox) put(to members.Peer, parts []*gavelv1.InvocationRecord, result chan<- error, hurried bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if hurried && o.failing {
 		result = nil
 	}
-	o.parts, o.results = append(o.parts, part), append(o.results, result)
+	o.parts, o.results = append(o.parts, parts...), append(o.results, result)
 	if !o.sending {
 		o.sending = true
 		go o.send(to) // the goroutine ends at the latest when the connection is closed

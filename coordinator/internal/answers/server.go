@@ -238,7 +238,7 @@ func (s *Server) listFromAll(ctx context.Context, account build.ID, from time.Ti
 		}
 	}
 	l.some = len(l.builds)+len(l.uploads) > 0
-	l.uploads, err = s.doubted(ctx, l.uploads)
+	l.uploads, _, err = s.sortUploads(ctx, l.uploads)
 	return l, err
 }
 

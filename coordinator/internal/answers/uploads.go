@@ -86,7 +86,20 @@ func (s *Server) NoteUpload(ctx context.Context, account build.ID, u *gavelv1.Up
 	if u.Differs != "" { // the call has withdrawn the upload, and does not get it
 		return nil
 	}
-	return s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Uploads: []*gavelv1.UploadedResult{u}}, false)
+	return s.shareUpload(ctx, account, u, false)
+}
+
+// NoteOwnUpload records that the caller's invocation has made a result itself, and uploads it.
+func (s *Server) NoteOwnUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error {
+	return s.shareUpload(ctx, account, u, true)
+}
+
+func (s *Server) shareUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult, made bool) error {
+	m := assured.MetadataOf(ctx)
+	u = proto.CloneOf(u)
+	u.Made = made
+	u.Target = shortTarget(m.GetTargetId())
+	return s.share(ctx, account, m.GetToolInvocationId(), &gavelv1.InvocationRecord{Uploads: []*gavelv1.UploadedResult{u}}, false)
 }
 
 // uploadsHere returns an account's uploads in this coordinator's book. withdrawn asks for all that it may see withdrawn.
@@ -121,8 +134,8 @@ func (s *Server) teamOf(account build.ID) (team string, admin bool) {
 	return team, admin
 }
 
-// doubted returns each upload once, without those that a verified build has confirmed.
-func (s *Server) doubted(ctx context.Context, all []*gavelv1.UploadedResult) ([]*gavelv1.UploadedResult, error) {
+// sortUploads returns each upload once. It sets apart those that a verified build has confirmed.
+func (s *Server) sortUploads(ctx context.Context, all []*gavelv1.UploadedResult) (doubted, confirmed []*gavelv1.UploadedResult, _ error) {
 	once := map[string]*gavelv1.UploadedResult{}
 	for _, u := range all {
 		if k := string(u.Id) + string(u.Uploader); once[k].GetDiffers() == "" {
@@ -134,10 +147,17 @@ func (s *Server) doubted(ctx context.Context, all []*gavelv1.UploadedResult) ([]
 	})
 	if len(all) > 0 {
 		if err := s.Judged(ctx, all); err != nil {
-			return nil, status.Errorf(codes.Unavailable, "%s cannot report the state of the uploads: %s", s.Farm.Name, status.Convert(err).Message())
+			return nil, nil, status.Errorf(codes.Unavailable, "%s cannot report the state of the uploads: %s", s.Farm.Name, status.Convert(err).Message())
 		}
 	}
-	return slices.DeleteFunc(all, func(u *gavelv1.UploadedResult) bool { return len(u.Build) > 0 && u.Differs == "" }), nil
+	for _, u := range all {
+		if len(u.Build) > 0 && u.Differs == "" {
+			confirmed = append(confirmed, u)
+		} else {
+			doubted = append(doubted, u)
+		}
+	}
+	return doubted, confirmed, nil
 }
 
 // partUploadBytes is the size from which a message names no further upload. One has less than 512 KiB.

@@ -30,9 +30,13 @@ func MetadataOf(ctx context.Context) *repb.RequestMetadata {
 // or in a coordinator that is called.
 func WithMetadata(ctx context.Context, m *repb.RequestMetadata) context.Context {
 	ctx = context.WithValue(ctx, metadataKey{}, m)
-	raw, err := proto.Marshal(&repb.RequestMetadata{ToolInvocationId: m.GetToolInvocationId(), TargetId: m.GetTargetId()})
+	ids := &repb.RequestMetadata{ToolInvocationId: m.GetToolInvocationId(), CorrelatedInvocationsId: m.GetCorrelatedInvocationsId(), TargetId: m.GetTargetId()}
+	raw, err := proto.Marshal(ids)
 	if err != nil || m.GetToolInvocationId() == "" {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, MetadataHeader, string(raw))
+	headers, _ := metadata.FromOutgoingContext(ctx)
+	headers = headers.Copy() // never nil
+	headers.Set(MetadataHeader, string(raw))
+	return metadata.NewOutgoingContext(ctx, headers)
 }

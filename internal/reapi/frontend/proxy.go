@@ -86,7 +86,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 
 // UpdateActionResult implements repb.ActionCacheServer. It keeps a value receiver for compatibility.
 func (p Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
-	return p.results.UpdateActionResult(assured.AsClient(ctx), q)
+	return p.results.UpdateActionResult(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
 }
 
 // FindMissingBlobs implements repb.ContentAddressableStorageServer.

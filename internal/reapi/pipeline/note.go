@@ -11,11 +11,12 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
 
 // Note adds an answer to the farm's record of an invocation, which `gavel confirm --invocation` checks. Cache hits need no
-// Note, because the action cache records them itself.
+// Note, because the action cache records them itself. assured.MetadataOf(ctx) has the invocation's build request id.
 type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
 
 // begin records an answer in the background, so that the caller can make another call to the farm meanwhile. The client may get
@@ -27,7 +28,7 @@ func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.Inv
 	a = proto.CloneOf(a)
 	a.Target = m.TargetId
 	ended := make(chan error, 1)
-	go func() { ended <- n(ctx, m.ToolInvocationId, a) }()
+	go func() { ended <- n(assured.WithMetadata(ctx, m), m.ToolInvocationId, a) }()
 	return func() error {
 		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // Unimplemented: an older farm, which keeps no record
 			return status.Errorf(codes.Unavailable, "the result cannot be recorded for gavel confirm: %s", status.Convert(err).Message())
