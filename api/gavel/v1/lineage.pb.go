@@ -201,9 +201,12 @@ func (x *StepAssurance) GetDraw() *ValidatorDraw {
 }
 
 type ProducersRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Files         [][]byte               `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`   // at most 10,000
-	Beside        []*Step                `protobuf:"bytes,2,rep,name=beside,proto3" json:"beside,omitempty"` // at most 32: the last steps of a proof. Each is listed if it made one of the files
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Files  [][]byte               `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`   // at most 10,000
+	Beside []*Step                `protobuf:"bytes,2,rep,name=beside,proto3" json:"beside,omitempty"` // at most 32: the last steps of a proof. Each is listed if it made one of the files
+	// Unless empty, the path below bazel-out/ of each file. Only steps that made a file at its path are then listed. A digest of
+	// zeros asks for a link or a directory. Earlier releases ignore the paths.
+	Paths         []string `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +251,13 @@ func (x *ProducersRequest) GetFiles() [][]byte {
 func (x *ProducersRequest) GetBeside() []*Step {
 	if x != nil {
 		return x.Beside
+	}
+	return nil
+}
+
+func (x *ProducersRequest) GetPaths() []string {
+	if x != nil {
+		return x.Paths
 	}
 	return nil
 }
@@ -1277,10 +1287,11 @@ const file_gavel_v1_lineage_proto_rawDesc = "" +
 	"\x06failed\x18\b \x01(\bR\x06failed\x12\x1c\n" +
 	"\twithdrawn\x18\t \x01(\bR\twithdrawn\x12\x13\n" +
 	"\x04warm\x18\xd4\x02 \x01(\bR\x04warm\x12,\n" +
-	"\x04draw\x18\xee\x05 \x01(\v2\x17.gavel.v1.ValidatorDrawR\x04draw\"P\n" +
+	"\x04draw\x18\xee\x05 \x01(\v2\x17.gavel.v1.ValidatorDrawR\x04draw\"f\n" +
 	"\x10ProducersRequest\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\fR\x05files\x12&\n" +
-	"\x06beside\x18\x02 \x03(\v2\x0e.gavel.v1.StepR\x06beside\"]\n" +
+	"\x06beside\x18\x02 \x03(\v2\x0e.gavel.v1.StepR\x06beside\x12\x14\n" +
+	"\x05paths\x18\x03 \x03(\tR\x05paths\"]\n" +
 	"\x11ProducersResponse\x120\n" +
 	"\tproducers\x18\x01 \x03(\v2\x12.gavel.v1.ProducerR\tproducers\x12\x16\n" +
 	"\x06silent\x18\x02 \x03(\tR\x06silent\"\x85\x02\n" +

@@ -27,6 +27,7 @@ type question struct {
 	listed map[build.ID]bool      // the withdrawn builds in the status list; nil until the list is read
 	failed error                  // the first error from looking up a right or a withdrawal; the Lineage call then fails
 	beside []lineage.Step         // the last steps of the proof that the caller is assembling (ProducersRequest.Beside)
+	byPath bool                   // the caller asks for files at certain paths (ProducersRequest.Paths)
 }
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {

@@ -71,8 +71,8 @@ type ran struct {
 func (b *batch) add(ctx context.Context, r *ran) error {
 	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])
 	b.put(bucketResults, r.result.Bytes(), r.key[:])
-	upheld, newestFirst := filesOf(r.upheld), r.key.inverted()
-	for file, path := range filesOf(r.result) {
+	upheld, newestFirst := namesOf(r.upheld), r.key.inverted()
+	for file, path := range namesOf(r.result) {
 		if upheld[file] == "" {
 			b.put(bucketMade, []byte(path), file[:], r.Account[:8], []byte{r.rank()}, newestFirst[:])
 		}

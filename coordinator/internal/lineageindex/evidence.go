@@ -110,7 +110,7 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	}
 	var found map[lineage.Sum][]producer
 	if len(refuted) > 0 {
-		if found, err = q.producers(refuted); err != nil {
+		if found, err = q.producers(refuted, refuted); err != nil {
 			return nil, err
 		}
 	}

@@ -39,6 +39,7 @@ type fakeStep struct {
 	outputs []string
 	forged  []string // what the builder gave early in their place; nil if it was honest
 	purl    string
+	dir     string // of the outputs; ends with a slash
 
 	lineage.Step // these are set by settle
 	order
@@ -132,7 +133,7 @@ func (f *fakeFarm) result(steps []*fakeStep, outputs func(*fakeStep) []string) *
 	for _, s := range steps {
 		m := &build.Manifest{Status: build.StatusExited}
 		for i, content := range outputs(s) {
-			m.Outputs = append(m.Outputs, build.Output{Path: fmt.Sprint("out", i), Type: build.OutputFile, Digest: sumOf(content), Size: uint64(len(content))})
+			m.Outputs = append(m.Outputs, build.Output{Path: fmt.Sprint(s.dir, "out", i), Type: build.OutputFile, Digest: sumOf(content), Size: uint64(len(content))})
 		}
 		rows = append(rows, m)
 	}

@@ -25,11 +25,11 @@ type bucket string
 const (
 	// bucketLayout has no keys. Its sequence number is the first log item that is not indexed. A release that changes the
 	// buckets must rename this one, so that the index is rebuilt.
-	bucketLayout  bucket = "layout 2"
+	bucketLayout  bucket = "layout 3"
 	bucketBuilds  bucket = "builds"  // build id → the build's item number in the log
 	bucketRuns    bucket = "runs"    // runKey → run
 	bucketResults bucket = "results" // runKey → manifest
-	bucketMade    bucket = "made"    // file's SHA-256 ‖ first 8 bytes of the account ‖ rank ‖ inverted runKey → the file's output path
+	bucketMade    bucket = "made"    // file's SHA-256 or output's name (outputs.go) ‖ first 8 bytes of the account ‖ rank ‖ inverted runKey → the file's output path
 	bucketUses    bucket = "uses"    // keys only: node ‖ 'n' ‖ a directory or package list that contains it, or node ‖ 'r' ‖ a run that used it
 	bucketBlobs   bucket = "blobs"   // SHA-256 of a blob that proofs need → the day of its last use, which protects it from sweeps
 	bucketGone    bucket = "gone"    // runKey → owner, for steps whose inputs or results could not be read

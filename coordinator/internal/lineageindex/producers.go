@@ -43,25 +43,36 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 		}
 		files = append(files, file)
 	}
+	names := files
+	if len(in.Paths) > 0 {
+		if len(in.Paths) != len(files) {
+			return malformed(fmt.Errorf("the request has %d paths for %d files", len(in.Paths), len(files)))
+		}
+		q.byPath = true
+		names = nil
+		for i, path := range in.Paths {
+			names = append(names, outputName(lineage.Output{Path: path, Sum: files[i]}))
+		}
+	}
 	var err error
 	if q.beside, err = remote.Steps(in.Beside); err != nil {
 		return malformed(err)
 	} else if len(q.beside) > lineage.MaxBeside {
 		return malformed(fmt.Errorf("the request has %d steps, but at most %d are allowed", len(q.beside), lineage.MaxBeside))
 	}
-	found, err := q.producers(files)
+	found, err := q.producers(files, names)
 	if err != nil {
 		return err
 	}
-	for _, file := range files {
+	for i, file := range files {
 		part := &gavelv1.ProducersResponse{}
-		for _, p := range found[file] {
+		for _, p := range found[names[i]] {
 			part.Producers = append(part.Producers, remote.ProducerMessage(lineage.Producer{
 				Step: p.Step, File: file, Path: p.path, Assurance: p.Assurance, Refuted: p.Refuted, Own: p.right == own, Readable: p.right != public,
 				Others: !p.mine, Beside: p.beside,
 			}))
 		}
-		delete(found, file)
+		delete(found, names[i])
 		if len(part.Producers) > 0 {
 			if err := send(part); err != nil {
 				return err
@@ -73,10 +84,12 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 
 // producers returns the producers of each file, best first. A result is first in the record of provisional answers, then in the farm
 // state, and finally in the index. producers reads the three in that order, so that it cannot miss a result that moves on meanwhile.
-func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, error) {
+// names has the name of each file in the index, which is also its key in the returned map.
+func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]producer, error) {
 	found, asked := map[lineage.Sum][]producer{}, &gavelv1.AnsweredRequest{}
-	for _, file := range files {
-		found[file], asked.Files = nil, append(asked.Files, file[:])
+	for i, file := range files {
+		found[names[i]] = nil
+		asked.Files = append(asked.Files, file[:])
 	}
 	early, err := q.provisional(asked)
 	if err != nil {
@@ -107,7 +120,7 @@ func (q *question) producers(files []lineage.Sum) (map[lineage.Sum][]producer, e
 		return nil, err
 	}
 	for _, u := range append(early, late...) {
-		for file, path := range filesOf(u.result) {
+		for file, path := range namesOf(u.result) {
 			if others, wanted := found[file]; wanted {
 				found[file], runs = append(others, producer{maker: maker{u.run, path}, wrong: u.result, signature: u.signature}), append(runs, u.run)
 			}
@@ -149,6 +162,9 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 		out = append(out, p)
 	}
 	needless := func(p producer) bool {
+		if q.byPath { // the gate must hear of each answer without a verdict, because it may be a copy of the settled result
+			return p.expired && !p.Refuted && settled < math.MaxInt
+		}
 		return p.pending() && settled <= p.distance() && !slices.Contains(q.beside, p.Step)
 	}
 	return q.best(slices.DeleteFunc(out, needless)), nil

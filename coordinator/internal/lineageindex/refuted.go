@@ -16,8 +16,7 @@ import (
 // marked as refuted and names the refuting run's step.
 func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
 	against, err := q.rival(p.run, func(m *build.Manifest) bool {
-		_, agrees := has(m, file)
-		return agrees
+		return namesOf(m)[file] != ""
 	})
 	if against == nil {
 		return p, err

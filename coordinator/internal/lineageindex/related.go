@@ -31,7 +31,7 @@ func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ e
 		if err != nil {
 			return nil, err
 		}
-		for file, path := range filesOf(m) {
+		for file, path := range namesOf(m) {
 			if others, wanted := found[file]; wanted {
 				found[file] = append(others, producer{maker: maker{r, path}})
 			}

@@ -121,24 +121,3 @@ func (r *run) rank() byte {
 	}
 	return 252
 }
-
-// has returns the first output path at which the result m contains the file.
-func has(m *build.Manifest, file lineage.Sum) (path string, ok bool) {
-	for _, o := range m.Outputs {
-		if o.Type == build.OutputFile && o.Digest == file {
-			return o.Path, true
-		}
-	}
-	return "", false
-}
-
-// filesOf maps each file of the result m to its first output path. m may be nil.
-func filesOf(m *build.Manifest) map[lineage.Sum]string {
-	paths := map[lineage.Sum]string{}
-	for i := 0; m != nil && i < len(m.Outputs); i++ {
-		if o := &m.Outputs[i]; o.Type == build.OutputFile && paths[o.Digest] == "" {
-			paths[o.Digest] = o.Path
-		}
-	}
-	return paths
-}

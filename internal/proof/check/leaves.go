@@ -1,7 +1,6 @@
 package check
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -180,13 +179,6 @@ func (in *input) compare(checkout *Checkout) class {
 	return c
 }
 
-// bazelWrites are the name suffixes of the files that Bazel writes without running a command.
-var bazelWrites = []string{
-	".params", ".param", ".cppmap", ".modulemap", ".genrule_script.sh", ".runfiles_manifest", ".repo_mapping", ".instrumented_files",
-	"/stable-status.txt", "/volatile-status.txt", "/build-info-redacted.h", "/build-info-nonvolatile.h", "/build-info-volatile.h",
-	"/build-info-redacted.properties", "/build-info-nonvolatile.properties", "/build-info-volatile.properties",
-}
-
 // bazelsOwn are the repositories that come with Bazel, or that Bazel generates to describe the machine.
 var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
 
@@ -227,6 +219,5 @@ func (in *input) fromTool(compared bool) bool {
 		_, external := repositoryOf(in.path)
 		return !compared || external
 	}
-	return in.target != "" || strings.Contains(in.path, ".runfiles/") || path.Base(path.Dir(in.path)) == "_middlemen" ||
-		slices.ContainsFunc(bazelWrites, func(end string) bool { return strings.HasSuffix(in.path, end) })
+	return in.target != "" || strings.Contains(in.path, ".runfiles/") || lineage.WrittenByBazel(in.path)
 }

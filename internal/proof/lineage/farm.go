@@ -23,6 +23,12 @@ type Producer struct {
 	Others, Beside bool
 }
 
+// Output returns the file with its path in Bazel's usual layout.
+func (p Producer) Output() Output {
+	path, _ := GeneratedPath(p.Path)
+	return Output{path, p.File}
+}
+
 // MaxBeside is how many steps a question about producers may name.
 const MaxBeside = 32
 

@@ -40,3 +40,31 @@ func Usual(workspace, input string) string {
 	}
 	return External + input
 }
+
+// Output is a file at a path below bazel-out/. A link and a directory have a Sum of zeros.
+type Output struct {
+	Path string
+	Sum  Sum
+}
+
+// GeneratedPath returns the path that an output of a step has in Bazel's usual layout. It returns false if the
+// output is not below bazel-out/. With the sibling layout, an output's path may begin with the workspace's directory.
+func GeneratedPath(output string) (string, bool) {
+	if Generated(output) {
+		return output, true
+	}
+	_, rest, _ := strings.Cut(output, "/")
+	return rest, Generated(rest)
+}
+
+// bazelWrites are the name suffixes of the files that Bazel writes without running a command.
+var bazelWrites = []string{
+	".params", ".param", ".cppmap", ".modulemap", ".genrule_script.sh", ".runfiles_manifest", ".repo_mapping", ".instrumented_files",
+	"/stable-status.txt", "/volatile-status.txt", "/build-info-redacted.h", "/build-info-nonvolatile.h", "/build-info-volatile.h",
+	"/build-info-redacted.properties", "/build-info-nonvolatile.properties", "/build-info-volatile.properties",
+}
+
+// WrittenByBazel reports whether a generated file has the name of one that Bazel writes without running a command.
+func WrittenByBazel(name string) bool {
+	return path.Base(path.Dir(name)) == "_middlemen" || slices.ContainsFunc(bazelWrites, func(end string) bool { return strings.HasSuffix(name, end) })
+}

@@ -40,29 +40,60 @@ type Farm struct {
 	mu     sync.Mutex // guards what follows
 	builds map[build.ID]lineage.Build
 	told   map[string]bool
+	silent []string
 }
 
 var _ lineage.Farm = (*Farm)(nil)
 
 // Producers implements lineage.Farm. After Patience it returns steps with the verdict assurance.Pending, of which
 // there is no evidence yet.
-func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lineage.Step) (out []lineage.Producer, err error) {
-	for deadline := time.Now().Add(f.Patience); ; {
-		found, err := f.producers(ctx, files, beside)
-		if err != nil {
-			return nil, err
+func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lineage.Step) ([]lineage.Producer, error) {
+	ask := func(files []lineage.Sum) *gavelv1.ProducersRequest {
+		in := &gavelv1.ProducersRequest{Beside: StepMessages(beside)}
+		for _, file := range files {
+			in.Files = append(in.Files, file[:])
 		}
-		files = nil
-		pending := map[lineage.Sum]bool{}
+		return in
+	}
+	return awaitProducers(ctx, f, files, ask, func(p lineage.Producer) lineage.Sum { return p.File })
+}
+
+// Makers is like Producers, for files at certain paths. A farm of an earlier release may add steps that made a file at another path.
+func (f *Farm) Makers(ctx context.Context, outputs []lineage.Output) ([]lineage.Producer, error) {
+	ask := func(outputs []lineage.Output) *gavelv1.ProducersRequest {
+		in := &gavelv1.ProducersRequest{}
+		for _, o := range outputs {
+			in.Files = append(in.Files, o.Sum[:])
+			in.Paths = append(in.Paths, o.Path)
+		}
+		return in
+	}
+	return awaitProducers(ctx, f, outputs, ask, lineage.Producer.Output)
+}
+
+// awaitProducers asks for the producers of each wanted thing. It asks again for those with a producer that has no verdict yet.
+func awaitProducers[T comparable](ctx context.Context, f *Farm, wanted []T, ask func([]T) *gavelv1.ProducersRequest, madeBy func(lineage.Producer) T) (out []lineage.Producer, _ error) {
+	for deadline := time.Now().Add(f.Patience); ; {
+		var found []lineage.Producer
+		for part := range slices.Chunk(wanted, MaxAsked) {
+			more, err := f.producers(ctx, ask(part))
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, more...)
+		}
+		wanted = nil
+		pending := map[T]bool{}
 		for _, p := range found {
-			if p.Assurance.Verdict == assurance.Pending && !pending[p.File] {
-				pending[p.File], files = true, append(files, p.File)
+			if made := madeBy(p); p.Assurance.Verdict == assurance.Pending && !pending[made] {
+				pending[made] = true
+				wanted = append(wanted, made)
 			}
 		}
-		if len(files) == 0 || !time.Now().Before(deadline) {
+		if len(wanted) == 0 || !time.Now().Before(deadline) {
 			return append(out, found...), nil
 		}
-		out = append(out, slices.DeleteFunc(found, func(p lineage.Producer) bool { return pending[p.File] })...)
+		out = append(out, slices.DeleteFunc(found, func(p lineage.Producer) bool { return pending[madeBy(p)] })...)
 		f.tellOnce("Waiting for builds that have no verdict yet")
 		if !retry.Pause(ctx, verdictPause) {
 			return nil, ctx.Err()
@@ -70,28 +101,35 @@ func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lin
 	}
 }
 
-func (f *Farm) producers(ctx context.Context, files []lineage.Sum, beside []lineage.Step) (out []lineage.Producer, err error) {
-	for part := range slices.Chunk(files, MaxAsked) {
-		in := &gavelv1.ProducersRequest{Beside: StepMessages(beside)}
-		for _, file := range part {
-			in.Files = append(in.Files, file[:])
-		}
-		answer, err := f.Client.Producers(ctx, in)
+func (f *Farm) producers(ctx context.Context, in *gavelv1.ProducersRequest) (out []lineage.Producer, _ error) {
+	answer, err := f.Client.Producers(ctx, in)
+	if err != nil {
+		return nil, Explained(err)
+	}
+	for _, name := range answer.Silent {
+		f.tellOnce(Silent(name))
+	}
+	f.mu.Lock()
+	f.silent = append(f.silent, answer.Silent...)
+	f.mu.Unlock()
+	for _, m := range answer.Producers {
+		p, err := Producer(m)
 		if err != nil {
-			return nil, Explained(err)
+			return nil, fmt.Errorf("invalid response from the farm: %w", err)
 		}
-		for _, name := range answer.Silent {
-			f.tellOnce(Silent(name))
-		}
-		for _, m := range answer.Producers {
-			p, err := Producer(m)
-			if err != nil {
-				return nil, fmt.Errorf("invalid response from the farm: %w", err)
-			}
-			out = append(out, p)
-		}
+		out = append(out, p)
 	}
 	return out, nil
+}
+
+// SilentCoordinator returns the name of a coordinator whose direct answers were missing from a list of producers, or "".
+func (f *Farm) SilentCoordinator() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.silent) == 0 {
+		return ""
+	}
+	return f.silent[0]
 }
 
 // Evidence implements lineage.Farm. A step that the caller may not read has no lineage.Action.

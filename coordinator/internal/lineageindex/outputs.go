@@ -1,0 +1,32 @@
+package lineageindex
+
+import (
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// The index finds a file by its digest. It finds an output of Bazel also by its path and digest together, because thousands of
+// steps may make the same bytes, and a query lists only a few. Both kinds of name have 32 bytes, and share bucketMade.
+
+// outputName returns the name under which the index lists an output of Bazel.
+func outputName(o lineage.Output) lineage.Sum {
+	return wire.NewHasher("lineage output").Text(o.Path).Fixed(o.Sum).Sum()
+}
+
+// namesOf maps each name under which the index lists the result m to the first output path with that name. m may be nil.
+func namesOf(m *build.Manifest) map[lineage.Sum]string {
+	paths := map[lineage.Sum]string{}
+	if m == nil {
+		return paths
+	}
+	for _, o := range m.Outputs {
+		if o.Type == build.OutputFile && paths[o.Digest] == "" {
+			paths[o.Digest] = o.Path
+		}
+		if path, generated := lineage.GeneratedPath(o.Path); generated {
+			paths[outputName(lineage.Output{Path: path, Sum: o.Digest})] = o.Path
+		}
+	}
+	return paths
+}

@@ -1,0 +1,33 @@
+package lineageindex
+
+import (
+	"fmt"
+	"testing"
+
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+// Many targets make the same bytes. A query by the digest lists only the newest, and the gate needs the step of one path.
+func TestAnOutputIsFoundByItsPath(t *testing.T) {
+	f := newFakeFarm(t)
+	dir := func(i int) string { return fmt.Sprintf("bazel-out/k8-fastbuild/bin/%d/", i) }
+	for i := range 3 * maxOfOwner {
+		f.settle(order{account: 1, worker: 1}, &fakeStep{outputs: []string{"same", "same"}, dir: dir(i)})
+	}
+	f.settle(order{account: 1, worker: 1}, &fakeStep{outputs: []string{"new", "same"}, forged: []string{"same", "same"}, dir: "main/" + dir(0)})
+	x := f.index()
+	for path, want := range map[string][2]int{dir(0) + "out0": {1, 1}, dir(0) + "out1": {2, 0}, dir(1) + "out1": {1, 0}, dir(1) + "other": {0, 0}} {
+		var upheld, refuted int
+		for _, m := range must(x.makers(outputName(lineage.Output{Path: path, Sum: sumOf("same")}), build.ID{1}, func(owner) bool { return true })) {
+			if m.Refuted {
+				refuted++
+			} else {
+				upheld++
+			}
+		}
+		if [2]int{upheld, refuted} != want {
+			t.Errorf("%s has %d upheld and %d refuted makers, want %v", path, upheld, refuted, want)
+		}
+	}
+}
