@@ -14,8 +14,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/proof/gate"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
 )
@@ -67,7 +67,7 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 		return s[:], uint64(d.Size)
 	}
 	b := &gavelv1.Build{
-		Id: bytes.Repeat([]byte{byte(number)}, 32), ActionDigest: sum[:], ActionBytes: uint64(len(raw)), Verdict: x.verdict.String(),
+		Id: bytes.Repeat([]byte{byte(1 + number)}, 32), ActionDigest: sum[:], ActionBytes: uint64(len(raw)), Verdict: x.verdict.String(),
 		Validators: 2, SampledOut: x.verdict == build.Unsampled, Status: build.StatusExited.String(), Delivered: x.delivers != 0,
 	}
 	if b.Delivered {
@@ -76,7 +76,7 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 	}
 	for i, runs := range strings.Split(x.runs, "/") {
 		for seat, result := range []byte(runs) {
-			at := &gavelv1.Attempt{Round: []build.Round{build.RoundFirst, build.RoundRecheck}[i].String(), Seat: uint32(seat), WorkerId: []byte{byte(seat)}, Commitment: []byte{1}}
+			at := &gavelv1.Attempt{Round: []build.Round{build.RoundFirst, build.RoundRecheck}[i].String(), Seat: uint32(seat), WorkerId: bytes.Repeat([]byte{byte(1 + seat)}, 32), Commitment: []byte{1}}
 			at.Manifest, at.ManifestBytes = manifest(result)
 			at.Result, b.Attempts = at.Manifest, append(b.Attempts, at)
 		}
@@ -96,6 +96,25 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 		delete(h, cas.Of(raw))
 	}
 	return &givenBuild{Build: b, assurance: assured.Of(b), withheld: marked("withheld"), recorded: marked("recorded"), early: marked("early") || marked("recorded")}
+}
+
+var errNoEvidence = errors.New("this farm gives no evidence")
+
+// viewsOnly is a farm without evidence, so that the gate has only the views of the builds.
+type viewsOnly struct{ gate.Farm }
+
+func (viewsOnly) Evidence(context.Context, []lineage.Producer) (*lineage.Proof, error) {
+	return nil, errNoEvidence
+}
+
+// confirm lists some builds as Farm.Confirm does, and has the gate judge them.
+func (h heap) confirm(t *testing.T, given ...*givenBuild) *Confirmed {
+	t.Helper()
+	l, found := new(listing), new(Confirmed)
+	if err := errors.Join(l.addGiven(t.Context(), cas.InProcess{Store: h}, given, nil), l.judge(t.Context(), viewsOnly{}, nil, found)); err != nil {
+		t.Fatal(err)
+	}
+	return found
 }
 
 // want has a letter for each build: f if its result falls, r if it is named as not rebuilt, d if as one that differs.
@@ -118,11 +137,11 @@ func TestWhatConfirmNames(t *testing.T) {
 		"unsampled, and its blobs are gone":        {[]told{unsampled('a', "gone")}, "r"},
 		"warm":                                     {[]told{{build.Agreed, "xxx", 'x', 0, "warm"}}, "r"},
 		"warm, and the same cold":                  {[]told{{build.Agreed, "aaa", 'a', 0, "warm"}, agreed('a', 0)}, "--"},
-		"warm, and another cold":                   {[]told{{build.Agreed, "xxx", 'x', 0, "warm"}, agreed('a', 0), agreed('b', 'x')}, "f-f"},
+		"warm, and another cold":                   {[]told{{build.Agreed, "xxx", 'x', 0, "warm"}, agreed('a', 0)}, "f-"},
 		"a time stamp":                             {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "early"}}, "d"},
 		"a time stamp whose blobs are gone":        {[]told{{build.NonDeterministic, "abc/def", 'a', 0, "gone"}}, "d"},
 		"a forgery that nobody was given":          {[]told{caught("")}, "-"},
-		"an early forgery, and what it went into":  {[]told{agreed('b', 'x'), caught("early"), agreed('c', 'b'), agreed('d', 'a')}, "fff-"},
+		"an early forgery":                         {[]told{caught("early")}, "f"},
 		"an early forgery that never came":         {[]told{caught("early swept")}, "-"},
 		"an early forgery that was swept":          {[]told{caught("recorded swept")}, "f"},
 		"an early forgery whose action is gone":    {[]told{caught("early gone")}, "f"},
@@ -135,7 +154,7 @@ func TestWhatConfirmNames(t *testing.T) {
 		"contradicted, and built again":            {[]told{outvoted(""), agreed('a', 0)}, "f-"},
 		"contradicted, and kept back":              {[]told{outvoted("withheld"), agreed('a', 0)}, "--"},
 		"contradicted, given early, built again":   {[]told{outvoted("early"), agreed('a', 0)}, "f-"},
-		"withdrawn, and what it went into":         {[]told{unsampled('x', "withdrawn"), agreed('a', 0), agreed('b', 'x')}, "f-f"},
+		"withdrawn, and built again":               {[]told{unsampled('x', "withdrawn"), agreed('a', 0)}, "f-"},
 		"withdrawn, of another account":            {[]told{{build.Agreed, "xxx", 'x', 0, "withdrawn gone"}}, "f"},
 	} {
 		store := heap{}
@@ -143,19 +162,16 @@ func TestWhatConfirmNames(t *testing.T) {
 		for i, x := range c.builds {
 			given = append(given, store.build(t, i, x))
 		}
-		found := newConfirmation(cas.InProcess{Store: store})
-		if err := found.look(t.Context(), given, nil); err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		found := store.confirm(t, given...)
 		got := ""
 		for _, b := range given {
 			id := fmt.Sprintf("%x", b.Id)
 			switch has := func(x Unconfirmed) bool { return x.Build == id }; {
-			case slices.ContainsFunc(found.refuted, func(x Fallen) bool { return x.Build == id }):
+			case slices.ContainsFunc(found.Fallen, func(x Fallen) bool { return x.Build == id }):
 				got += "f"
-			case slices.ContainsFunc(found.notRebuilt, has):
+			case slices.ContainsFunc(found.NotRebuilt, has):
 				got += "r"
-			case slices.ContainsFunc(found.notReproducible, has):
+			case slices.ContainsFunc(found.NotReproducible, has):
 				got += "d"
 			default:
 				got += "-"
@@ -167,81 +183,40 @@ func TestWhatConfirmNames(t *testing.T) {
 	}
 }
 
-// The builds 0 to 3 are in the period. Build 8 is a cache hit, and build 9 is older.
-func TestStepsBeforeThePeriodCount(t *testing.T) {
+// A result passes only on evidence. The farm's view of a build says "agreed", but the evidence is refused.
+func TestTheFarmsWordPassesNothing(t *testing.T) {
 	store := heap{}
-	given := []*givenBuild{
-		store.build(t, 0, told{build.Agreed, "aaa", 'a', 1, ""}), store.build(t, 1, told{build.Agreed, "bbb", 'b', 2, ""}),
-		store.build(t, 2, told{build.Agreed, "xxx", 'x', 3, "warm"}), store.build(t, 3, told{build.Agreed, "ccc", 'c', 4, "warm"}),
+	agreed := store.build(t, 0, told{build.Agreed, "aaa", 'a', 1, ""})
+	if found := store.confirm(t, agreed); found.Holds(true) || !strings.Contains(found.Unfollowed, errNoEvidence.Error()) {
+		t.Errorf("the report is %+v", found)
 	}
-	step := func(n byte) lineage.Step {
-		return lineage.Step{Build: build.ID(bytes.Repeat([]byte{n}, 32)), Row: lineage.Alone}
-	}
-	file := func(content byte) lineage.Sum { return cas.Of([]byte{content}).Sum() }
-	old := func(refuted bool) *walk.Flaw {
-		return &walk.Flaw{Producer: lineage.Producer{Step: step(9), File: file('x'), Refuted: refuted}, Input: "lib"}
-	}
-	ask := func(steps []lineage.Step, files []lineage.Sum) ([]walk.Finding, map[lineage.Sum]*walk.Flaw, error) {
-		if !slices.Equal(steps, []lineage.Step{step(8), step(0), step(1), step(2), step(3)}) || len(files) != 2 {
-			t.Errorf("it asks about %v and %d files", steps, len(files))
-		}
-		r := &lineage.Recipe{}
-		return []walk.Finding{{Step: step(8), Recipe: r, Flaw: old(true)}, {Step: step(0), Recipe: r, Flaw: old(true)}, {Step: step(1), Recipe: r, Flaw: old(false)}},
-			map[lineage.Sum]*walk.Flaw{file('x'): old(true), file('c'): nil}, nil
-	}
-	c := newConfirmation(cas.InProcess{Store: store})
-	if err := errors.Join(c.look(t.Context(), given, nil), c.follow(ask, given, []lineage.Step{step(8)})); err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, x := range c.refuted {
-		got = append(got, "fallen "+x.Build[:2]+x.With)
-	}
-	for _, x := range c.notRebuilt {
-		got = append(got, "weak "+x.Build[:2]+x.With)
-	}
-	if want := []string{"fallen 02", "fallen 08lib", "fallen 00lib", "weak 01lib"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
+	agreed = store.build(t, 1, told{build.Agreed, "aaa", 'a', 1, "gone"})
+	if found := store.confirm(t, agreed); found.Holds(true) || !strings.Contains(found.Unfollowed, "no evidence of build 0202") {
+		t.Errorf("without the build's blobs, the report is %+v", found)
 	}
 }
 
-// The farm says that build 0 and the cache hit 8 are confirmed, and their evidence does not show it.
-func TestTheEvidenceCountsBeforeTheFarmsView(t *testing.T) {
-	store := heap{}
-	given := []*givenBuild{store.build(t, 0, told{build.Agreed, "aaa", 'a', 1, ""}), store.build(t, 1, told{build.Unsampled, "b", 'b', 2, ""})}
-	bad := errors.New("more is wrong")
-	ask := func(steps []lineage.Step, _ []lineage.Sum) (found []walk.Finding, _ map[lineage.Sum]*walk.Flaw, _ error) {
-		for _, s := range steps {
-			found = append(found, walk.Finding{Step: s, Recipe: &lineage.Recipe{}, Flaw: &walk.Flaw{Producer: lineage.Producer{Step: s}}})
+func TestWhenAReportHolds(t *testing.T) {
+	ids, weak := []string{"id"}, []Unconfirmed{{}}
+	for name, c := range map[string]struct {
+		Confirmed
+		plain, strict bool
+	}{
+		"all held":                     {Confirmed{}, true, true},
+		"a refuted result":             {Confirmed{Fallen: []Fallen{{}}}, false, false},
+		"a weak result":                {Confirmed{NotRebuilt: weak}, true, false},
+		"an upload":                    {Confirmed{Uploads: []UsedUpload{{}}}, true, false},
+		"nothing in the period":        {Confirmed{Nothing: true}, true, false},
+		"a period without evidence":    {Confirmed{Unfollowed: "why"}, true, false},
+		"an invocation":                {Confirmed{Invocations: ids, Answers: 1, Flaky: weak}, true, true},
+		"one without evidence":         {Confirmed{Invocations: ids, Answers: 1, Unfollowed: "why"}, false, false},
+		"one of two without a record":  {Confirmed{Invocations: ids, Answers: 1, Unrecorded: []string{"other"}}, false, false},
+		"one without answers":          {Confirmed{Invocations: ids}, true, false},
+		"the same, with shipped files": {Confirmed{Invocations: ids, Shipped: &Shipped{Files: 1}}, true, true},
+	} {
+		if c.Holds(false) != c.plain || c.Holds(true) != c.strict {
+			t.Errorf("%s: it holds: %t, and strictly: %t", name, c.Holds(false), c.Holds(true))
 		}
-		return found, nil, bad
-	}
-	c := newConfirmation(cas.InProcess{Store: store})
-	if err := errors.Join(c.look(t.Context(), given, nil), c.follow(ask, given, []lineage.Step{{Build: build.ID{8}, Row: lineage.Alone}})); !errors.Is(err, bad) {
-		t.Fatal(err)
-	}
-	got := ""
-	for _, x := range c.notRebuilt {
-		got += x.Build[:2]
-	}
-	if got != "010800" || len(c.refuted) > 0 {
-		t.Errorf("not confirmed are %q, and refuted %+v", got, c.refuted)
-	}
-}
-
-func TestAWithdrawnUploadIsFollowed(t *testing.T) {
-	store := heap{}
-	given := []*givenBuild{
-		store.build(t, 0, told{build.Agreed, "bbb", 'b', 'x', ""}), store.build(t, 1, told{build.Agreed, "ccc", 'c', 'b', ""}),
-		store.build(t, 2, told{build.Agreed, "ddd", 'd', 'a', ""}),
-	}
-	c := newConfirmation(cas.InProcess{Store: store})
-	wrong := []*gavelv1.UploadedFile{{Path: "lib.o", Digest: cas.Of([]byte{'x'}).String()}}
-	if err := errors.Join(c.spoilUploads([]*gavelv1.UploadedResult{{Wrong: wrong}}), c.look(t.Context(), given, nil)); err != nil {
-		t.Fatal(err)
-	}
-	if len(c.refuted) != 2 || c.refuted[0].With != "lib.o" || c.refuted[1].With != "out" {
-		t.Errorf("these fall: %+v", c.refuted)
 	}
 }
 

@@ -8,14 +8,19 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/proof/gate"
+	"gavel/internal/proof/lineage"
 )
 
-// UsedUpload is a result that a client uploaded to the action cache, and that the account later got from the cache.
+// UsedUpload is a result that a client uploaded to the action cache, and that the account made or later got from the cache.
 type UsedUpload struct {
 	Uploader string   `json:"uploader"`      // the name of the uploader's account
 	Action   string   `json:"action_digest"` // the action digest that the client sent, as HASH/SIZE
 	Instance string   `json:"instance,omitempty"`
 	Outputs  []string `json:"outputs"` // only the first few outputs
+	// Made is true if the checked run of Bazel made the result itself. Made and Target are set only for an invocation.
+	Made   bool   `json:"made,omitempty"`
+	Target string `json:"target,omitempty"`
 }
 
 // WithdrawnUpload is a result that a client uploaded to the action cache, and that a verified build contradicts. See UsedUpload for its fields.
@@ -26,34 +31,30 @@ type WithdrawnUpload struct {
 	Why      string `json:"why"` // the first difference between the upload and the build's result
 }
 
-// sortUploads splits uploaded results into those that a verified build contradicted (withdrawn) and the others (used).
-func sortUploads(all []*gavelv1.UploadedResult) (withdrawn []Fallen, used []UsedUpload) {
-	withdrawn = []Fallen{}
-	for _, u := range all {
-		outputs := append([]string{}, u.Outputs...)
-		if u.Differs == "" {
-			used = append(used, UsedUpload{u.UploaderName, u.Action, u.Instance, outputs})
-			continue
-		}
-		withdrawn = append(withdrawn, Fallen{
-			Build: hex.EncodeToString(u.Build), Action: int(u.Row), Command: append([]string{}, u.Command...), Outputs: outputs, Verdict: "contradicted",
-			Upload: &WithdrawnUpload{u.UploaderName, u.Action, u.Instance, u.Differs},
-		})
-	}
-	return withdrawn, used
+func usedUpload(u *gavelv1.UploadedResult) UsedUpload {
+	return UsedUpload{Uploader: u.UploaderName, Action: u.Action, Instance: u.Instance, Outputs: append([]string{}, u.Outputs...), Made: u.Made, Target: u.Target}
 }
 
-// spoilUploads marks the files of withdrawn uploads as wrong, so that c.look finds the results that were built
-// from those files.
-func (c *confirmation) spoilUploads(all []*gavelv1.UploadedResult) error {
+func withdrawnUpload(u *gavelv1.UploadedResult) Fallen {
+	return Fallen{
+		Build: hex.EncodeToString(u.Build), Action: int(u.Row), Command: append([]string{}, u.Command...), Outputs: append([]string{}, u.Outputs...),
+		Verdict: "contradicted", Upload: &WithdrawnUpload{u.UploaderName, u.Action, u.Instance, u.Differs}, Target: u.Target,
+	}
+}
+
+// addUploads lists uploads that no verified build has confirmed.
+func (l *listing) addUploads(all []*gavelv1.UploadedResult) error {
 	for _, u := range all {
+		wrong := map[lineage.Sum]string{}
 		for _, f := range u.Wrong {
 			d, err := cas.ParseDigest(f.Digest)
 			if err != nil {
 				return fmt.Errorf("reading a file digest in an upload by %s: %w", u.UploaderName, err)
 			}
-			c.wrong[d] = f.Path
+			wrong[d.Sum()] = f.Path
 		}
+		l.Uploads = append(l.Uploads, gate.Upload{Target: u.Target, Outputs: u.Outputs, Withdrawn: u.Differs != "", Wrong: wrong})
+		l.uploads = append(l.uploads, u)
 	}
 	return nil
 }
@@ -65,6 +66,11 @@ func (f *Farm) WithdrawnUploads(ctx context.Context, since time.Duration) ([]Fal
 	if err != nil {
 		return nil, withoutTeams(err)
 	}
-	withdrawn, _ := sortUploads(list.Uploads)
+	withdrawn := []Fallen{}
+	for _, u := range list.Uploads {
+		if u.Differs != "" {
+			withdrawn = append(withdrawn, withdrawnUpload(u))
+		}
+	}
 	return withdrawn, nil
 }

@@ -113,7 +113,7 @@ func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []fla
 // differing returns the rows of a shift whose results differ. If b is not a shift, or those rows are unknown, it returns the build's own action.
 func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
 	if len(b.DifferingRows) > 0 {
-		rows, err := newConfirmation(store).actions(ctx, b)
+		rows, err := actionsOf(ctx, store, b)
 		if err != nil && !errors.Is(err, cas.ErrNotFound) {
 			return nil, err
 		}

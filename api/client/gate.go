@@ -1,12 +1,9 @@
 package client
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
-	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -15,58 +12,123 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
-	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/proof/gate"
 	"gavel/raftfsm/build"
 )
 
-// ConfirmInvocation is like Confirm, for one run of Bazel. It checks the answers that the run got with this account,
-// and all steps that made their inputs. id is Bazel's invocation id. A majority of the coordinators must answer. If the
-// farm has no record of the invocation, the field Nothing is true.
-//
-// A test whose runs differ is listed as flaky. A test is refuted only if Bazel got a result that differs from the
-// verdict, and the worker was convicted for it. An early or direct answer may have no verdict, for example because its
-// coordinator died. ConfirmInvocation then submits the action again.
+// BazelBuild says what Farm.ConfirmBazel checks.
+type BazelBuild struct {
+	// Invocations are the ids that Bazel got with --build_request_id or --invocation_id.
+	Invocations []string
+	// Graph is the output of bazel aquery --output=jsonproto, with the build's flags. If it is nil, only the answers are checked,
+	// and the other fields must be empty.
+	Graph io.Reader
+	// Workspace is Bazel's workspace, or a directory below it. "" is the working directory.
+	Workspace string
+	// Files are the files that ship, in Bazel's output directory. A directory stands for all files in it.
+	Files []string
+	// Accept are the labels of targets whose own outputs need no confirmation. A refuted result is never accepted.
+	Accept []string
+}
+
+// ConfirmInvocation is ConfirmBazel for one id, without a graph.
 func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, error) {
+	return f.ConfirmBazel(ctx, BazelBuild{Invocations: []string{id}})
+}
+
+// ConfirmBazel is like Confirm, for some runs of Bazel. It checks the answers that they got with this account, and all steps that made their
+// inputs. With a graph, it also checks that a confirmed step ran each command below the files and below the graph's tests. A majority of the
+// coordinators must answer. If the farm has a record of none of the ids, the field Nothing is true. Confirmed.Holds gives the outcome.
+//
+// A test whose runs differ is listed as flaky if another machine got the status that Bazel was told. An early or direct answer may have no
+// verdict, for example because its coordinator died. ConfirmBazel then submits the action again.
+func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, error) {
+	if len(b.Invocations) == 0 || b.Graph == nil && len(b.Files)+len(b.Accept) > 0 {
+		return nil, errors.New("the check of a Bazel build needs an invocation, and files and accepted targets need a graph")
+	}
 	info, err := f.Info(ctx)
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
 	defer f.hurry(ctx, build.Rules(info.Rules))()
-	record, err := f.closedRecord(ctx, id)
-	if err != nil {
+	out := &Confirmed{Early: info.Early, Fallen: []Fallen{}}
+	record := new(gavelv1.InvocationRecord)
+	for _, id := range union(b.Invocations, nil) {
+		part, err := f.closedRecord(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if part.Some {
+			out.Invocations = append(out.Invocations, id)
+		} else {
+			out.Unrecorded = append(out.Unrecorded, id)
+		}
+		record.Answers = append(record.Answers, part.Answers...)
+		record.Uploads = append(record.Uploads, part.Uploads...)
+	}
+	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
+		return out, nil
+	}
+	l := &listing{Question: gate.Question{Provisional: info.Early}, ofInvocation: true}
+	if l.Shipment, err = b.shipment(); err != nil {
 		return nil, err
 	}
 	answers, err := f.verdictsOn(ctx, distinct(record.Answers))
 	if err != nil {
 		return nil, err
 	}
-	out := &Confirmed{Early: info.Early, Nothing: !record.Some, Answers: len(answers) + len(record.Uploads)}
-	out.Fallen, out.Uploads = sortUploads(record.Uploads)
-	var steps []lineage.Step
-	var unsampled []lineage.Sum
+	out.Answers = len(answers) + len(record.Uploads)
+	out.Builds = l.addAnswers(answers)
+	if err := l.addUploads(record.Uploads); err != nil {
+		return nil, err
+	}
+	if err := l.judge(ctx, f.evidence(), f.checker(), out); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// shipment reads the graph and the files. It returns nil if there is no graph.
+func (b *BazelBuild) shipment() (*gate.Shipment, error) {
+	if b.Graph == nil {
+		return nil, nil
+	}
+	graph, err := gate.ReadGraph(b.Graph)
+	if err != nil {
+		return nil, err
+	}
+	return gate.NewShipment(graph, b.Workspace, b.Files, b.Accept)
+}
+
+// addAnswers lists the answers of Bazel's runs, and returns the number of their builds.
+func (l *listing) addAnswers(answers []*answer) int {
 	builds := map[build.ID]bool{}
 	for _, a := range answers {
 		builds[a.step.Build] = true
 		if a.unknown != nil {
-			out.Unfollowed = cmp.Or(out.Unfollowed, refusal.Plain(a.unknown).Error())
+			l.omit(a.unknown)
 			continue
 		}
-		steps, unsampled = append(steps, a.step), append(unsampled, a.files...)
+		listed := gate.Answer{Step: a.step, Logged: true, Action: idOf(a.Action), Target: a.Target}
+		var from origin
+		if b := a.build; b != nil {
+			l.awaitsPrice(b)
+			from.view = b.Build
+			listed.Logged = b.State != build.Pricing.String()
+			if row := max(0, a.step.Row); row < len(b.actions) {
+				listed.Said = b.said(b.actions[row])
+			}
+		}
+		if len(a.Manifest) > 0 {
+			listed.Early = &gate.Early{Result: idOf(a.Manifest), Worker: a.worker, Slashed: a.slashed, Held: a.Held}
+		}
+		if len(a.Worker) > 0 {
+			from.direct = directAnswer(a.WorkerName, a.Worker, a.Action, a.Manifest, a.Signature)
+		}
+		l.add(listed, from)
 	}
-	out.Builds = len(builds)
-	results, made, err := walk.Inspect(ctx, &remote.Farm{Client: f.Client, Patience: inputPatience}, f.checker(), steps, unsampled)
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	} else if err != nil {
-		out.Unfollowed = refusal.Plain(err).Error()
-	}
-	out.judgeAnswers(answers, results, made, err == nil)
-	return out, nil
+	return len(builds)
 }
 
 // closedRecord returns the farm's record of an invocation, once the coordinators have finished verifying the invocation's direct answers.
@@ -118,111 +180,6 @@ func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer)
 			seen[k], out = a, append(out, a)
 		case !a.Plain:
 			seen[k].Plain, seen[k].Target = false, a.Target
-		}
-	}
-	return out
-}
-
-// judgeAnswers adds each refuted, flaky or unconfirmed answer of an invocation to the matching list in c. `results`
-// and `made` come from walk.Inspect. `checked` is false if that call failed; only refuted answers are listed then.
-func (c *Confirmed) judgeAnswers(answers []*answer, results []walk.Result, made map[lineage.Sum]*walk.Flaw, checked bool) {
-	steps := map[lineage.Step]*walk.Result{}
-	for i := range results {
-		steps[results[i].Step] = &results[i]
-	}
-	flaky := flakyActions(answers, steps)
-	var heirs []Fallen // results built from a refuted input; they are listed last
-	for _, a := range answers {
-		s := steps[a.step]
-		if s == nil || a.unknown != nil {
-			continue
-		}
-		if len(a.Action) > 0 && !bytes.Equal(a.Action, s.Action[:]) {
-			c.Unfollowed = fmt.Sprintf("the farm says that an answer came from build %x, but that build ran a different action", a.step.Build[:6])
-			continue
-		}
-		x := Unconfirmed{Build: hex.EncodeToString(a.step.Build[:]), Action: a.step.Row, Command: s.Recipe.Argv, Outputs: s.Recipe.Outputs, Target: a.Target}
-		if s.Recipe.Test && x.Target != "" {
-			x.Outputs = []string{} // the target names a test better than its outputs do, which are only reports
-		}
-		lacks := s.Assurance.Meets(assurance.Confirmed())
-		switch {
-		case a.refuted(s, made):
-			c.Fallen = append(c.Fallen, a.fallen(x, ""))
-		case s.Below != nil && s.Below.Refuted:
-			heirs = append(heirs, a.fallen(x, s.Below.Input))
-		case !checked:
-		case s.Below != nil:
-			x.With = s.Below.Input
-			c.NotRebuilt = append(c.NotRebuilt, x)
-		case s.Recipe.Test && flaky[s.Action]:
-			c.addFlaky(x, a.differs)
-		case s.Recipe.Test && a.view.GetOnce():
-			c.TestsOnce++
-		case a.differs || errors.Is(lacks, assurance.ErrNotReproducible):
-			c.NotReproducible = append(c.NotReproducible, x)
-		case lacks != nil:
-			x.Warm = s.Assurance.Warm
-			c.NotRebuilt = append(c.NotRebuilt, x)
-		}
-	}
-	c.Fallen, c.Unchecked = append(c.Fallen, heirs...), len(c.NotReproducible)
-}
-
-// addFlaky adds a test to c.Flaky, unless the test's target is already listed.
-func (c *Confirmed) addFlaky(x Unconfirmed, outvoted bool) {
-	at := slices.IndexFunc(c.Flaky, func(y Unconfirmed) bool {
-		return y.Target == x.Target && (x.Target != "" || slices.Equal(x.Outputs, y.Outputs))
-	})
-	if at < 0 {
-		at, c.Flaky = len(c.Flaky), append(c.Flaky, x)
-	}
-	c.Flaky[at].Outvoted = c.Flaky[at].Outvoted || outvoted
-}
-
-// flakyActions returns the actions whose runs differ: within one build, or between two answers.
-func flakyActions(answers []*answer, steps map[lineage.Step]*walk.Result) map[lineage.Sum]bool {
-	flaky, failed := map[lineage.Sum]bool{}, map[lineage.Sum]bool{}
-	for _, a := range answers {
-		if s := steps[a.step]; s != nil {
-			before, seen := failed[s.Action]
-			failed[s.Action] = s.Assurance.Failed
-			flaky[s.Action] = flaky[s.Action] || a.differs || a.view != nil && runsDiffer(a.view, a.step.Row) || seen && before != s.Assurance.Failed
-		}
-	}
-	return flaky
-}
-
-func runsDiffer(b *gavelv1.Build, row int) bool {
-	if row != wholeBuild {
-		return slices.Contains(b.DifferingRows, uint32(row))
-	}
-	return slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return len(a.Result) > 0 && !bytes.Equal(a.Result, b.Result) })
-}
-
-// refuted reports whether the result that Bazel got is known to be wrong. s is what walk.Inspect found out about the answer's step.
-func (a *answer) refuted(s *walk.Result, made map[lineage.Sum]*walk.Flaw) bool {
-	switch {
-	case s.Refuted || len(a.view.GetWithdrawnBy()) > 0:
-		return true
-	case !a.differs:
-		return slices.ContainsFunc(a.files, func(file lineage.Sum) bool { return made[file] != nil && made[file].Refuted && made[file].File == file })
-	case s.Recipe.Test:
-		return a.guilty
-	}
-	return !a.Held && assured.OfRow(a.view, a.step.Row).Verdict != assurance.NotReproducible
-}
-
-// fallen returns the entry of Confirmed.Fallen for a refuted answer. `with` names the refuted input, or is empty if the answer itself is wrong.
-func (a *answer) fallen(x Unconfirmed, with string) Fallen {
-	out := Fallen{
-		Build: x.Build, Action: x.Action, Command: x.Command, Outputs: x.Outputs, Target: x.Target, With: with,
-		Verdict: cmp.Or(a.view.GetVerdict(), build.Agreed.String()), WithdrawnBy: hex.EncodeToString(a.view.GetWithdrawnBy()),
-	}
-	if len(a.Worker) > 0 && with == "" {
-		out.Direct = &DirectAnswer{
-			Worker: a.WorkerName, WorkerID: hex.EncodeToString(a.Worker), Action: hex.EncodeToString(a.Action),
-			Manifest: hex.EncodeToString(a.Manifest), Signature: hex.EncodeToString(a.Signature),
 		}
 	}
 	return out

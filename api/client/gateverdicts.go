@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,17 +28,16 @@ const verdictsAtOnce = 16
 type answer struct {
 	*gavelv1.InvocationAnswer
 	step    lineage.Step
-	view    *gavelv1.Build // the step's build; not fetched (nil) if the command succeeded and all its runs agreed
-	guilty  bool           // the worker that gave the answer was slashed in the answer's original build
-	differs bool           // the result that Bazel got differs from the one that the step delivered
-	files   []lineage.Sum  // output digests, set only if no second machine built them or only warm runs did; a later run may refute them
-	unknown error          // why the answer has no verdict
+	build   *givenBuild // the step's build; not fetched (nil) if the command succeeded and all its runs agreed
+	worker  build.ID    // that gave an early or direct answer; zero if it is not known
+	slashed bool        // that worker was slashed in the answer's original build
+	unknown error       // why the answer has no verdict
 }
 
 // verdicts looks up the verdict for each answer of an invocation.
 type verdicts struct {
 	farm   *Farm
-	reader *confirmation
+	store  blobSource
 	builds sync.Map // build.ID → func() (*givenBuild, error), a sync.OnceValues, so that each build is fetched only once
 }
 
@@ -52,13 +50,14 @@ func (f *Farm) verdictsOn(ctx context.Context, recorded []*gavelv1.InvocationAns
 	for _, a := range recorded {
 		all = append(all, &answer{InvocationAnswer: a})
 	}
-	v := &verdicts{farm: f, reader: newConfirmation(store)}
+	v := &verdicts{farm: f, store: store}
 	return all, cas.Parallel(ctx, verdictsAtOnce, all, v.find)
 }
 
 // find waits for the verdict on an answer, and fills in the answer's fields. It rebuilds an action that got no verdict.
 func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	var b *givenBuild
+	a.worker = idOf(a.Worker)
 	if a.Step != nil {
 		if a.step, err = remote.Step(a.Step); err != nil || a.Plain {
 			return err
@@ -66,7 +65,7 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		if b, err = v.ended(ctx, a.step.Build); err != nil {
 			return err
 		}
-		a.guilty = slices.ContainsFunc(b.Attempts, func(run *gavelv1.Attempt) bool { return run.Slashed && a.givenBy(run) })
+		a.findGiver(b)
 	}
 	if len(a.Manifest) > 0 && !b.decides(a.step.Row) {
 		if b, a.unknown = v.repeat(ctx, a, b); a.unknown != nil {
@@ -75,34 +74,17 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 		}
 		a.step = lineage.Step{Build: build.ID(b.Id), Row: lineage.Alone}
 	}
-	result := b.resultOf(a.step.Row)
-	a.view = b.Build
-	if len(a.Manifest) > 0 {
-		a.differs = !bytes.Equal(a.Manifest, new(cas.Of(result.Bytes()).Sum())[:])
-	}
-	if result != nil && b.weak() {
-		a.files = filesOf(result)
-	}
-	if b.State == build.Pricing.String() {
-		a.unknown = fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6])
-	}
+	a.build = b
 	return nil
 }
 
-// givenBy reports whether `run` is an attempt of the worker that gave this early or direct answer.
-func (a *answer) givenBy(run *gavelv1.Attempt) bool {
-	if len(a.Worker) > 0 {
-		return bytes.Equal(run.WorkerId, a.Worker)
+// findGiver notes which worker gave an early answer, and whether the worker of an early or direct answer was slashed in build b.
+func (a *answer) findGiver(b *givenBuild) {
+	builders := slices.DeleteFunc(slices.Clone(b.Attempts), func(run *gavelv1.Attempt) bool { return !committedAsBuilder(run) })
+	if len(a.Worker) == 0 && len(builders) == 1 {
+		a.worker = idOf(builders[0].WorkerId)
 	}
-	return run.Round == build.RoundFirst.String() && run.Seat == 0
-}
-
-// resultOf returns the delivered result of a row, or nil if there is none that the account can read.
-func (b *givenBuild) resultOf(row int) *build.Manifest {
-	if b == nil || max(0, row) >= len(b.results) {
-		return nil
-	}
-	return b.results[max(0, row)]
+	a.slashed = slices.ContainsFunc(b.Attempts, func(run *gavelv1.Attempt) bool { return run.Slashed && idOf(run.WorkerId) == a.worker })
 }
 
 // decides reports whether b delivered a result for the row that is readable, has a verdict and is not contradicted.
@@ -125,7 +107,7 @@ func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) 
 			return nil, err
 		}
 		b := &givenBuild{Build: view, assurance: assured.Of(view)}
-		if err := v.reader.read(ctx, b); err != nil {
+		if err := b.read(ctx, v.store); err != nil {
 			return nil, fmt.Errorf("checking build %x: %w", id[:6], refusal.Plain(err))
 		}
 		return b, nil
@@ -141,7 +123,7 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 		of = earlier.actions[row].Action
 	} else if len(a.Action) != len(build.ID{}) {
 		return nil, errors.New("the farm's record of the answer has no action digest")
-	} else if of, err = stored.Action(ctx, storedReader{v.reader.store}, cas.OfSum(build.ID(a.Action), int64(a.ActionBytes))); err != nil {
+	} else if of, err = stored.Action(ctx, storedReader{v.store}, cas.OfSum(build.ID(a.Action), int64(a.ActionBytes))); err != nil {
 		return nil, err
 	}
 	for tries := 0; ; tries++ {
@@ -178,7 +160,7 @@ func (v *verdicts) submit(ctx context.Context, a action.Action, pool, kind strin
 	} else if in.Lane != build.LaneHouse.String() {
 		return id, fmt.Errorf("the action's pool %s is not private, so a new build would cost credits", in.Name)
 	}
-	inputs, err := tree.Load(ctx, v.reader.store, a.InputRoot, tree.Limits{})
+	inputs, err := tree.Load(ctx, v.store, a.InputRoot, tree.Limits{})
 	if err != nil {
 		return id, err
 	}

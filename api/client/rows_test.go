@@ -64,19 +64,16 @@ func (h heap) shift(t *testing.T, marks string) *givenBuild {
 func TestConfirmJudgesByTheRow(t *testing.T) {
 	for marks, want := range map[string]string{"": "[] [1]", "early": "[2] [1]"} {
 		store := heap{}
-		found := newConfirmation(cas.InProcess{Store: store})
-		if err := found.look(t.Context(), []*givenBuild{store.shift(t, marks)}, nil); err != nil {
-			t.Fatal(err)
-		}
+		found := store.confirm(t, store.shift(t, marks))
 		var fell, differ []int
-		for _, x := range found.refuted {
+		for _, x := range found.Fallen {
 			fell = append(fell, x.Action)
 		}
-		for _, x := range found.notReproducible {
+		for _, x := range found.NotReproducible {
 			differ = append(differ, x.Action)
 		}
-		if got := fmt.Sprint(fell, differ); got != want || len(found.notRebuilt) > 0 {
-			t.Errorf("%q: the rows that fall and that differ are %s, want %s; not rebuilt: %v", marks, got, want, found.notRebuilt)
+		if got := fmt.Sprint(fell, differ); got != want || len(found.NotRebuilt) > 0 {
+			t.Errorf("%q: the rows that fall and that differ are %s, want %s; not rebuilt: %v", marks, got, want, found.NotRebuilt)
 		}
 	}
 }

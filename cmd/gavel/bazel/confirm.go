@@ -1,9 +1,11 @@
 package bazel
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -18,6 +20,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/recoveryids"
+	"gavel/internal/proof/gate"
 )
 
 // confirmFlags are the flags of confirm.
@@ -25,6 +28,8 @@ type confirmFlags struct {
 	farm, key      string
 	since          time.Duration
 	invocations    []string
+	graph          string
+	accept         []string
 	strict, asJSON bool
 	recoveries     [][32]byte
 	// These are for a FILE.
@@ -36,11 +41,61 @@ type confirmFlags struct {
 func ConfirmCommand() *cobra.Command {
 	var f confirmFlags
 	c := &cobra.Command{
-		Use:   "confirm [FILE]",
-		Short: "have other machines confirm a file, or all results that Bazel got",
-		Long: `With FILE, finds all steps that led to it, and submits again those that fewer
-than --validators machines have confirmed. So you can build with --verify 5%,
-and pay for full checks only of the files that you ship:
+		Use:   "confirm [FILE...]",
+		Short: "check that other machines built the files that Bazel ships, or have them confirm one",
+		Long: `With --graph, this is the gate for a Bazel build. Run it in the workspace, after
+Bazel and before you publish its files:
+
+  id=$(uuidgen)
+  bazel test --build_request_id=$id //... &&
+    bazel aquery --output=jsonproto 'deps(//...)' |
+    gavel confirm --strict --invocation $id --graph - bazel-bin/app
+
+Each command below the FILEs and below the graph's tests needs a step that other
+machines have confirmed. The gate checks the evidence of each step as gavel
+verify does. It also waits for the verdicts on all answers that Bazel got under
+this id. Give aquery the flags of the build. A FILE may be a directory, such as
+bazel-bin/app.runfiles. Keep one id as long as you keep Bazel's output base: a
+test needs a run under one of the given ids. A majority of the coordinators is
+enough, and the record stays for three days after its first answer.
+
+--accept names a target whose own outputs need no confirmation, such as one that
+writes the date. The gate lists it each time, and still checks its inputs. It
+never excuses a refuted result. A flaky test is reported, and passes if another
+machine got the status that Bazel was told.
+
+With --invocation and without --graph, checks only the answers that Bazel got,
+the steps below them, and Bazel's own uploads. It names the generated inputs
+that no step made, but it misses other files from a local command, from an
+earlier build or from a --disk_cache.
+
+Without FILE and --invocation, looks at all results that the account got within
+--since. That needs all coordinators, and with --strict a flaky test fails it.
+It also lists the account's own uploads that a verified build contradicts.
+
+These three forms fail for results that did not hold: answers of --early or
+--direct that other machines contradict, and results or uploads that were
+withdrawn. With --strict they also fail for a result that is not confirmed: it
+is unsampled, only built warm, not reproducible, uploaded or made locally, or
+its validators were drawn from too few. Tests that ran once by --tests once
+pass, but their inputs count. Causes are named, and what was built from them is
+counted; --json lists both.
+
+They look at the account of --key. Without that flag they look at your usual
+account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
+
+Their exit status:
+  0  it has looked at everything, and no result was refuted; with --strict,
+     other machines have also confirmed each one
+  1  a result did not hold; or, with --strict, one is not confirmed
+  2  it could not look at everything: an id or a test has no record, or a FILE
+     is missing or not in the graph; or, with --strict, the account was given
+     nothing, or the farm cannot prove a result or the steps below it
+  4  the farm does not answer
+
+With one FILE and without --graph, finds all steps that led to it, and submits
+again those that fewer than --validators machines have confirmed. So you can
+build with --verify 5%, and pay for full checks only of the files that you ship:
 
   gavel confirm bazel-bin/app --validators 3 --source .
 
@@ -53,74 +108,28 @@ lost, or that only a colleague uploaded, are taken from --source or the working
 directory if their digests match. The exit status is 0 if all steps are
 confirmed, 1 if one is not, and 2 if inputs are gone and nothing was submitted.
 A CI job that got FILE from the cache also builds the last step again, so that
-the log names this job, as gavel verify --release demands.
-
-With --invocation, waits for the verdicts on all results that this run of Bazel
-got, also from the action cache. It follows their inputs to steps of any age,
-and checks the evidence of each step as gavel verify FILE does. Run it after
-Bazel, before you publish its files:
-
-  id=$(uuidgen)
-  bazel test --invocation_id=$id //... &&
-    gavel confirm --strict --invocation $id
-
-Name every invocation since the last bazel clean, because Bazel keeps results.
-A majority of the coordinators is enough, and the record stays for three days.
-A flaky test is reported. It fails the check only if a worker was convicted for
-the status that Bazel got.
-
-Without FILE and --invocation, looks at all results that the account got within
---since. That needs all coordinators, and with --strict a flaky test fails it.
-It also lists the account's own uploads that a verified build contradicts.
-
-Both forms list the results that did not hold, with what was built from them:
-answers of --early or --direct that other machines contradict, and results or
-uploads that were withdrawn. Then run bazel clean, and build again.
-
-They also name the results that nobody built again (--verify below 100%) or that
-were only built warm, the uploads that were used, and the actions that give
-another result each time. These change the exit status only with --strict. Tests
-that ran once by --tests once never do, but their inputs count.
-
-It looks at the account of --key. Without that flag it looks at your usual
-account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
-
-Exit status without FILE:
-  0  it has looked at everything, and no result was refuted; with --strict,
-     other machines have also confirmed each one
-  1  a result did not hold; or, with --strict, one is not confirmed
-  2  it could not look at everything, or the invocation has no record; or, with
-     --strict, the account was given nothing, or the farm cannot prove a result
-     or the steps below it
-  4  the farm does not answer`,
+the log names this job, as gavel verify --release demands.`,
 		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			if len(args) == 0 || c.Flags().Changed("graph") {
 				return nil
 			}
 			return cli.Wants("FILE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
-			if len(f.invocations) > 0 && (len(args) == 1 || c.Flags().Changed("since")) {
-				return cli.Usage("--invocation cannot be used with FILE or --since: it chooses the results itself")
+			if err := f.checkForm(c, args); err != nil {
+				return err
 			}
-			if slices.ContainsFunc(f.invocations, func(id string) bool { return strings.TrimSpace(id) == "" }) {
-				return cli.Usage("--invocation is empty: give the id that Bazel got with --invocation_id")
-			}
-			if len(args) == 1 {
+			if len(args) == 1 && f.graph == "" {
 				return f.confirmFile(ctx, c, args[0])
 			}
-			if i := slices.IndexFunc(forFiles, c.Flags().Changed); i >= 0 {
-				return cli.Usage("--%s needs a file: gavel confirm FILE", forFiles[i])
-			}
-			if f.since <= 0 {
-				return cli.Usage("--since needs a duration such as 1h or 30m")
-			}
-			return f.confirm(ctx, cli.NewTerminal(c))
+			return f.confirm(ctx, c, args)
 		}),
 	}
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
-	c.Flags().StringArrayVar(&f.invocations, "invocation", nil, "look at the results of Bazel's invocation `ID`; can be repeated")
+	c.Flags().StringArrayVar(&f.invocations, "invocation", nil, "look at the answers that Bazel got with this --build_request_id or --invocation_id `ID`; can be repeated")
+	c.Flags().StringVar(&f.graph, "graph", "", "check the FILEs and the tests by this output of bazel aquery --output=jsonproto; `PATH` or - for standard input")
+	c.Flags().StringArrayVar(&f.accept, "accept", nil, "with --graph, pass the outputs of the target `LABEL` without confirmation; can be repeated")
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
 	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
 	f.addAmounts(c, "default: no limit")
@@ -131,24 +140,92 @@ Exit status without FILE:
 	return c
 }
 
-func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
+// checkForm refuses flags and files that belong to different forms of the command.
+func (f *confirmFlags) checkForm(c *cobra.Command, files []string) error {
+	changed := c.Flags().Changed
+	fileFlag := slices.IndexFunc(forFiles, changed)
+	switch {
+	case slices.ContainsFunc(f.invocations, func(id string) bool { return strings.TrimSpace(id) == "" }):
+		return cli.Usage("--invocation is empty: give the id that Bazel got with --build_request_id or --invocation_id")
+	case changed("graph") && f.graph == "":
+		return cli.Usage("--graph is empty: give a file with the output of bazel aquery --output=jsonproto, or - for standard input")
+	case f.graph != "" && len(f.invocations) == 0:
+		return cli.Usage("--graph needs --invocation: give the id that Bazel got with --build_request_id")
+	case f.graph == "" && len(f.accept) > 0:
+		return cli.Usage("--accept needs --graph, which says what each target makes")
+	case len(f.invocations) > 0 && (changed("since") || len(files) > 0 && f.graph == ""):
+		return cli.Usage("--invocation cannot be used with FILE or --since: it chooses the results itself. To check files too, add --graph")
+	case fileFlag >= 0 && f.graph != "":
+		return cli.Usage("--%s cannot be used with --graph, which builds no step again", forFiles[fileFlag])
+	case fileFlag >= 0 && len(files) == 0:
+		return cli.Usage("--%s needs a file: gavel confirm FILE", forFiles[fileFlag])
+	case f.since <= 0 && len(files) == 0:
+		return cli.Usage("--since needs a duration such as 1h or 30m")
+	}
+	return nil
+}
+
+// question asks the farm about the results of one account.
+type question func(context.Context, *client.Farm) (*client.Confirmed, error)
+
+func (f *confirmFlags) question(c *cobra.Command, files []string) (question, error) {
+	if len(f.invocations) == 0 {
+		return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
+			return farm.Confirm(ctx, f.since)
+		}, nil
+	}
+	graph, err := f.readGraph(c.InOrStdin())
+	return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
+		b := client.BazelBuild{Invocations: f.invocations, Files: files, Accept: f.accept}
+		if f.graph != "" {
+			b.Graph = bytes.NewReader(graph)
+		}
+		return farm.ConfirmBazel(ctx, b)
+	}, err
+}
+
+// readGraph returns the text of the graph. It reads one byte past the limit, so that the gate refuses a longer text.
+func (f *confirmFlags) readGraph(from io.Reader) ([]byte, error) {
+	if f.graph == "" {
+		return nil, nil
+	}
+	if f.graph != "-" {
+		file, err := os.Open(f.graph)
+		if err != nil {
+			return nil, cli.Usage("--graph cannot be read: %v", err)
+		}
+		defer file.Close()
+		from = file
+	}
+	text, err := io.ReadAll(io.LimitReader(from, gate.MaxGraphBytes+1))
+	if err != nil {
+		return nil, cli.Usage("--graph cannot be read: %v", err)
+	}
+	return text, nil
+}
+
+func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []string) error {
+	ask, err := f.question(c, files)
+	if err != nil {
+		return err
+	}
 	at, err := access.Locate(f.farm)
 	if err != nil {
 		return err
 	}
 	at.Recoveries = f.recoveries
 	found := &client.Confirmed{Fallen: []client.Fallen{}, Nothing: true, Keyless: len(f.invocations) == 0}
-	seen, recorded := map[[32]byte]bool{}, map[string]bool{} // accounts, and invocations
+	seen := map[[32]byte]bool{} // accounts
 	for _, key := range f.keys(at) {
-		if err := f.confirmAs(ctx, at, key, seen, recorded, found); err != nil {
+		if err := confirmAs(ctx, at, key, ask, seen, found); err != nil {
 			return err
 		}
 	}
-	unknown := slices.DeleteFunc(slices.Clone(f.invocations), func(id string) bool { return recorded[id] })
-	failed := len(found.Fallen) > 0 || f.strict && len(found.NotRebuilt)+len(found.NotReproducible)+len(found.Uploads) > 0
-	if err := f.overlooked(found, unknown); err != nil && !failed {
+	failed := found.Failed(f.strict)
+	if err := f.overlooked(found); err != nil && !failed {
 		return cli.Refused(err)
 	}
+	term := cli.NewTerminal(c)
 	if found.Unfollowed != "" {
 		term.Say("warning: %s", unfollowed(found))
 	}
@@ -165,30 +242,30 @@ func (f *confirmFlags) confirm(ctx context.Context, term *cli.Terminal) error {
 	return nil
 }
 
-// overlooked returns an error if results that the user probably means were not looked at. unknown are the
-// invocations without a record.
-func (f *confirmFlags) overlooked(found *client.Confirmed, unknown []string) error {
+// overlooked returns an error if results that the user probably means were not looked at.
+func (f *confirmFlags) overlooked(found *client.Confirmed) error {
 	switch {
-	case len(unknown) > 0:
-		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the whole id, and the --key that Bazel built with. "+
-			"There is also no record if Bazel never called the farm, if its gavel proxy is of an earlier release, or if a load balancer drops Bazel's metadata", unknown[0])
-	case len(f.invocations) > 0 && found.Answers == 0 && f.strict:
-		return errors.New("nothing was checked, because Bazel got no result from the farm: name the invocations that built the files too, or run bazel clean and build again")
-	case len(f.invocations) > 0 && found.Unfollowed != "":
-		return errors.New(unfollowed(found))
 	case found.Keyless && (f.key == "" || found.Nothing):
 		return errors.New("results that Bazel got without a proxy were not checked and may be wrong: give --key FARM/keys/local. To check the results of your proxy, give the proxy's key with --key")
-	case f.strict && found.Nothing:
+	case found.Holds(f.strict):
+		return nil
+	case len(found.Unrecorded) > 0:
+		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the whole id, and the --key that Bazel built with. "+
+			"There is also no record if Bazel never called the farm, if its gavel proxy is of an earlier release, or if a load balancer drops Bazel's metadata", found.Unrecorded[0])
+	case len(f.invocations) > 0 && found.Unfollowed == "":
+		return errors.New("nothing was checked, because Bazel got no result from the farm: name the files that you ship with --graph, or run bazel clean and build again")
+	case found.Nothing:
 		return fmt.Errorf("nothing was checked, because the account received no result in the last %v: give the --key that Bazel built with, or a longer --since", f.since)
-	case f.strict && found.Partial:
+	case found.Partial:
 		return fmt.Errorf("a coordinator's record of cache hits does not cover the last %v, perhaps because the coordinator was upgraded: run bazel clean, build again, and set --since to the time since that clean", f.since)
-	case f.strict && found.Unfollowed != "":
-		return errors.New(unfollowed(found))
 	}
-	return nil
+	return errors.New(unfollowed(found))
 }
 
 func unfollowed(found *client.Confirmed) string {
+	if found.Shipped != nil {
+		return "not everything was checked: " + cli.Visible(found.Unfollowed)
+	}
 	return "not all steps of the results were checked, and some may have been withdrawn: " + cli.Visible(found.Unfollowed)
 }
 
@@ -206,7 +283,7 @@ func (f *confirmFlags) keys(at *access.Place) []string {
 }
 
 // confirmAs adds the findings about a key's account, unless it has seen that account.
-func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key string, seen map[[32]byte]bool, recorded map[string]bool, found *client.Confirmed) error {
+func confirmAs(ctx context.Context, at *access.Place, key string, ask question, seen map[[32]byte]bool, found *client.Confirmed) error {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
 		return err
@@ -220,20 +297,10 @@ func (f *confirmFlags) confirmAs(ctx context.Context, at *access.Place, key stri
 		return nil
 	}
 	seen[account] = true
-	if len(f.invocations) == 0 {
-		more, err := farm.Confirm(ctx, f.since)
-		if err != nil {
-			return cli.Refused(err)
-		}
-		found.Add(more)
+	more, err := ask(ctx, farm)
+	if err != nil {
+		return cli.Refused(err)
 	}
-	for _, id := range f.invocations {
-		more, err := farm.ConfirmInvocation(ctx, id)
-		if err != nil {
-			return cli.Refused(err)
-		}
-		found.Add(more)
-		recorded[id] = recorded[id] || !more.Nothing
-	}
+	found.Add(more)
 	return nil
 }

@@ -3,7 +3,6 @@ package bazel
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,38 +11,60 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
+// show prints the causes, counts what was built from them, and then says what to do.
 func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible) + len(found.Uploads)
-	checked, when := words.Count(found.Builds, "build"), fmt.Sprintf("in the last %v", f.since)
-	if found.Hits > 0 {
-		checked += " and " + words.Count(found.Hits, "cache hit")
-	}
-	if n := len(f.invocations); n > 0 {
-		checked, when = words.Count(found.Answers, "answer"), "in "+words.Count(n, "invocation")
-	}
+	checked := f.checked(found)
 	showTests(term, found)
 	switch {
 	case len(found.Fallen) > 0:
-		showFallen(term, found.Fallen, len(f.invocations) > 0)
 	case unconfirmed > 0:
 		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), checked)
 	case found.Nothing:
 		term.Print("nothing to confirm: the account was given no result in the last %v", f.since)
 	case found.Unfollowed != "":
-		term.Print("no result was refuted, but not all steps were checked (%s %s)", checked, when)
+		term.Print("no result was refuted, but not all steps were checked (%s)", checked)
 	default:
-		term.Print("all results held (%s %s)", checked, when)
+		term.Print("all results held (%s)", checked)
 	}
-	showUnconfirmed(term, found.NotRebuilt, whyWeak)
-	showUnconfirmed(term, found.NotReproducible, func(client.Unconfirmed) string { return "its result differs from build to build" })
-	showUploads(term, found.Uploads)
-	if n := len(found.NotRebuilt); n > 0 && len(f.invocations) > 0 {
-		term.Say("no cold run has confirmed %s: gavel confirm FILE repeats the steps of one file. To check all, run bazel clean, and build with an order of --verify 100%%", words.Count(n, "result"))
-	} else if n > 0 {
-		term.Say("no cold run has confirmed %s: gavel confirm FILE repeats the steps of one file. To check all, run bazel clean, build through gavel proxy --verify 100%%, and confirm with its --key and with --since the time since that clean", words.Count(n, "result"))
+	var list causes
+	list.addFallen(found.Fallen)
+	list.addUnconfirmed(found.NotReproducible)
+	list.addUploads(found.Uploads)
+	list.addUnconfirmed(found.NotRebuilt)
+	list.show(term)
+	showAccepted(term, found.Shipped)
+	if n := len(found.Unexplained); n > 0 {
+		term.Print("not checked: %s that no step of the farm made: %s", words.Count(n, "generated input"), words.Paths(found.Unexplained))
+		term.Say("Bazel wrote these inputs, or a local command did. The gate with --graph tells which: see gavel confirm --help")
 	}
-	if n := len(found.NotReproducible); n > 0 {
-		term.Say("nothing confirms %s whose results differ from build to build: gavel flaky says why", words.Count(n, "action"))
+	f.advise(term, found)
+}
+
+// checked says what was looked at.
+func (f *confirmFlags) checked(found *client.Confirmed) string {
+	answers := fmt.Sprintf("%s in %s", words.Count(found.Answers, "answer"), words.Count(len(found.Invocations), "invocation"))
+	switch s := found.Shipped; {
+	case s != nil:
+		return fmt.Sprintf("%s and %s, from %s; %s", words.Count(s.Files, "file"), words.Count(s.Tests, "test"), words.Count(s.Commands, "command"), answers)
+	case len(f.invocations) > 0:
+		return answers
+	case found.Hits > 0:
+		return fmt.Sprintf("%s and %s in the last %v", words.Count(found.Builds, "build"), words.Count(found.Hits, "cache hit"), f.since)
+	}
+	return fmt.Sprintf("%s in the last %v", words.Count(found.Builds, "build"), f.since)
+}
+
+func showAccepted(term *cli.Terminal, shipped *client.Shipped) {
+	if shipped == nil {
+		return
+	}
+	for _, a := range shipped.Accepted {
+		if a.Unconfirmed > 0 {
+			term.Print("accepted: %s, with %s that no other machine has confirmed", cli.Visible(a.Target), words.Count(a.Unconfirmed, "result"))
+		} else {
+			term.Print("accepted: %s, which has no unconfirmed result of its own", cli.Visible(a.Target))
+		}
 	}
 }
 
@@ -66,45 +87,111 @@ func showTests(term *cli.Terminal, found *client.Confirmed) {
 
 // line is a result in a list.
 func line(build string, action int, target string, outputs []string, why string) string {
-	place := cmp.Or(client.ShortID(build), "no build")
-	if action >= 0 {
-		place += fmt.Sprintf(" action %d", action)
+	text := cmp.Or(strings.TrimSpace(cli.Visible(target)+"  "+words.First(outputs)), "its outputs") + ": " + why
+	switch {
+	case build == "":
+		return text
+	case action >= 0:
+		return fmt.Sprintf("%s action %d  %s", client.ShortID(build), action, text)
 	}
-	name := strings.TrimSpace(cli.Visible(target) + "  " + words.First(outputs))
-	return fmt.Sprintf("%s  %s: %s", place, cmp.Or(name, "its outputs"), why)
+	return client.ShortID(build) + "  " + text
 }
 
 // maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
 const maxShown = 20
 
-func whyWeak(x client.Unconfirmed) string {
-	switch {
-	case x.With != "":
-		return "it was built with " + x.With + ", whose step is not confirmed"
-	case x.Warm:
-		return "it was only built warm"
-	}
-	return "nobody built it again"
+// causes collects the lines of a red gate. A result that is unconfirmed only because of an input is no cause, and is only counted.
+type causes struct {
+	kinds   [][]string      // the lines of each kind of cause
+	outputs map[string]bool // of the causes
+	inputs  []spoiledInput  // in the order in which they were met
 }
 
-func showUnconfirmed(term *cli.Terminal, list []client.Unconfirmed, why func(client.Unconfirmed) string) {
-	for _, x := range list[:min(len(list), maxShown)] {
-		term.Print("%s", line(x.Build, x.Action, x.Target, x.Outputs, why(x)))
+// spoiledInput is a file from which other results were built.
+type spoiledInput struct {
+	path, why string
+	results   int
+}
+
+func (c *causes) addKind() { c.kinds = append(c.kinds, nil) }
+
+func (c *causes) add(line string, outputs []string) {
+	last := len(c.kinds) - 1
+	c.kinds[last] = append(c.kinds[last], line)
+	if c.outputs == nil {
+		c.outputs = map[string]bool{}
 	}
-	if len(list) > maxShown {
-		term.Print("and %d more: --json lists them", len(list)-maxShown)
+	for _, o := range outputs {
+		c.outputs[o] = true
 	}
 }
 
-func showUploads(term *cli.Terminal, list []client.UsedUpload) {
-	for _, u := range list[:min(len(list), maxShown)] {
-		term.Print("upload of %s  %s: no build of the farm has confirmed it", u.Uploader, cmp.Or(words.First(u.Outputs), "action "+u.Action))
+func (c *causes) count(input, why string) {
+	at := slices.IndexFunc(c.inputs, func(in spoiledInput) bool { return in.path == input })
+	if at < 0 {
+		at = len(c.inputs)
+		c.inputs = append(c.inputs, spoiledInput{path: input, why: why})
 	}
-	if len(list) > maxShown {
-		term.Print("and %d more: --json lists them", len(list)-maxShown)
+	c.inputs[at].results++
+}
+
+func (c *causes) addFallen(list []client.Fallen) {
+	c.addKind()
+	for _, x := range list {
+		switch {
+		case x.Upload != nil:
+			c.add(withdrawnLine(x), x.Outputs)
+		case x.With != "":
+			c.count(x.With, "it did not hold")
+		default:
+			c.add(line(x.Build, x.Action, x.Target, x.Outputs, whyFallen(x)), x.Outputs)
+		}
 	}
-	if len(list) > 0 {
-		term.Say("%s came from clients: to check them, run bazel clean and build with --remote_executor and --noremote_accept_cached", words.Count(len(list), "result"))
+}
+
+func (c *causes) addUnconfirmed(list []client.Unconfirmed) {
+	c.addKind()
+	for _, x := range list {
+		if x.With != "" {
+			c.count(x.With, x.Why)
+		} else {
+			c.add(line(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why)), x.Outputs)
+		}
+	}
+}
+
+func (c *causes) addUploads(list []client.UsedUpload) {
+	c.addKind()
+	for _, u := range list {
+		name := strings.TrimSpace(cli.Visible(u.Target) + "  " + cmp.Or(words.First(u.Outputs), "action "+u.Action))
+		why := "no build of the farm has confirmed it"
+		if u.Made {
+			why = "Bazel ran its command locally, and " + why
+		}
+		c.add(fmt.Sprintf("upload of %s  %s: %s", u.Uploader, name, why), u.Outputs)
+	}
+}
+
+func (c *causes) show(term *cli.Terminal) {
+	var earlier []string // causes that are not among the checked results
+	heirs := 0
+	for _, in := range c.inputs {
+		if c.outputs[in.path] {
+			heirs += in.results
+		} else {
+			earlier = append(earlier, fmt.Sprintf("the input %s of %s: %s", cli.Visible(in.path), words.Count(in.results, "result"), cli.Visible(in.why)))
+		}
+	}
+	for _, lines := range append(c.kinds, earlier) {
+		for _, text := range lines[:min(len(lines), maxShown)] {
+			term.Print("%s", text)
+		}
+		if len(lines) > maxShown {
+			term.Print("and %d more: --json lists them", len(lines)-maxShown)
+		}
+	}
+	if heirs > 0 {
+		term.Print("built from these: %s, which --json lists", words.Count(heirs, "result"))
 	}
 }
 
@@ -116,35 +203,18 @@ func withdrawnLine(x client.Fallen) string {
 	return line(x.Build, x.Action, x.Target, x.Outputs, "this build contradicts the upload of "+x.Upload.Uploader+", which is withdrawn: "+x.Upload.Why)
 }
 
-func showFallen(term *cli.Terminal, fallen []client.Fallen, byInvocation bool) {
-	workers := map[string]bool{} // whose direct answers were refuted
-	for _, x := range fallen {
-		why := "no other machine has this result"
-		switch {
-		case x.Upload != nil:
-			term.Print("%s", withdrawnLine(x))
-			continue
-		case x.With != "":
-			why = "it was built with " + x.With
-		case x.WithdrawnBy != "":
-			why = "challenge " + client.ShortID(x.WithdrawnBy) + " has withdrawn the result"
-		case x.Warm:
-			why = "it was only built warm, and a cold run has another result"
-		case x.Direct != nil && x.Build == "":
-			why = "it is a direct answer of " + x.Direct.Worker + ", and the farm could not build it again"
-		case x.Direct != nil:
-			why = x.Direct.Worker + " gave Bazel a result that this build does not have"
-			workers[x.Direct.Worker] = true
-		}
-		term.Print("%s", line(x.Build, x.Action, x.Target, x.Outputs, why))
+func whyFallen(x client.Fallen) string {
+	switch {
+	case x.Why != "":
+		return x.Why
+	case x.WithdrawnBy != "":
+		return "challenge " + client.ShortID(x.WithdrawnBy) + " has withdrawn the result"
+	case x.Warm:
+		return "it was only built warm, and a cold run has another result"
+	case x.Direct != nil && x.Build == "":
+		return "it is a direct answer of " + x.Direct.Worker + ", and the farm could not build it again"
+	case x.Direct != nil:
+		return x.Direct.Worker + " gave Bazel a result that this build does not have"
 	}
-	term.Say("%s did not hold: remove what was built (bazel clean) and build again", words.Count(len(fallen), "result"))
-	if byInvocation {
-		term.Say("give that build a new --invocation_id, or this list comes again")
-	} else {
-		term.Say("then give --since the time since that clean, or this list comes again")
-	}
-	for _, name := range slices.Sorted(maps.Keys(workers)) {
-		term.Say("unless these actions depend on the machine or the date, %s is not to be trusted: gavel worker remove %[1]s", name)
-	}
+	return "no other machine has this result"
 }

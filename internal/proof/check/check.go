@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"gavel/internal/assurance"
 	"gavel/internal/proof/cirun"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -71,24 +69,6 @@ func Failed(file lineage.Sum, err error) *Report {
 
 // Proof checks that p shows where the file with this SHA-256 came from.
 func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin(p, file, o).finish() }
-
-// Steps checks the evidence of all steps in p, and returns each step's assurance. The steps may belong to several files. A step with a
-// fault other than a failed command gets 0 confirmations. Steps reads no inputs, and uses only o.Cluster, o.Trust and o.StatusLists.
-func Steps(p *lineage.Proof, o Options) (map[lineage.Step]assurance.Assurance, error) {
-	q := newInquiry(p, p.File, o)
-	q.inTurn(q.openFarm, q.openBuilds, q.bindSteps)
-	if !q.report.Verified() {
-		return nil, errors.New(q.report.Failures[0])
-	}
-	checked := map[lineage.Step]assurance.Assurance{}
-	for _, s := range q.graph.steps {
-		if s.fault != "" && !s.assurance.Failed {
-			s.assurance.Confirmations = 0
-		}
-		checked[s.Step] = s.assurance
-	}
-	return checked, nil
-}
 
 // begin does the first half of a check: it verifies the proof's evidence. Only the second half, finish, needs the checkout.
 func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {

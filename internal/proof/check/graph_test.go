@@ -238,7 +238,7 @@ func TestStepsAreJudgedAsInTheProofOfAFile(t *testing.T) {
 	p, o := f.All(), Options{Cluster: &f.World.Cluster}
 	checked := must(Steps(p, o))
 	for _, s := range passes(t, f.prove("app"), o).Steps {
-		if !reflect.DeepEqual(checked[s.Step], s.Assurance) {
+		if !reflect.DeepEqual(checked[s.Step].Assurance, s.Assurance) {
 			t.Errorf("step %s is %+v, and in the proof %+v", s.ID, checked[s.Step], s.Assurance)
 		}
 	}

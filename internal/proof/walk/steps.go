@@ -26,7 +26,7 @@ func (w *walker) try(ctx context.Context, level []*file) error {
 		if s == nil {
 			s = &step{Producer: p}
 			w.steps[keyOf(p)], fresh = s, append(fresh, s)
-		} else if len(s.offers) == 0 { // Survey knew only its name
+		} else if len(s.offers) == 0 { // a Survey knew only its name
 			s.Producer = p
 		}
 		f.untried, f.tried, s.offers = f.untried[1:], append(f.tried, s), append(s.offers, f)
@@ -60,6 +60,9 @@ func (w *walker) fetch(ctx context.Context, steps []*step) error {
 	}
 	w.proof.Genesis, w.proof.Status = got.Genesis, got.Status
 	w.blobs.Add(got.Blobs...)
+	if w.surveying {
+		w.unchecked = append(w.unchecked, got.Blobs...)
+	}
 	builds := make(map[build.ID]lineage.Build, len(got.Builds))
 	for _, b := range got.Builds {
 		if !w.Provenances {
@@ -100,6 +103,7 @@ func (w *walker) read(s *step, b lineage.Build) error {
 	if err != nil {
 		return err
 	}
+	s.recipe = recipe
 	seen, workspace := map[lineage.Sum]bool{}, recipe.Workspace()
 	for _, in := range inputs {
 		in.Path = lineage.Usual(workspace, in.Path)
@@ -108,6 +112,10 @@ func (w *walker) read(s *step, b lineage.Build) error {
 		}
 		f := w.file(in.SHA256, in.Path)
 		f.generated = f.generated || lineage.Generated(in.Path)
+		f.source = f.source || !lineage.Generated(in.Path)
+		if f.made == "" && needsCommand(in.Path) {
+			f.made = in.Path
+		}
 		if seen[in.SHA256] {
 			continue
 		}

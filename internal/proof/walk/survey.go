@@ -3,110 +3,187 @@ package walk
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
 )
+
+// Checker is check.Steps for the caller's farm.
+type Checker func(*lineage.Proof) (map[lineage.Step]lineage.Checked, error)
+
+// Step is a step whose evidence has passed its check.
+type Step struct {
+	lineage.Step
+	lineage.Checked
+	Action lineage.Sum
+	Recipe *lineage.Recipe
+
+	// Only Survey.Follow sets these.
+	Below *Flaw // the worst flaw among the steps below this one, or nil
+	// Overtaken says that the result is not confirmed, and that the farm knows a confirmed run of the action with other files.
+	Overtaken bool
+	inputs    []*file
+}
+
+// Inputs yields the digest and a path of each file that the step read.
+func (s *Step) Inputs() iter.Seq2[lineage.Sum, string] {
+	return func(yield func(lineage.Sum, string) bool) {
+		for _, f := range s.inputs {
+			if !yield(f.sum, f.path) {
+				return
+			}
+		}
+	}
+}
 
 // Flaw is a step that was refuted or withdrawn, or else one that fails --strict.
 type Flaw struct {
 	lineage.Producer
-	Input string // the path at which a step read its file; empty if the flaw is the finding's own step
+	Input string // the path at which a step read its file
 }
 
-// Finding is a step that is a flaw, or rests on one.
-type Finding struct {
-	lineage.Step
-	Recipe *lineage.Recipe
-	Flaw   *Flaw
+// Survey gathers and checks the evidence of many steps, which need not lead to one file. It fetches and checks each step once.
+type Survey struct {
+	w       *walker
+	check   Checker
+	checked map[lineage.Step]*Step
 }
 
-// Checker is check.Steps for the caller's farm.
-type Checker func(*lineage.Proof) (map[lineage.Step]assurance.Assurance, error)
-
-// Result is a step that Inspect was asked about.
-type Result struct {
-	lineage.Producer // without a file
-	Action           lineage.Sum
-	Recipe           *lineage.Recipe
-	Below            *Flaw // the worst flaw among the steps below it, or nil
-}
-
-// Survey is Inspect, and returns only the steps that are not confirmed or have a flaw below them.
-func Survey(ctx context.Context, farm lineage.Farm, check Checker, steps []lineage.Step, files []lineage.Sum) (found []Finding, made map[lineage.Sum]*Flaw, _ error) {
-	all, made, err := Inspect(ctx, farm, check, steps, files)
-	for _, r := range all {
-		if err == nil && r.Assurance.Meets(assurance.Confirmed()) != nil {
-			found = append(found, Finding{r.Step, r.Recipe, &Flaw{Producer: r.Producer}})
-		}
-		if r.Below != nil {
-			found = append(found, Finding{r.Step, r.Recipe, r.Below})
-		}
-	}
-	return found, made, err
-}
-
-// Inspect follows some results of the caller down to their sources, however old the steps are. Each file that a step
-// made is a key of made, with the flaw at or below that step, or nil. If the evidence fails its check, Inspect returns
-// the error with what the farm says about the steps below.
-func Inspect(ctx context.Context, farm lineage.Farm, check Checker, steps []lineage.Step, files []lineage.Sum) (all []Result, made map[lineage.Sum]*Flaw, _ error) {
+// NewSurvey returns a survey that knows no step yet.
+func NewSurvey(farm lineage.Farm, check Checker) *Survey {
 	w := newWalker(farm, Options{})
-	var tops []*step
+	w.surveying = true
+	return &Survey{w: w, check: check, checked: map[lineage.Step]*Step{}}
+}
+
+// Step returns a step whose evidence has passed its check, or nil.
+func (v *Survey) Step(s lineage.Step) *Step { return v.checked[s] }
+
+// Blobs has the actions, commands and directories of the steps.
+func (v *Survey) Blobs() lineage.Blobs { return v.w.blobs }
+
+// Add fetches and checks the evidence of some steps, and of none below them.
+func (v *Survey) Add(ctx context.Context, steps []lineage.Step) error {
+	var fresh []*step
 	for _, s := range steps {
-		if key := (stepKey{Step: s}); w.steps[key] == nil {
-			w.steps[key] = &step{Producer: lineage.Producer{Step: s}}
-			tops = append(tops, w.steps[key])
+		if key := (stepKey{Step: s}); v.w.steps[key] == nil {
+			v.w.steps[key] = &step{Producer: lineage.Producer{Step: s}}
+			fresh = append(fresh, v.w.steps[key])
 		}
 	}
-	if err := w.fetch(ctx, tops); err != nil {
-		return nil, nil, err
+	if err := v.w.fetch(ctx, fresh); err != nil {
+		return err
 	}
-	for _, sum := range files {
-		w.file(sum, "a result")
+	return v.checkEvidence(fresh)
+}
+
+// Follow adds some steps, and follows their inputs by their digests down to the sources, however old the steps below are. It
+// returns the other steps that made the files of an unconfirmed one. Call it once, before Add.
+func (v *Survey) Follow(ctx context.Context, steps []lineage.Step) (twins []*Step, _ error) {
+	if err := v.Add(ctx, steps); err != nil {
+		return nil, err
+	}
+	w := v.w
+	unconfirmed := map[*Step][]*file{}
+	for _, s := range steps {
+		if top := v.checked[s]; unconfirmed[top] == nil {
+			unconfirmed[top] = w.unconfirmedFiles(top)
+		}
 	}
 	level, err := w.ask(ctx)
 	if err == nil {
 		err = w.descend(ctx, level)
 	}
+	if err == nil {
+		err = v.checkEvidence(slices.Collect(maps.Values(w.steps)))
+	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	unchecked := w.believeOnly(check)
-	for _, s := range tops {
-		action := s.evidence.Actions[0].Digest
-		recipe, err := w.blobs.Recipe(action)
-		if err != nil {
-			return nil, nil, err
-		}
-		all = append(all, Result{s.Producer, action, recipe, flawOf(w.worst(s.inputs))})
-	}
-	made = map[lineage.Sum]*Flaw{}
-	for _, sum := range files {
-		if f := w.files[sum]; w.edge(f) {
-			made[sum] = flawOf(w.flaw(f))
+	for _, s := range steps {
+		top := v.checked[s]
+		top.Below = flawOf(w.worst(top.inputs))
+		for _, f := range unconfirmed[top] {
+			switch {
+			case f.maker == nil:
+			case f.maker.Refuted:
+				top.Overtaken = true
+			case f.maker.Step != s:
+				twins = append(twins, v.checked[f.maker.Step])
+			}
 		}
 	}
-	return all, made, unchecked
+	return twins, nil
 }
 
-// believeOnly replaces the farm's word about each step with what its evidence shows. That a step was refuted needs no
-// evidence.
-func (w *walker) believeOnly(check Checker) error {
-	p := w.proof
-	steps := slices.DeleteFunc(slices.Collect(maps.Values(w.steps)), func(s *step) bool { return s.Refuted })
-	if len(steps) == 0 {
+// unconfirmedFiles returns the outputs of a step that another run may still confirm or refute.
+func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
+	if s.Assurance.Verdict == assurance.NotReproducible || s.Assurance.Meets(assurance.Confirmed()) == nil {
 		return nil
 	}
-	p.Builds, p.Blobs = buildsOf(steps), slices.Collect(maps.Values(w.blobs))
-	checked, err := check(&p)
+	for _, o := range s.Result.Outputs {
+		if o.Type == build.OutputFile && o.Size > 0 {
+			files = append(files, w.file(o.Digest, o.Path))
+		}
+	}
+	return files
+}
+
+// Unexplained returns the sorted paths of the generated inputs that Follow met and that no step made. It leaves out copies of sources,
+// and the files that Bazel is known to write or link itself.
+func (v *Survey) Unexplained() (paths []string) {
+	for _, f := range v.w.files {
+		if f.settled && f.maker == nil && f.made != "" && !f.source {
+			paths = append(paths, f.made)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// needsCommand reports whether a command must have made an input, as far as its path tells.
+func needsCommand(path string) bool {
+	linked := strings.Contains(path, ".runfiles/") || strings.Contains(path, "/_virtual_includes/")
+	return lineage.Generated(path) && !linked && !strings.Contains(path, "/testlogs/") && !lineage.WrittenByBazel(path)
+}
+
+// checkEvidence replaces the farm's word about each step with what its evidence shows. That a step was refuted needs no
+// evidence.
+func (v *Survey) checkEvidence(steps []*step) error {
+	steps = slices.DeleteFunc(steps, func(s *step) bool { return s.Refuted })
+	fresh := slices.DeleteFunc(slices.Clone(steps), func(s *step) bool { return v.checked[s.Step] != nil })
+	if len(fresh) > 0 {
+		if err := v.checkFresh(fresh); err != nil {
+			return err
+		}
+	}
+	for _, s := range steps {
+		s.Assurance = v.checked[s.Step].Assurance
+		s.Refuted = s.Assurance.Withdrawn
+	}
+	return nil
+}
+
+func (v *Survey) checkFresh(steps []*step) error {
+	p := v.w.proof
+	p.Builds = buildsOf(steps)
+	p.Blobs = v.w.unchecked
+	shown, err := v.check(&p)
 	if err != nil {
 		return fmt.Errorf("the farm's evidence does not hold: %w", err)
 	}
+	v.w.unchecked = nil
 	for _, s := range steps {
-		s.Assurance = checked[s.Step]
-		s.Refuted = s.Assurance.Withdrawn
+		checked, ok := shown[s.Step]
+		if !ok {
+			return fmt.Errorf("the farm's evidence lacks the result of build %x", s.Build[:6])
+		}
+		v.checked[s.Step] = &Step{Step: s.Step, Checked: checked, Action: s.evidence.Actions[0].Digest, Recipe: s.recipe, inputs: s.inputs}
 	}
 	return nil
 }

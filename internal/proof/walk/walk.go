@@ -47,19 +47,22 @@ type file struct {
 	stray   bool  // it lies among the sources, and neither the commit nor a step has it
 	maker   *step // of a settled file; nil for a leaf
 
-	wanted    bool  // it is no input, so any step may have made it
-	generated bool  // a step reads it below bazel-out/
-	judged    bool  // flaw is known
-	flaw      *file // see walker.flaw
+	wanted    bool   // it is no input, so any step may have made it
+	generated bool   // a step reads it below bazel-out/
+	source    bool   // a step reads it elsewhere
+	made      string // a path at which a step reads it, and which tells that a command made it
+	judged    bool   // flaw is known
+	flaw      *file  // see walker.flaw
 }
 
 // step is a producer with its evidence.
 type step struct {
 	lineage.Producer
-	evidence  lineage.Build // with only this step's action
-	inputs    []*file       // but for files that are leaves by their kind
-	unsettled int           // inputs
-	offers    []*file       // for which it was tried
+	evidence  lineage.Build   // with only this step's action
+	recipe    *lineage.Recipe // nil for a refuted step
+	inputs    []*file         // but for files that are leaves by their kind
+	unsettled int             // inputs
+	offers    []*file         // for which it was tried
 }
 
 type walker struct {
@@ -78,6 +81,9 @@ type walker struct {
 	steps   map[stepKey]*step
 	blobs   lineage.Blobs
 	proof   lineage.Proof
+	// unchecked are the blobs that came since the last check of evidence. Only a Survey needs them.
+	surveying bool
+	unchecked [][]byte
 }
 
 // stepKey names a step. One row can have several refuted results, which their files tell apart.

@@ -333,24 +333,31 @@ func TestASurveyFindsFlawsAtAnyDepth(t *testing.T) {
 		"it copies a withdrawn file":    {[]run{{from: "a", to: "a", strength: 1}, {to: "a", withdrawn: true}}, 1},
 		"the input was made again well": {[]run{top, middle, {to: "b", withdrawn: true}}, none},
 	} {
-		found, made, err := walk.Survey(t.Context(), &farm{runs: c.runs}, shows(append([]run{top}, c.runs[1:]...)), []lineage.Step{stepOf(0), stepOf(0)}, []lineage.Sum{sumOf('a')})
-		if err != nil || len(found) != min(c.want+1, 1) || len(found) > 0 && (found[0].Step != stepOf(0) || found[0].Flaw.Step != stepOf(c.want)) {
-			t.Errorf("%s: %+v, %v", name, found, err)
-		}
-		if flaw, is := made[sumOf('a')]; is != (c.runs[0].to == "a") || is && (flaw == nil) != (c.want == none) {
-			t.Errorf("%s: the file is made: %t, with the flaw %+v", name, is, flaw)
+		flaw, err := follow(t, c.runs, shows(append([]run{top}, c.runs[1:]...)))
+		if err != nil || (flaw == nil) != (c.want == none) || flaw != nil && flaw.Step != stepOf(c.want) {
+			t.Errorf("%s: %+v, %v", name, flaw, err)
 		}
 	}
 }
 
+// follow returns the flaw below the first run.
+func follow(t *testing.T, runs []run, check walk.Checker) (*walk.Flaw, error) {
+	survey := walk.NewSurvey(&farm{runs: runs}, check)
+	if _, err := survey.Follow(t.Context(), []lineage.Step{stepOf(0), stepOf(0)}); err != nil {
+		return nil, err
+	}
+	return survey.Step(stepOf(0)).Below, nil
+}
+
 // shows returns a checker for which the evidence shows these runs.
 func shows(runs []run) walk.Checker {
-	return func(p *lineage.Proof) (map[lineage.Step]assurance.Assurance, error) {
-		checked := map[lineage.Step]assurance.Assurance{}
+	return func(p *lineage.Proof) (map[lineage.Step]lineage.Checked, error) {
+		checked := map[lineage.Step]lineage.Checked{}
 		for _, b := range p.Builds {
 			for _, a := range b.Actions {
 				r := runs[2*int(b.ID[0])+a.Row]
-				checked[lineage.Step{Build: b.ID, Row: a.Row}] = assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: r.strength, Withdrawn: r.withdrawn}
+				is := assurance.Assurance{Verdict: assurance.Reproduced, Confirmations: r.strength, Withdrawn: r.withdrawn}
+				checked[lineage.Step{Build: b.ID, Row: a.Row}] = lineage.Checked{Assurance: is, Result: new(build.Manifest)}
 			}
 		}
 		return checked, nil
@@ -360,20 +367,22 @@ func shows(runs []run) walk.Checker {
 // gavel confirm took the farm's word for how well a step was checked, and gavel verify did not.
 func TestASurveyBelievesOnlyTheEvidence(t *testing.T) {
 	said := []run{{from: "b", to: "a", strength: 1}, {from: "c", to: "b", strength: 1}, {to: "c", strength: 1}}
-	for i := range said {
+	for i := 1; i < len(said); i++ {
 		for _, is := range []run{{}, {strength: 1, withdrawn: true}} {
 			shown := slices.Clone(said)
 			shown[i] = is
-			found, _, err := walk.Survey(t.Context(), &farm{runs: said}, shows(shown), []lineage.Step{stepOf(0)}, nil)
-			if err != nil || len(found) != 1 || found[0].Flaw.Step != stepOf(i) || found[0].Flaw.Refuted != is.withdrawn {
-				t.Errorf("run %d is %+v: %+v, %v", i, is, found, err)
+			if flaw, err := follow(t, said, shows(shown)); err != nil || flaw == nil || flaw.Step != stepOf(i) || flaw.Refuted != is.withdrawn {
+				t.Errorf("run %d is %+v: %+v, %v", i, is, flaw, err)
 			}
 		}
 	}
 	forged := errors.New("forged")
-	said[2].withdrawn = true
-	refuse := func(*lineage.Proof) (map[lineage.Step]assurance.Assurance, error) { return nil, forged }
-	if found, _, err := walk.Survey(t.Context(), &farm{runs: said}, refuse, []lineage.Step{stepOf(0)}, nil); !errors.Is(err, forged) || len(found) != 1 || !found[0].Flaw.Refuted {
-		t.Errorf("with bad evidence: %+v, %v", found, err)
+	refuse := func(*lineage.Proof) (map[lineage.Step]lineage.Checked, error) { return nil, forged }
+	if _, err := follow(t, said, refuse); !errors.Is(err, forged) {
+		t.Errorf("with bad evidence: %v", err)
+	}
+	forget := func(*lineage.Proof) (map[lineage.Step]lineage.Checked, error) { return nil, nil }
+	if _, err := follow(t, said, forget); err == nil {
+		t.Error("a step passes although its evidence shows no result")
 	}
 }

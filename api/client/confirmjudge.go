@@ -1,0 +1,195 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/internal/assurance"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/gate"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/remote"
+	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
+)
+
+// Each form of the check only lists results. Package gate judges them, and this file turns its findings into a Confirmed.
+
+// inputPatience is how long a check waits for the verdict of an unfinished build that made one of the input files again.
+const inputPatience = 2 * time.Minute
+
+// listing is a question for the gate, with the details that only the report needs.
+type listing struct {
+	gate.Question
+	origins []origin                  // of each answer
+	uploads []*gavelv1.UploadedResult // of each upload
+	omitted error                     // why a result is not listed
+	// ofInvocation says that the answers are exactly those of Bazel's runs. Only then may a flaky test pass.
+	ofInvocation bool
+}
+
+// origin says where an answer came from. Each field may be nil.
+type origin struct {
+	view   *gavelv1.Build
+	direct *DirectAnswer
+}
+
+func directAnswer(name string, worker, action, manifest, signature []byte) *DirectAnswer {
+	return &DirectAnswer{
+		Worker: name, WorkerID: hex.EncodeToString(worker), Action: hex.EncodeToString(action),
+		Manifest: hex.EncodeToString(manifest), Signature: hex.EncodeToString(signature),
+	}
+}
+
+func (l *listing) add(a gate.Answer, from origin) {
+	l.Answers = append(l.Answers, a)
+	l.origins = append(l.origins, from)
+}
+
+func (l *listing) omit(why error) { l.omitted = cmp.Or(l.omitted, why) }
+
+// awaitsPrice notes a build that is not in the log yet, and so has no evidence.
+func (l *listing) awaitsPrice(b *givenBuild) {
+	if b.State == build.Pricing.String() {
+		l.omit(fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6]))
+	}
+}
+
+func (f *Farm) evidence() gate.Farm { return &remote.Farm{Client: f.Client, Patience: inputPatience} }
+
+// checker returns a function that checks the farm's evidence in the same way as gavel verify FILE.
+func (f *Farm) checker() walk.Checker {
+	cluster := build.ID(f.Cluster())
+	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the user has accepted this recovery
+	return func(p *lineage.Proof) (map[lineage.Step]lineage.Checked, error) { return check.Steps(p, o) }
+}
+
+// judge has the gate judge the listed results, and adds its findings to out.
+func (l *listing) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
+	report, err := gate.Judge(ctx, farm, checker, &l.Question)
+	if err != nil {
+		return err
+	}
+	origins := map[*gate.Answer]origin{}
+	for i := range l.Answers {
+		origins[&l.Answers[i]] = l.origins[i]
+	}
+	uploads := map[*gate.Upload]*gavelv1.UploadedResult{}
+	for i := range l.Uploads {
+		uploads[&l.Uploads[i]] = l.uploads[i]
+	}
+	out.Fallen = []Fallen{}
+	for _, f := range report.Findings {
+		if f.Upload != nil {
+			out.addUpload(uploads[f.Upload], f.Target)
+		} else {
+			out.addFinding(f, origins[f.Answer], l.ofInvocation)
+		}
+	}
+	out.Unchecked = len(out.NotReproducible)
+	out.Unexplained = report.Unexplained
+	if err := cmp.Or(l.omitted, report.Incomplete); err != nil {
+		out.Unfollowed = refusal.Plain(err).Error()
+	}
+	if s := l.Shipment; s != nil {
+		out.Shipped = &Shipped{Files: s.Files(), Tests: s.Tests(), Commands: report.Commands}
+		for _, target := range s.Accepted() {
+			out.Shipped.Accepted = append(out.Shipped.Accepted, AcceptedTarget{target, report.Excused[target]})
+		}
+	}
+	return nil
+}
+
+func (c *Confirmed) addUpload(u *gavelv1.UploadedResult, target string) {
+	u.Target = target
+	if u.Differs != "" {
+		c.Fallen = append(c.Fallen, withdrawnUpload(u))
+	} else {
+		c.Uploads = append(c.Uploads, usedUpload(u))
+	}
+}
+
+func (c *Confirmed) addFinding(f gate.Finding, from origin, mayBeFlaky bool) {
+	x := unconfirmed(f)
+	switch {
+	case f.Kind == gate.Refuted:
+		c.Fallen = append(c.Fallen, fallen(f, x, from))
+	case f.With != "", f.Kind == gate.Weak, f.Kind == gate.Local:
+		c.NotRebuilt = append(c.NotRebuilt, x)
+	case f.Kind == gate.Once:
+		c.TestsOnce++
+	case f.Kind == gate.Flaky && mayBeFlaky:
+		c.addFlaky(x, f.Outvoted)
+	case f.Kind == gate.Flaky && f.Lacks == nil && !f.Outvoted: // the verdict confirms the status
+	default:
+		c.NotReproducible = append(c.NotReproducible, x)
+	}
+}
+
+func unconfirmed(f gate.Finding) Unconfirmed {
+	x := Unconfirmed{Action: lineage.Alone, Command: []string{}, Outputs: append([]string{}, f.Outputs...), With: f.With, Target: f.Target}
+	if s := f.Step; s != nil {
+		x.Action = s.Row
+		x.Command = append(x.Command, s.Recipe.Argv...)
+		x.Warm = s.Assurance.Warm && f.With == ""
+		if s.Build != (build.ID{}) {
+			x.Build = hex.EncodeToString(s.Build[:])
+		}
+		if s.Recipe.Test && x.Target != "" {
+			x.Outputs = []string{} // the target names a test better than its outputs do, which are only reports
+		}
+	}
+	x.Cause, x.Why = causeOf(f)
+	return x
+}
+
+func causeOf(f gate.Finding) (cause, why string) {
+	switch {
+	case f.Kind == gate.Local:
+		return CauseLocal, cmp.Or(f.Why, "no worker made it")
+	case f.Kind == gate.NotReproducible, f.Kind == gate.Flaky:
+		return CauseNotReproducible, "its result differs from build to build"
+	case errors.Is(f.Lacks, assurance.ErrNotRebuilt):
+		return CauseUnsampled, "nobody built it again"
+	case errors.Is(f.Lacks, assurance.ErrWarm):
+		return CauseWarm, "it was only built warm"
+	case f.Lacks != nil:
+		return CauseOther, f.Lacks.Error()
+	}
+	return CauseOther, "no other machine has confirmed it"
+}
+
+func fallen(f gate.Finding, x Unconfirmed, from origin) Fallen {
+	out := Fallen{
+		Build: x.Build, Action: x.Action, Command: x.Command, Outputs: x.Outputs, Target: x.Target, With: f.With, Warm: x.Warm, Why: f.Why,
+		Verdict: cmp.Or(from.view.GetVerdict(), f.Step.Verdict), WithdrawnBy: hex.EncodeToString(from.view.GetWithdrawnBy()),
+	}
+	if f.With != "" {
+		return out
+	}
+	out.Direct = from.direct
+	if f.Step.Recipe.Test && f.Outvoted && f.Step.Assurance.Failed {
+		out.Why = "Bazel was told early that the test passed, and the verdict is that it failed"
+	}
+	return out
+}
+
+// addFlaky adds a test to c.Flaky, unless the test's target is already listed.
+func (c *Confirmed) addFlaky(x Unconfirmed, outvoted bool) {
+	at := slices.IndexFunc(c.Flaky, func(y Unconfirmed) bool {
+		return y.Target == x.Target && (x.Target != "" || slices.Equal(x.Outputs, y.Outputs))
+	})
+	if at < 0 {
+		at = len(c.Flaky)
+		c.Flaky = append(c.Flaky, x)
+	}
+	c.Flaky[at].Outvoted = c.Flaky[at].Outvoted || outvoted
+}

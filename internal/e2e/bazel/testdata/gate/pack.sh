@@ -1,0 +1,2 @@
+#!/bin/sh
+find -L "$@" -type f | sort | xargs cksum

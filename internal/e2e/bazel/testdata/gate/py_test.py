@@ -1,0 +1,1 @@
+assert open("greeting.txt").read() == "hello, world\n"

@@ -1,0 +1,2 @@
+#!/bin/sh
+./app && test -s directory/sub/file -a -s notes.txt

@@ -1,0 +1,292 @@
+package gate
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// runs is what all known steps of one action show together. One build may confirm or refute the answer of another.
+type runs struct {
+	confirmed map[lineage.Sum]*walk.Step // by the SHA-256 of the result's manifest
+	varies    bool                       // a step has the verdict that the action does not reproduce
+	all       []lineage.Run
+}
+
+// workersWith returns the workers that got a result.
+func (r *runs) workersWith(digest lineage.Sum) map[build.ID]bool {
+	workers := map[build.ID]bool{}
+	for _, run := range r.all {
+		if run.Digest == digest {
+			workers[run.Worker] = true
+		}
+	}
+	return workers
+}
+
+// wavers reports whether one worker got two different results.
+func wavers(all []lineage.Run) bool {
+	return slices.ContainsFunc(all, func(a lineage.Run) bool {
+		return slices.ContainsFunc(all, func(b lineage.Run) bool { return a.Worker == b.Worker && a.Digest != b.Digest })
+	})
+}
+
+func sumOf(m *build.Manifest) lineage.Sum {
+	if m == nil {
+		return lineage.Sum{}
+	}
+	return sha256.Sum256(m.Bytes())
+}
+
+// stepOf returns what is known about the step of an answer, or nil.
+func (j *judge) stepOf(a *Answer) *walk.Step {
+	if s := j.survey.Step(a.Step); s != nil {
+		return s
+	}
+	return a.Said
+}
+
+// runsOf returns the runs of a step's action. A step whose action is not known shares them with no other.
+func (j *judge) runsOf(s *walk.Step) *runs {
+	r := j.runs[s.Action]
+	if r == nil {
+		r = &runs{confirmed: map[lineage.Sum]*walk.Step{}}
+	}
+	if s.Action != (lineage.Sum{}) {
+		j.runs[s.Action] = r
+	}
+	return r
+}
+
+// learn adds a step to the runs of its action.
+func (j *judge) learn(s *walk.Step) {
+	r := j.runsOf(s)
+	r.all = append(r.all, s.Runs...)
+	switch lacks := s.Assurance.Meets(assurance.Confirmed()); {
+	case errors.Is(lacks, assurance.ErrNotReproducible):
+		r.varies = true
+	case lacks == nil && s.Result != nil && !j.proven(r.confirmed[sumOf(s.Result)]):
+		r.confirmed[sumOf(s.Result)] = s
+	}
+}
+
+// proven reports whether s is known from evidence, and not from the farm's word.
+func (j *judge) proven(s *walk.Step) bool { return s != nil && j.survey.Step(s.Step) == s }
+
+// judgeAnswers reports each answer and upload that is not confirmed. twins are further steps that may confirm an answer.
+func (j *judge) judgeAnswers(twins []*walk.Step) {
+	for _, s := range twins {
+		j.learn(s)
+	}
+	for i := range j.Answers {
+		if s := j.stepOf(&j.Answers[i]); s != nil {
+			j.learn(s)
+		}
+	}
+	wrong := map[lineage.Sum]string{}
+	j.judgeUploads(wrong)
+	var findings []Finding
+	for i := range j.Answers {
+		a := &j.Answers[i]
+		switch s := j.stepOf(a); {
+		case s == nil:
+			j.incomplete(fmt.Errorf("the farm has no evidence of build %x", a.Step.Build[:6]))
+		case a.Action != lineage.Sum{} && a.Action != s.Action:
+			j.incomplete(fmt.Errorf("the farm says that an answer came from build %x, but that build ran a different action", a.Step.Build[:6]))
+		default:
+			findings = append(findings, j.judgeAnswer(a, s))
+		}
+	}
+	for _, f := range findings {
+		if f.Kind == Refuted {
+			spoil(wrong, f)
+		}
+	}
+	heirs := j.heirsOf(findings, wrong)
+	for _, f := range findings {
+		if f.Kind == Refuted {
+			j.add(f)
+		}
+	}
+	for _, f := range findings {
+		j.addWithInputs(f, heirs[f.Step])
+	}
+}
+
+func (j *judge) judgeUploads(wrong map[lineage.Sum]string) {
+	for i := range j.Uploads {
+		u := &j.Uploads[i]
+		f := Finding{Kind: Uploaded, Upload: u, Target: u.Target, Outputs: u.Outputs}
+		if u.Withdrawn {
+			f.Kind = Refuted
+		}
+		for sum, path := range u.Wrong {
+			wrong[sum] = path
+		}
+		j.add(f)
+	}
+}
+
+// judgeAnswer judges the result that the client got, without regard to its inputs. The Kind is 0 if other machines confirm it.
+func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
+	f := Finding{Answer: a, Step: s, Target: a.Target, Outputs: s.Recipe.Outputs, Lacks: s.Assurance.Meets(assurance.Confirmed())}
+	r, told := j.runsOf(s), sumOf(s.Result)
+	if a.Early != nil {
+		f.Outvoted = a.Early.Result != told || s.Result == nil
+		told = a.Early.Result
+	}
+	witness := r.confirmed[told] // a step in which other machines got the result
+	if witness == nil && f.Lacks == nil && !f.Outvoted {
+		witness = s // its action or its result cannot be read
+	}
+	contradicted := f.Outvoted || s.Assurance.Meets(assurance.Order{}) != nil
+	switch {
+	case s.Assurance.Withdrawn:
+		f.Kind = Refuted
+	case s.Recipe.Test && s.Once && !contradicted:
+		f.Kind = Once
+	case s.Recipe.Test && flaky(a, s, r, told):
+		f.Kind = Flaky
+	case witness != nil && j.UnlistedDirect && len(r.confirmed) > 1:
+		f.Kind = NotReproducible
+	case witness != nil:
+	case s.Recipe.Test && contradicted:
+		f.Kind = Refuted
+	case r.varies || errors.Is(f.Lacks, assurance.ErrNotReproducible):
+		f.Kind = NotReproducible
+	case f.Outvoted && (a.Early.Held || wavers(s.Runs) && len(r.confirmed) > 1): // as with the time of day, which close runs agree on
+		f.Kind = NotReproducible
+	case contradicted || s.Overtaken || len(r.confirmed) == 1:
+		f.Kind = Refuted
+	default:
+		f.Kind = Weak
+	}
+	if f.Kind == Flaky || f.Kind == Once {
+		witness = s
+	}
+	if passes := f.Kind == 0 || f.Kind == Flaky || f.Kind == Once; passes && !j.proven(witness) {
+		j.incomplete(fmt.Errorf("the farm has no evidence of build %x", s.Build[:6]))
+	}
+	return f
+}
+
+// flaky reports whether the runs of a test differ, and the client was told a status that a flaky test explains. A worker that lies
+// looks the same, so another machine must have got that status. A failure needs no such witness, because it passes nothing.
+func flaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
+	digest := build.RowDigest(s.Action, told)
+	if !slices.ContainsFunc(r.all, func(run lineage.Run) bool { return run.Digest != digest }) {
+		return false
+	}
+	workers := r.workersWith(digest)
+	if a.Early == nil {
+		return s.Assurance.Failed || len(workers) > 1 && fairlyChecked(s)
+	}
+	if a.Early.Worker != (build.ID{}) {
+		workers[a.Early.Worker] = true
+	}
+	return len(workers) > 1 && fairlyChecked(s) && !a.Early.Slashed
+}
+
+// fairlyChecked reports whether a step would be confirmed if its runs had agreed.
+func fairlyChecked(s *walk.Step) bool {
+	agreed := s.Assurance
+	if agreed.Verdict == assurance.NotReproducible {
+		agreed.Verdict = assurance.Reproduced
+		agreed.Confirmations = agreed.Validators
+	}
+	return agreed.Meets(assurance.Confirmed()) == nil
+}
+
+// spoil adds the files of a refuted answer to wrong. It leaves out the files that the verdict has too.
+func spoil(wrong map[lineage.Sum]string, f Finding) {
+	var got, right []build.Output
+	if f.Step.Result != nil {
+		got = f.Step.Result.Outputs
+	}
+	if f.Outvoted {
+		right = got
+		got = f.Answer.Early.Files
+	}
+	upheld := map[lineage.Sum]bool{}
+	for _, o := range right {
+		upheld[o.Digest] = true
+	}
+	for _, o := range got {
+		if o.Type == build.OutputFile && o.Size > 0 && !upheld[o.Digest] {
+			wrong[o.Digest] = o.Path
+		}
+	}
+}
+
+// heirsOf returns the steps that were built from a wrong file, directly or through other answers, each with that file's path. The farm's
+// index does not know all such files: it lacks uploads, and answers whose builds got no verdict.
+func (j *judge) heirsOf(findings []Finding, wrong map[lineage.Sum]string) map[*walk.Step]string {
+	heirs := map[*walk.Step]string{}
+	if len(wrong) == 0 {
+		return heirs
+	}
+	readers := map[lineage.Sum][]*walk.Step{}
+	for _, f := range findings {
+		for sum := range f.Step.Inputs() {
+			readers[sum] = append(readers[sum], f.Step)
+		}
+	}
+	queue := wire.SortedKeys(wrong, wire.Compare32)
+	for ; len(queue) > 0; queue = queue[1:] {
+		for _, s := range readers[queue[0]] {
+			if heirs[s] != "" {
+				continue
+			}
+			heirs[s] = wrong[queue[0]]
+			for _, o := range s.Result.Outputs {
+				if o.Type == build.OutputFile && o.Size > 0 && wrong[o.Digest] == "" {
+					wrong[o.Digest] = heirs[s]
+					queue = append(queue, o.Digest)
+				}
+			}
+		}
+	}
+	return heirs
+}
+
+// addWithInputs reports an answer that is not refuted itself. A refuted input comes before the answer's own flaw, and that comes before
+// a weak input. wrongInput is the answer's entry of heirsOf.
+func (j *judge) addWithInputs(f Finding, wrongInput string) {
+	below := f.Step.Below
+	ownFlaw := f.Kind == Weak || f.Kind == NotReproducible
+	switch {
+	case f.Kind == Refuted:
+		return
+	case below != nil && below.Refuted:
+		f.Kind = Refuted
+		f.With = below.Input
+	case wrongInput != "":
+		f.Kind = Refuted
+		f.With = wrongInput
+	case below != nil && !ownFlaw && j.Shipment == nil: // the graph finds the steps below by their paths, and knows the accepted ones
+		f.Lacks = below.Assurance.Meets(assurance.Strict())
+		f.Kind = kindOf(f.Lacks)
+		f.With = below.Input
+	case f.Kind == 0:
+		return
+	}
+	j.add(f)
+}
+
+// kindOf returns the kind of finding for an error of assurance.Assurance.Meets.
+func kindOf(lacks error) Kind {
+	switch {
+	case errors.Is(lacks, assurance.ErrWithdrawn), errors.Is(lacks, assurance.ErrContradicted):
+		return Refuted
+	case errors.Is(lacks, assurance.ErrNotReproducible):
+		return NotReproducible
+	}
+	return Weak
+}

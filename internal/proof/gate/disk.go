@@ -1,0 +1,146 @@
+package gate
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+)
+
+// content is a file or a link, or all files and links of a directory.
+type content struct {
+	path  string
+	files []lineage.File // each has its whole path, and is neither executable nor has a size
+}
+
+func contentOf(name string, files ...lineage.File) content {
+	c := content{path: name}
+	for _, f := range files {
+		c.files = append(c.files, lineage.File{Path: f.Path, Digest: lineage.Digest{SHA256: f.SHA256}, Target: f.Target})
+	}
+	slices.SortFunc(c.files, func(a, b lineage.File) int { return strings.Compare(a.Path, b.Path) })
+	return c
+}
+
+// single reports whether the content is one file or link, and no directory.
+func (c content) single() bool { return len(c.files) == 1 && c.files[0].Path == c.path }
+
+// at returns the same content at another path.
+func (c content) at(name string) content {
+	moved := content{name, slices.Clone(c.files)}
+	for i, f := range moved.files {
+		moved.files[i].Path = name + strings.TrimPrefix(f.Path, c.path)
+	}
+	return moved
+}
+
+// sum identifies the content with its path.
+func (c content) sum() lineage.Sum {
+	h := sha256.New()
+	fmt.Fprintf(h, "%q", c.path)
+	for _, f := range c.files {
+		fmt.Fprintf(h, "%q%q%s", f.Path, f.Target, f.SHA256[:])
+	}
+	return lineage.Sum(h.Sum(nil))
+}
+
+// disk reads the files of Bazel's workspace and of its output directory. It reads each path once.
+type disk struct {
+	workspace string // has the link bazel-out; "" if none was found
+	execRoot  string // has bazel-out, and links to the workspace's sources; "" if it is not known
+	read      map[string]*content
+}
+
+// openDisk finds the workspace at or above dir by its link bazel-out.
+func openDisk(dir string) *disk {
+	d := &disk{read: map[string]*content{}}
+	at, err := filepath.Abs(dir)
+	for ; err == nil; at = filepath.Dir(at) {
+		if out, err := filepath.EvalSymlinks(filepath.Join(at, "bazel-out")); err == nil {
+			d.workspace = at
+			d.execRoot = filepath.Dir(out)
+			break
+		}
+		if at == filepath.Dir(at) {
+			break
+		}
+	}
+	return d
+}
+
+// useExecRoot notes where a named file lies. That may be another output base than the workspace's link leads to.
+func (d *disk) useExecRoot(dir string) {
+	if dir != d.execRoot {
+		d.workspace = ""
+		d.execRoot = dir
+	}
+}
+
+// content returns what the disk has at a path of the graph, or nil if nothing there can be read.
+func (d *disk) content(name string) *content {
+	c, known := d.read[name]
+	if known || !filepath.IsLocal(name) {
+		return c
+	}
+	for _, root := range []string{d.execRoot, d.workspace} {
+		if root == "" {
+			continue
+		}
+		if found, err := readContent(filepath.Join(root, filepath.FromSlash(name)), name); err == nil {
+			c = &found
+			break
+		}
+	}
+	d.read[name] = c
+	return c
+}
+
+// differs reports whether the disk has another content at a path. A missing file does not differ, because Bazel need not download it.
+// Links are not compared, because the disk is read through them.
+func (d *disk) differs(c content) bool {
+	there := d.content(c.path)
+	isLink := func(f lineage.File) bool { return f.Target != "" }
+	if there == nil || slices.ContainsFunc(c.files, isLink) || slices.ContainsFunc(there.files, isLink) {
+		return false
+	}
+	return !slices.Equal(there.files, c.files)
+}
+
+// readContent reads a file or a directory, and gives it a path of the graph. It reads a link to a file as that file, as Bazel does.
+func readContent(local, name string) (content, error) {
+	real, err := filepath.EvalSymlinks(local)
+	if err != nil {
+		return content{}, err
+	}
+	var files []lineage.File
+	err = filepath.WalkDir(real, func(at string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		f := lineage.File{Path: path.Join(name, filepath.ToSlash(strings.TrimPrefix(at, real)))}
+		if info, missing := os.Stat(at); missing == nil && info.Mode().IsRegular() {
+			f.SHA256, err = sumOfFile(at)
+		} else {
+			f.Target, err = os.Readlink(at)
+		}
+		files = append(files, f)
+		return err
+	})
+	return contentOf(name, files...), err
+}
+
+func sumOfFile(name string) (lineage.Sum, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return lineage.Sum{}, err
+	}
+	defer f.Close()
+	return attest.DigestOf(f)
+}

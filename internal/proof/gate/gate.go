@@ -1,0 +1,213 @@
+// Package gate judges the results that a client got from a farm, and the files that Bazel ships. A result passes only if evidence that
+// package check has verified shows that other machines got it too. The farm's word can fail a result, but never pass one.
+//
+// The gate has three sources, and none is enough alone. The farm's record of answers shows a forged answer that equals an older verified
+// file. The files on disk show what an earlier run or a disk cache has left. Bazel's graph tells the output of a local command, which
+// nobody has checked, from a file that Bazel wrote itself.
+package gate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/raftfsm/build"
+)
+
+// Farm finds steps and their evidence. remote.Farm implements it.
+type Farm interface {
+	lineage.Farm
+	// Makers returns the steps that made these files at these paths, also refuted ones and those without a verdict.
+	Makers(ctx context.Context, outputs []lineage.Output) ([]lineage.Producer, error)
+	// SilentCoordinator returns the name of a coordinator whose direct answers were missing from a list of steps, or "".
+	SilentCoordinator() string
+}
+
+// Question lists what is to be judged.
+type Question struct {
+	Answers []Answer
+	// Uploads are the results that a client made, and that no verified build has confirmed.
+	Uploads []Upload
+	// Provisional says that the farm gives answers before their verdict.
+	Provisional bool
+	// UnlistedDirect says that Answers lacks the direct answers to actions that have two confirmed results.
+	UnlistedDirect bool
+	// Shipment, unless nil, names the files and tests that must rest on confirmed steps.
+	Shipment *Shipment
+}
+
+// Answer is a result that a client got, or may have got.
+type Answer struct {
+	// Step has the verdict on the answer. It is zero if the farm could not build the action.
+	Step lineage.Step
+	// Logged says that the farm's log has a result of Step, so that there is evidence.
+	Logged bool
+	// Said, unless nil, is the farm's word about Step. It takes the place of missing evidence, but passes nothing.
+	Said *walk.Step
+	// Action, unless zero, is the action that the client asked for.
+	Action lineage.Sum
+	// Early is nil if the client got the result that Step delivered.
+	Early  *Early
+	Target string
+}
+
+// Early is a result that a client got before its verdict.
+type Early struct {
+	Result lineage.Sum    // the SHA-256 of its manifest
+	Files  []build.Output // nil if they are not known
+	Worker build.ID       // that gave it; zero if it is not known
+	// Slashed says that the worker was convicted for the result.
+	Slashed bool
+	// Held says that the front end found no proof against the result. If Step has another one, the action does not reproduce.
+	Held bool
+}
+
+// Upload is a result that a client has put into the action cache.
+type Upload struct {
+	Target  string
+	Outputs []string // only the first few
+	// Withdrawn says that a verified build contradicts the upload. Wrong then maps the digests of its wrong files to their paths.
+	Withdrawn bool
+	Wrong     map[lineage.Sum]string
+}
+
+// Kind says what is wrong with a result.
+type Kind uint8
+
+const (
+	// Refuted is a result that other machines contradict, or that was withdrawn.
+	Refuted Kind = iota + 1
+	// Weak is a result that lacks a check: nobody built it again, it was only built warm, or its validators were drawn from too few.
+	Weak
+	// NotReproducible is the result of an action that gives another result each time.
+	NotReproducible
+	// Local is a file that no step of the farm made from today's sources.
+	Local
+	// Uploaded is an upload that no verified build has confirmed.
+	Uploaded
+	// Flaky is a test whose runs differ. Another machine got the status that the client was told.
+	Flaky
+	// Once is a test that ran once, as ordered.
+	Once
+)
+
+// Finding is a result that is not confirmed.
+type Finding struct {
+	Kind Kind
+	// Answer and Upload point into the Question. Both are nil for a file that was found through the graph.
+	Answer *Answer
+	Upload *Upload
+	// Step is nil for an upload, and for a file without a step.
+	Step    *walk.Step
+	Target  string
+	Outputs []string
+	// With is empty for a cause. Otherwise the result is unconfirmed only because it was built from the file with this path, and Kind
+	// and Lacks describe that file.
+	With string
+	// Lacks is the error of assurance.Assurance.Meets. For a flaky test it is nil if other machines confirm the status.
+	Lacks error
+	// Why explains a finding of the graph.
+	Why string
+	// Outvoted says that the verdict has another status than a flaky test's answer.
+	Outvoted bool
+}
+
+// Report is the judgement. The results hold only if it has no findings and is complete.
+type Report struct {
+	// Findings has the causes first, and then the results that were built from them.
+	Findings []Finding
+	// Excused counts the findings that each accepted target has excused.
+	Excused map[string]int
+	// Unexplained are the paths of generated inputs that no step made. Without a graph, the gate cannot tell whether Bazel wrote them.
+	Unexplained []string
+	// Commands counts the commands below the shipment's files and tests.
+	Commands int
+	// Incomplete says why some results could not be judged.
+	Incomplete error
+}
+
+// judge is the state of one call of Judge.
+type judge struct {
+	*Question
+	farm   Farm
+	survey *walk.Survey
+	report Report
+
+	runs   map[lineage.Sum]*runs // by action
+	listed map[listing]bool
+	blamed map[*action]Kind // the graph's actions for which a cause is reported, with the worst kind
+}
+
+// Judge checks the evidence of all answers and of the steps below them. The error is that of ctx.
+func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Report, error) {
+	j := &judge{
+		Question: q, farm: farm, survey: walk.NewSurvey(farm, check), report: Report{Excused: map[string]int{}},
+		runs: map[lineage.Sum]*runs{}, listed: map[listing]bool{}, blamed: map[*action]Kind{},
+	}
+	var steps []lineage.Step
+	for _, a := range q.Answers {
+		if a.Logged {
+			steps = append(steps, a.Step)
+		}
+	}
+	twins, err := j.survey.Follow(ctx, steps)
+	j.incomplete(err)
+	j.judgeAnswers(twins)
+	if q.Shipment == nil {
+		j.report.Unexplained = j.survey.Unexplained()
+	} else if err == nil {
+		j.judgeShipment(ctx, twins)
+	}
+	slices.SortStableFunc(j.report.Findings, func(a, b Finding) int { return cmp.Compare(min(len(a.With), 1), min(len(b.With), 1)) })
+	return &j.report, ctx.Err()
+}
+
+// incomplete keeps the first reason for which something could not be judged.
+func (j *judge) incomplete(err error) {
+	if j.report.Incomplete == nil {
+		j.report.Incomplete = err
+	}
+}
+
+// listing identifies a finding, so that it is reported once.
+type listing struct {
+	kind   Kind
+	step   lineage.Step
+	action lineage.Sum
+}
+
+// add reports a finding, unless it is reported already or its target is accepted.
+func (j *judge) add(f Finding) {
+	if j.repeats(f) {
+		return
+	}
+	of := j.Shipment.actionOf(f.Outputs)
+	if of != nil {
+		f.Target = of.target
+	}
+	if f.With == "" && of != nil && j.blamed[of] != Refuted {
+		j.blamed[of] = f.Kind
+	}
+	if f.With == "" && j.Shipment.excuses(f.Target, f.Kind) {
+		j.report.Excused[f.Target]++
+		return
+	}
+	j.report.Findings = append(j.report.Findings, f)
+}
+
+// repeats reports whether a finding says nothing new. An action that was built several times is listed once, but each of its
+// refuted results and each test is listed.
+func (j *judge) repeats(f Finding) bool {
+	if f.Step == nil {
+		return false
+	}
+	ofStep := listing{kind: f.Kind, step: f.Step.Step, action: f.Step.Action}
+	ofAction := listing{kind: f.Kind, action: f.Step.Action}
+	each := f.Kind == Flaky || f.Kind == Once || f.Kind == Refuted && f.With == "" || f.Step.Action == lineage.Sum{}
+	again := j.listed[ofStep] && f.Kind != Flaky || j.listed[ofAction] && !each
+	j.listed[ofStep] = true
+	j.listed[ofAction] = true
+	return again
+}

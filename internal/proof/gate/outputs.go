@@ -1,0 +1,85 @@
+package gate
+
+import (
+	"path"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/raftfsm/build"
+)
+
+// outputs is the result of a step, by the paths of Bazel's usual layout.
+type outputs map[string]*build.Output
+
+func (d *descent) outputsOf(s *walk.Step) outputs {
+	all := d.outputs[s]
+	if all == nil {
+		all = outputs{}
+		for i, o := range s.Result.Outputs {
+			if name, generated := lineage.GeneratedPath(o.Path); generated {
+				all[name] = &s.Result.Outputs[i]
+			}
+		}
+		d.outputs[s] = all
+	}
+	return all
+}
+
+// names returns the outputs by which the farm finds the steps that may have made the node's content.
+func (n *node) names() (names []lineage.Output) {
+	for _, f := range n.files {
+		names = append(names, lineage.Output{Path: f.Path, Sum: f.SHA256})
+	}
+	if len(n.files) == 0 || n.single() && n.files[0].Target == "" { // the step may have made an empty directory, or a link to the file
+		names = append(names, lineage.Output{Path: n.path})
+	}
+	return names
+}
+
+// have reports whether the outputs have a node's content. A step may have made a link where the reader saw a file. have returns the
+// content that each such link must lead to.
+func (all outputs) have(n *node) (linked []content, _ bool) {
+	wanted := map[string]bool{}
+	for _, f := range n.files {
+		wanted[f.Path] = true
+		if o := all[f.Path]; o != nil && o.Type != build.OutputDir && o.Digest == f.SHA256 && o.Target == f.Target {
+			continue
+		}
+		target, ok := all.throughLink(f.Path)
+		if !ok || f.Target != "" {
+			return nil, false
+		}
+		linked = append(linked, contentOf(f.Path, f).at(target))
+	}
+	if !n.whole || n.single() {
+		return linked, true
+	}
+	for name, o := range all {
+		if o.Type == build.OutputFile && strings.HasPrefix(name, n.path+"/") && !wanted[name] {
+			return nil, false
+		}
+	}
+	return linked, len(n.files) > 0 || all[n.path] != nil && all[n.path].Type == build.OutputDir
+}
+
+// throughLink returns where a path leads, if it or a directory above it is a relative link.
+func (all outputs) throughLink(name string) (target string, ok bool) {
+	for at := name; lineage.Generated(at); at = path.Dir(at) {
+		if o := all[at]; o != nil && o.Target != "" {
+			return path.Join(path.Dir(at), o.Target, strings.TrimPrefix(name, at)), !path.IsAbs(o.Target)
+		}
+	}
+	return "", false
+}
+
+// contentAt returns the files and links at or below a path.
+func (all outputs) contentAt(name string) content {
+	var files []lineage.File
+	for at, o := range all {
+		if o.Type != build.OutputDir && (at == name || strings.HasPrefix(at, name+"/")) {
+			files = append(files, lineage.File{Path: at, Digest: lineage.Digest{SHA256: o.Digest}, Target: o.Target})
+		}
+	}
+	return contentOf(name, files...)
+}

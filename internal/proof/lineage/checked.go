@@ -1,0 +1,22 @@
+package lineage
+
+import (
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+)
+
+// Checked is what the evidence of a build shows about one of its steps.
+type Checked struct {
+	Assurance assurance.Assurance
+	Result    *build.Manifest // the delivered one
+	Verdict   string          // of the whole build
+	Once      bool            // the requester asked for no rebuild
+	// Runs has every result that a worker opened, also in a recheck. It leaves out slashed workers and copied results.
+	Runs []Run
+}
+
+// Run is the result that one worker got for a step.
+type Run struct {
+	Worker build.ID
+	Digest Sum // build.RowDigest of the step's action and the result, also for a step that is no row of a shift
+}
