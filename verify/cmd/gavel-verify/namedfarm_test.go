@@ -10,12 +10,12 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/origin"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/internal/origin"
 	"gavel/verify/keys"
 )
 
