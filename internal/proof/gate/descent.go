@@ -233,24 +233,6 @@ func (d *descent) addWays(n *node, steps []*walk.Step) {
 	}
 }
 
-// wayOf returns the way in which a step ran the node's command.
-func (d *descent) wayOf(n *node, s *walk.Step) *way {
-	how := reading{workspace: s.Recipe.Workspace(), parts: n.action.template(), test: n.action.test(), pruned: n.action.prunes, past: n.past}
-	w := &way{step: s, needs: []*node{d.directory(s.Recipe.InputRoot, "", how)}}
-	if !how.pruned || how.past {
-		return w
-	}
-	for _, arg := range s.Recipe.Argv { // a compiler does use the file that its command names
-		if d.graph.artifacts[arg] == nil {
-			continue
-		}
-		if f, found := d.fileAt(s.Recipe, arg); found {
-			w.need(d.input(contentOf(arg, f), reading{}))
-		}
-	}
-	return w
-}
-
 // withoutStep returns the way of an action that ran on the client's machine. Only the graph tells its inputs.
 func (d *descent) withoutStep(a *action) *way {
 	w := new(way)
@@ -258,14 +240,4 @@ func (d *descent) withoutStep(a *action) *way {
 		w.needs = append(w.needs, d.depset(set))
 	}
 	return w
-}
-
-// otherCommand reports whether a step's arguments differ from those of the graph's action. Bazel moves long arguments into a file, and
-// lists the files of a directory only when it runs the command. The arguments of such a step cannot be compared.
-func (d *descent) otherCommand(n *node, s *walk.Step) bool {
-	a := n.action
-	if n.past || a.template() || slices.Equal(a.argv, s.Recipe.Argv) {
-		return false
-	}
-	return !slices.ContainsFunc(s.Recipe.Argv, lineage.WrittenByBazel) && !slices.ContainsFunc(allInputs(a), func(in *artifact) bool { return in.tree })
 }

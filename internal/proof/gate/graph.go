@@ -22,6 +22,7 @@ type Graph struct {
 	tests     []*action
 	testDirs  map[string]*action   // a test by the directory of its logs
 	runfiles  map[string][]*action // the actions that gather runfiles, by target
+	hasTrees  bool                 // an action other than a test makes a directory
 }
 
 // artifact is a file or a directory that an action reads or writes.
@@ -51,7 +52,7 @@ var (
 	linksInput     = []string{"Symlink", "ExecutableSymlink", "SolibSymlink"}
 	writesText     = []string{"FileWrite", "TemplateExpand"}
 	gathersRunfile = []string{"Middleman", "RunfilesTree"}
-	writesOther    = []string{"SymlinkTree", "SourceSymlinkManifest", "RepoMappingManifest", "UnresolvedSymlink", "CppModuleMap", "BaselineCoverage"}
+	writesOther    = []string{"SymlinkTree", "SourceSymlinkManifest", "RepoMappingManifest", "UnresolvedSymlink", "CppModuleMap", "BaselineCoverage", "TranslateBuildInfo"}
 )
 
 func (a *action) is(mnemonics []string) bool {
@@ -221,6 +222,7 @@ func (g *Graph) add(a *action) {
 		if o.maker == nil { // targets may share an action, and the graph then has it once for each
 			o.maker = a
 		}
+		g.hasTrees = g.hasTrees || o.tree && !a.test()
 	}
 	switch {
 	case a.test():
@@ -267,6 +269,14 @@ func (g *Graph) actionOf(outputs []string) *action {
 		}
 	}
 	return nil
+}
+
+// treesOf returns the generated directories that an action reads.
+func (g *Graph) treesOf(a *action) []*artifact {
+	if !g.hasTrees {
+		return nil
+	}
+	return slices.DeleteFunc(allInputs(a), func(in *artifact) bool { return !in.tree })
 }
 
 // allInputs returns each input of some actions once.

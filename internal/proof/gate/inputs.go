@@ -81,11 +81,11 @@ func (d *descent) directory(dir lineage.Digest, prefix string, how reading) *nod
 
 func (d *descent) subdirectory(dir lineage.Digest, inRoot string, how reading) *node {
 	name := strings.TrimSuffix(lineage.Usual(how.workspace, inRoot+"/"), "/")
-	program := d.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
+	a := d.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
 	switch {
 	case strings.HasPrefix(name+"/", lineage.External):
 		return nil // repository rules run no actions, so the gate cannot check their files
-	case !lineage.Generated(name) || program == nil || program.maker == nil:
+	case !lineage.Generated(name) || a == nil || a.maker == nil:
 		return d.directory(dir, inRoot+"/", how)
 	}
 	type key struct {
@@ -98,10 +98,11 @@ func (d *descent) subdirectory(dir lineage.Digest, inRoot string, how reading) *
 		switch {
 		case err != nil:
 			n.unknown = err
-		case program.path == name:
-			w.need(d.generated(program, contentOf(name, below(name, files)...), how))
+		case len(files) == 0: // Bazel 7 puts a step's own output directories among its inputs; emptyTrees finds the others
+		case a.path == name:
+			w.need(d.generated(a, contentOf(name, below(name, files)...), how))
 		default:
-			d.runfiles(program, files, how, w)
+			d.runfiles(a, files, how, w)
 		}
 	})
 }
@@ -179,26 +180,6 @@ func (d *descent) command(maker *action, c content, whole, past bool) *node {
 		d.open = append(d.open, d.nodes[k])
 	}
 	return d.nodes[k]
-}
-
-// fileAt returns the input of a step that has this path in Bazel's usual layout.
-func (d *descent) fileAt(r *lineage.Recipe, name string) (_ lineage.File, found bool) {
-	at := lineage.File{Digest: r.InputRoot}
-	for part := range strings.SplitSeq(path.Join(r.Workspace(), name), "/") {
-		dir, err := d.survey.Blobs().Directory(at.Digest)
-		if err != nil {
-			return at, false
-		}
-		entries := slices.Concat(dir.Files, dir.Directories)
-		i := slices.IndexFunc(entries, func(f lineage.File) bool { return f.Path == part })
-		if i < 0 {
-			return at, false
-		}
-		at = entries[i]
-		found = i < len(dir.Files)
-	}
-	at.Path = name
-	return at, found
 }
 
 // ownOutput returns the node of a file that Bazel made itself. A link has the content of its input.

@@ -17,6 +17,8 @@ expand(name = "greeting", template = ":template")
 
 tree(name = "directory", cmd = "mkdir -p $1/sub && echo here >$1/sub/file && touch $1/empty && ln -s sub/file $1/link")
 
+tree(name = "nothing", cmd = "mkdir -p $1")
+
 genrule(name = "empty", outs = ["empty.txt"], cmd = "touch $@")
 
 # The test makes the file "forged" beside the workspace, where only a local command sees it.
@@ -26,7 +28,7 @@ sh_binary(name = "packer", srcs = ["pack.sh"], data = [":empty"])
 
 genrule(
     name = "package",
-    srcs = [":app", ":stamp", ":greeting", ":directory", ":notes"],
+    srcs = [":app", ":stamp", ":greeting", ":directory", ":nothing", ":notes"],
     outs = ["package.txt"],
     cmd = "$(location :packer) $(SRCS) >$@",
     tools = [":packer"],

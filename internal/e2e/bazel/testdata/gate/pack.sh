@@ -1,2 +1,2 @@
 #!/bin/sh
-find -L "$@" -type f | sort | xargs cksum
+find -L "$@" -type f 2>/dev/null | sort | xargs cksum
