@@ -29,7 +29,8 @@ clone() {
 	for name in report notes; do echo $name >"$app/$name.in"; done
 	cat >"$app/gate" <<-'END'
 		id=$(cat /proc/sys/kernel/random/uuid)
-		bazel clean && bazel "$@" --invocation_id=$id && gavel confirm --strict --invocation $id
+		bazel clean && bazel $1 $FLAGS --build_request_id=$id $2 &&
+		  bazel aquery $FLAGS --output=jsonproto "deps($2)" | gavel confirm --strict --invocation $id --graph - $3
 	END
 	for name; do
 		give "$name" . "$app"

@@ -223,9 +223,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	switch s := farm.settings; {
 	case s.Direct:
-		say("Bazel gets direct answers and results before their verdicts: run gavel confirm --strict --invocation ID after it. --direct=false ends the direct answers")
+		say("Bazel gets direct answers and results before their verdicts: end each build with the gate of gavel confirm --help. --direct=false ends the direct answers")
 	case s.Early:
-		say("Bazel gets results before their verdicts: run gavel confirm --strict --invocation ID after it. --early=false ends that")
+		say("Bazel gets results before their verdicts: end each build with the gate of gavel confirm --help. --early=false ends that")
 	}
 	if s := farm.settings; s.HasTreasurer && !s.Private && !farm.made {
 		say(firstCredits, shellquote.Join(string(dir)), s.Workers)

@@ -53,8 +53,10 @@ jobs:
           trap 'kill $!' EXIT
           read -r _ address <"$RUNNER_TEMP/ready"
           id=$(cat /proc/sys/kernel/random/uuid)
-          bazel test --invocation_id="$id" --remote_executor="grpc://$address" //...
-          gavel confirm --strict --invocation "$id"
+          bazel test --build_request_id="$id" --remote_executor="grpc://$address" //...
+          # Replace bazel-bin/hello with the files that you ship. Give aquery the flags of the build.
+          bazel aquery --output=jsonproto 'deps(//...)' |
+            gavel confirm --strict --invocation "$id" --graph - bazel-bin/hello
       - name: Log out
         if: always() && env.GAVEL_KEY != ''
         run: gavel ci logout
