@@ -14,6 +14,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/assurance"
+	"gavel/internal/base/shared"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/remote"
@@ -38,7 +39,7 @@ type answer struct {
 type verdicts struct {
 	farm   *Farm
 	store  blobSource
-	builds sync.Map // build.ID → func() (*givenBuild, error), a sync.OnceValues, so that each build is fetched only once
+	builds sync.Map // build.ID → func() (*givenBuild, error), a shared.Once, so that each build is fetched only once
 }
 
 // verdictsOn waits until each answer has a verdict, or is known never to get one.
@@ -101,7 +102,7 @@ func (b *givenBuild) decides(row int) bool {
 
 // ended waits for a build's verdict, and returns the build with its actions and results loaded.
 func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) {
-	once, _ := v.builds.LoadOrStore(id, sync.OnceValues(func() (*givenBuild, error) {
+	once, _ := v.builds.LoadOrStore(id, shared.Once(func() (*givenBuild, error) {
 		view, err := v.farm.verdictOf(ctx, &gavelv1.Build{Id: id[:]})
 		if err != nil {
 			return nil, err

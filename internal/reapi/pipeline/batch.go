@@ -18,6 +18,7 @@ import (
 	"gavel/api/action"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shared"
 	"gavel/internal/reapi/batch"
 	"gavel/raftfsm/build"
 )
@@ -121,7 +122,7 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	}
 	if o.final != nil {
 		a.provisional, a.Progress = false, nil
-		o.answer.Final = once(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
+		o.answer.Final = shared.Once(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
 	}
 	return o.answer, o.err
 }
@@ -221,7 +222,7 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 		return slices.Repeat([]outcome{o}, len(rows))
 	}
 	out := split(b.tasks.ctx, b.store, whole, inShift(rows))
-	final := once(func() ([]outcome, error) {
+	final := shared.Once(func() ([]outcome, error) {
 		last, err := whole.Final()
 		return b.outcomes(rows, last, err), nil
 	})

@@ -21,6 +21,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shared"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
@@ -135,7 +136,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	}
 	answer := early
 	a.Progress = nil
-	answer.Final = once(func() (Answer, error) {
+	answer.Final = shared.Once(func() (Answer, error) {
 		b, err := f.watchWithRetries(id, ended)
 		if err != nil {
 			return Answer{}, err

@@ -256,14 +256,3 @@ func wait[T any](ctx context.Context, t *tasks, f func() (T, error)) (none T, _ 
 		return none, ctx.Err()
 	}
 }
-
-// once is like sync.OnceValues, for a function that blocks for a long time. Its callers wait on a channel,
-// because the clock of testing/synctest does not advance while a goroutine waits for a mutex.
-func once[T any](f func() (T, error)) func() (T, error) {
-	turn, first := make(chan struct{}, 1), sync.OnceValues(f)
-	return func() (T, error) {
-		turn <- struct{}{}
-		defer func() { <-turn }()
-		return first()
-	}
-}

@@ -20,6 +20,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shared"
 	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 )
@@ -195,7 +196,7 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 		bound.builder, bound.Fresh = g.Worker, true
 		first = func() (Answer, error) { return p.next.Execute(p.tasks.ctx, bound) }
 	}
-	answer.Final = once(func() (Answer, error) { return p.confirm(a, g, answer.early, first) })
+	answer.Final = shared.Once(func() (Answer, error) { return p.confirm(a, g, answer.early, first) })
 	p.open.Add(1)
 	p.tasks.run(func() {
 		defer p.open.Add(-1)

@@ -21,6 +21,7 @@ import (
 	"gavel/cas/scope"
 	"gavel/cas/tree"
 	"gavel/internal/assurance"
+	"gavel/internal/base/shared"
 	"gavel/internal/reapi/platform"
 	"gavel/raftfsm/build"
 )
@@ -63,7 +64,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 		return Answer{}, err
 	}
 	if final := answer.Final; final != nil {
-		answer.Final = once(func() (Answer, error) {
+		answer.Final = shared.Once(func() (Answer, error) {
 			last, err := final()
 			if err != nil {
 				return last, err
