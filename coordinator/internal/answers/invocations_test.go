@@ -155,8 +155,8 @@ func TestAMergeHasEveryAnswerOrFails(t *testing.T) {
 		t.Errorf("%d merges succeeded and %d failed", merged, refused)
 	}
 	for want, r := range map[string]*gavelv1.InvocationRecord{
-		"since rules 11": {Unshared: true},
-		"more than 72 hours ago":       {AgeMillis: invocationsFor.Milliseconds() + 1, CoversMillis: invocationsKept.Milliseconds()},
+		"since rules 11":         {Unshared: true},
+		"more than 72 hours ago": {AgeMillis: invocationsFor.Milliseconds() + 1, CoversMillis: invocationsKept.Milliseconds()},
 	} {
 		if _, err := merge([]report{{counts: true, at: time.Now(), record: r}}, 1); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v gives %v, want %q", r, err, want)

@@ -24,7 +24,7 @@ import (
 )
 
 // bucketUploads maps hour ‖ account ‖ the id of an upload to the last wall time in that hour ‖ gavelv1.UploadedResult.
-// The account has used the upload, or must hear that it was withdrawn. Its sequence is that of bucketGiven.
+// The account has made or used the upload, or must hear that it was withdrawn. Its sequence is that of bucketGiven.
 var bucketUploads = []byte("uploads")
 
 // NoteUpload records an upload for an account. The record is on the disk when it returns.
@@ -89,9 +89,18 @@ func (s *Server) NoteUpload(ctx context.Context, account build.ID, u *gavelv1.Up
 	return s.shareUpload(ctx, account, u, false)
 }
 
-// NoteOwnUpload records that the caller's invocation has made a result itself, and uploads it.
+// NoteOwnUpload records that the caller's invocation has made a result itself, and uploads it. The invocation uses that
+// result, so the account's record gets it too.
 func (s *Server) NoteOwnUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error {
-	return s.shareUpload(ctx, account, u, true)
+	if assured.MetadataOf(ctx).GetToolInvocationId() == "" {
+		return nil
+	}
+	if err := s.shareUpload(ctx, account, u, true); err != nil { // first, because it counts the account's quota
+		return err
+	}
+	u = proto.CloneOf(u)
+	u.Made = true
+	return s.Book.NoteUpload(account, u, time.Now().UnixMilli())
 }
 
 func (s *Server) shareUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult, made bool) error {

@@ -6,10 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/service"
+	"gavel/internal/protocol/assured"
+	"gavel/internal/testkit/audittest"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
@@ -54,5 +60,29 @@ func TestManyWrongFilesFitIntoMessages(t *testing.T) {
 	}, slices.Repeat([]*gavelv1.UploadedResult{large}, 21))
 	if sent != 21 || err != nil {
 		t.Errorf("%d uploads are sent, %v", sent, err)
+	}
+}
+
+// gavel confirm --strict --since passed a build in which Bazel had run a command itself, and uploaded the result.
+func TestTheAccountsRecordHasAnInvocationsOwnUpload(t *testing.T) {
+	world, err := audittest.New(audittest.Options{Builds: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	world.Genesis.Rules = build.RuleAnswersRecorded.Since() - 1 // these rules need no other coordinator
+	if err := world.Genesis.Sign(world.Admin.Sign); err != nil {
+		t.Fatal(err)
+	}
+	fsm, err := raftfsm.New(world.Genesis)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Farm: &service.Server{Config: service.Config{FSM: fsm}}, Book: open(t, filepath.Join(t.TempDir(), "answers.db"))}
+	ctx := assured.WithMetadata(t.Context(), &repb.RequestMetadata{ToolInvocationId: "run"})
+	if err := s.NoteOwnUpload(ctx, account, &gavelv1.UploadedResult{Id: make([]byte, 32)}); err != nil {
+		t.Fatal(err)
+	}
+	if all, err := s.uploadsHere(account, time.Now().Add(-time.Hour), false); len(all) != 1 || !all[0].Made {
+		t.Errorf("the account's uploads are %v (%v), want the one that it made", all, err)
 	}
 }
