@@ -61,8 +61,9 @@ enough, and the record stays for three days after its first answer.
 
 --accept names a target whose own outputs need no confirmation, such as one that
 writes the date. The gate lists it each time, and still checks its inputs. It
-never excuses a refuted result. A flaky test is reported, and passes if another
-machine got the status that Bazel was told.
+never excuses a refuted result. A flaky test is reported. It passes if a verdict
+confirms the status that Bazel was told, or if more machines got that status
+than are assumed to collude.
 
 With --invocation and without --graph, checks only the answers that Bazel got,
 the steps below them, and Bazel's own uploads. It names the generated inputs
@@ -71,7 +72,8 @@ earlier build or from a --disk_cache.
 
 Without FILE and --invocation, looks at all results that the account got within
 --since. That needs all coordinators, and with --strict a flaky test fails it.
-It also lists the account's own uploads that a verified build contradicts.
+It also lists Bazel's own uploads, and those of the account that a verified
+build contradicts.
 
 These three forms fail for results that did not hold: answers of --early or
 --direct that other machines contradict, and results or uploads that were

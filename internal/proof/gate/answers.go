@@ -177,21 +177,27 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 	return f
 }
 
-// flaky reports whether the runs of a test differ, and the client was told a status that a flaky test explains. A worker that lies
-// looks the same, so another machine must have got that status. A failure needs no such witness, because it passes nothing.
+// flaky reports whether the runs of a test differ, and the client was told a status that a flaky test explains. Workers that lie
+// look the same, so a verdict must confirm that status, or more machines must have got it than are assumed to collude. A failure needs
+// no such witness, because it passes nothing.
 func flaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
 	digest := build.RowDigest(s.Action, told)
 	if !slices.ContainsFunc(r.all, func(run lineage.Run) bool { return run.Digest != digest }) {
 		return false
 	}
 	workers := r.workersWith(digest)
-	if a.Early == nil {
-		return s.Assurance.Failed || len(workers) > 1 && fairlyChecked(s)
-	}
-	if a.Early.Worker != (build.ID{}) {
+	if a.Early != nil && a.Early.Worker != (build.ID{}) {
 		workers[a.Early.Worker] = true
 	}
-	return len(workers) > 1 && fairlyChecked(s) && !a.Early.Slashed
+	colluders := 1
+	if r.confirmed[told] == nil { // a dispute asks so many machines that a liar's accomplices are likely among them
+		colluders += s.Assurance.Draw.Accomplices
+	}
+	witnessed := len(workers) > colluders && fairlyChecked(s)
+	if a.Early == nil {
+		return s.Assurance.Failed || witnessed
+	}
+	return witnessed && !a.Early.Slashed
 }
 
 // fairlyChecked reports whether a step would be confirmed if its runs had agreed.

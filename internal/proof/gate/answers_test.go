@@ -87,6 +87,10 @@ func TestATestNeedsAnotherMachineWithItsStatus(t *testing.T) {
 	failed.Failed = true
 	warmVarying := varying
 	warmVarying.Warm = true
+	ofEight := func(a assurance.Assurance) assurance.Assurance { // two of the eight may collude
+		a.Draw = assurance.NewDraw(8, 2, 250_000, 100_000)
+		return a
+	}
 	for name, c := range map[string]struct {
 		is   assurance.Assurance
 		runs string // of the workers 1, 2, 3, 1, 2, 3: p for passed, f for failed
@@ -104,6 +108,10 @@ func TestATestNeedsAnotherMachineWithItsStatus(t *testing.T) {
 		"one machine passes":                  {varying, "pf", "", "varies a_test"},
 		"two machines pass, but warm":         {warmVarying, "ppffpf", "", "varies a_test"},
 		"unsampled":                           {unsampled, "p", "", "weak a_test"},
+		"a liar and its accomplice":           {ofEight(failed), "ppfppf", "early", "refuted a_test"},
+		"they back down":                      {ofEight(varying), "ppffff", "", "varies a_test"},
+		"more pass than can collude":          {ofEight(failed), "ppfffp", "early", "flaky a_test"},
+		"the verdict confirms the status":     {ofEight(confirmed), "ppfppf", "early", "flaky a_test"},
 		"once, as ordered":                    {unsampled, "p", "once", "once a_test"},
 	} {
 		t.Run(name, func(t *testing.T) {
