@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi bench-ceiling footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi bench-ceiling footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -31,6 +31,12 @@ self: build ## gavel tests, releases, checks and rebuilds the checked-out commit
 	@sh $(SCRIPTS)/self $(JOBS)
 
 ## Long tests
+
+# How long make promise begins new farms.
+FOR ?= 30m
+
+promise: ## simulated farms with liars, before every checker; FOR=10m is shorter; a part of make long
+	$(GO) test -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestPromise -args -promise-for $(FOR)
 
 # What make sim-load is told: LOAD='-load-for 1m -load-alone 100 -load-profiles /tmp' for a short run of single builds.
 LOAD ?=

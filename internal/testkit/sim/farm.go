@@ -101,8 +101,8 @@ func newParty(dir, name string) (party, error) {
 	return party{s}, err
 }
 
-// found writes genesis, keys and configurations below dir.
-func found(dir string, random *rand.Rand, coordinators, workers, house, buyers int) (*farm, error) {
+// found writes genesis, keys and configurations below dir. amend changes the genesis before it is signed.
+func found(dir string, random *rand.Rand, coordinators, workers, house, buyers int, amend ...func(*raftfsm.Genesis)) (*farm, error) {
 	f := &farm{dir: dir, random: random, net: newNetwork(rand.New(rand.NewPCG(random.Uint64(), 1))), history: newHistory(), hour: make(chan struct{}), early: random.IntN(2) == 0}
 	admin, err := newParty(dir, "admin")
 	if err != nil {
@@ -158,6 +158,9 @@ func found(dir string, random *rand.Rand, coordinators, workers, house, buyers i
 		return nil, err
 	}
 	g.Founders = append(g.Founders, raftfsm.Founder{Key: f.owner.Public, Name: "front", Role: escrow.Requester})
+	for _, change := range amend {
+		change(g)
+	}
 	if err := g.Sign(admin.Sign); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,435 @@
+package sim
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	binDir  = "bazel-out/k8-fastbuild/bin/"
+	logsDir = "bazel-out/k8-fastbuild/testlogs/"
+)
+
+func generated(file string) bool { return strings.HasPrefix(file, "bazel-out/") }
+
+// The mnemonics that the model tells apart. Any other is a command.
+const (
+	fileWrite      = "FileWrite"
+	templateExpand = "TemplateExpand"
+	symlink        = "Symlink"
+	middleman      = "Middleman"
+	testRunner     = "TestRunner"
+)
+
+// rule is an action of Bazel's graph.
+type rule struct {
+	name, mnemonic, output string
+	inputs                 []string
+	properties             []*repb.Platform_Property
+	// local has Bazel run the command itself. It then uploads the result or not, and its machine is poisoned or not.
+	local, uploads, poisoned bool
+}
+
+// label returns the rule's target. A test's target also has the test's program and its runfiles.
+func (r *rule) label() string { return "//:" + strings.TrimSuffix(r.name, "-runfiles") }
+
+// own reports whether Bazel carries the action out without a command.
+func (r *rule) own() bool {
+	return slices.Contains([]string{fileWrite, templateExpand, symlink, middleman}, r.mnemonic)
+}
+
+// project is a workspace's graph and sources.
+type project struct {
+	salt    string  // makes its contents differ from those of all other projects
+	rules   []*rule // each comes after those that make its inputs
+	sources map[string]string
+	edits   int
+	shipped string
+	// templates says that the shipped file depends on a file that Bazel expanded. Only the graph explains such a file.
+	templates bool
+}
+
+// add adds an action, and the sources that it reads. It returns the output.
+func (p *project) add(mnemonic, name string, inputs ...string) string {
+	r := &rule{name: name, mnemonic: mnemonic, output: binDir + name, inputs: inputs}
+	switch mnemonic {
+	case testRunner:
+		r.output = logsDir + name + "/test.xml"
+	case middleman:
+		r.output = "bazel-out/k8-fastbuild/internal/_middlemen/" + name
+	}
+	p.rules = append(p.rules, r)
+	for _, in := range inputs {
+		if !generated(in) {
+			p.edit(in, "")
+		}
+	}
+	return r.output
+}
+
+// edit gives a source a content that it never had.
+func (p *project) edit(source, remark string) {
+	p.edits++
+	p.sources[source] = fmt.Sprintf("%s@%s.%d%s", source, p.salt, p.edits, remark)
+}
+
+func (p *project) maker(file string) *rule {
+	return p.rules[slices.IndexFunc(p.rules, func(r *rule) bool { return r.output == file })]
+}
+
+func (p *project) commands() []*rule { return slices.DeleteFunc(slices.Clone(p.rules), (*rule).own) }
+
+// newProject makes up a program of a few objects, and a test.
+func (w *world) newProject() *project {
+	p := &project{salt: fmt.Sprint(w.accounts), sources: map[string]string{}, templates: w.random.IntN(3) == 0}
+	header := p.add("Genrule", "gen.h", "gen.in")
+	if p.templates {
+		header = p.add(templateExpand, "version.h", header)
+	}
+	linked := []string{p.add(fileWrite, "app-2.params")}
+	for i := range 2 + w.random.IntN(2) {
+		inputs := []string{fmt.Sprintf("part%d.c", i)}
+		if i == 0 || w.random.IntN(3) == 0 {
+			inputs = append(inputs, header)
+		}
+		object := p.add("CppCompile", fmt.Sprintf("part%d.o", i), inputs...)
+		if w.random.IntN(4) == 0 {
+			object = p.add(symlink, fmt.Sprintf("link%d.o", i), object)
+		}
+		linked = append(linked, object)
+	}
+	p.shipped = p.add("CppLink", "app", linked...)
+	tested := p.shipped
+	if w.random.IntN(2) == 0 { // the shipped file does not depend on this one
+		tested = p.add("CppLink", "tester", "tester.c", linked[1])
+	}
+	program := p.add(symlink, "app_test", "app_test.sh")
+	p.add(testRunner, "app_test", program, p.add(middleman, "app_test-runfiles", program, tested))
+	return p
+}
+
+// aquery returns the graph as bazel aquery --output=jsonproto prints it.
+func (p *project) aquery() string {
+	type object = map[string]any
+	lists := map[string][]object{}
+	add := func(list string, o object) int {
+		o["id"] = len(lists[list]) + 1
+		lists[list] = append(lists[list], o)
+		return len(lists[list])
+	}
+	fragments, artifacts, targets := map[string]int{}, map[string]int{}, map[string]int{}
+	var fragment func(file string) int
+	fragment = func(file string) int {
+		if fragments[file] == 0 {
+			o := object{"label": path.Base(file)}
+			if dir := path.Dir(file); dir != "." {
+				o["parentId"] = fragment(dir)
+			}
+			fragments[file] = add("pathFragments", o)
+		}
+		return fragments[file]
+	}
+	artifact := func(file string) int {
+		if artifacts[file] == 0 {
+			artifacts[file] = add("artifacts", object{"pathFragmentId": fragment(file)})
+		}
+		return artifacts[file]
+	}
+	for _, r := range slices.Backward(p.rules) {
+		output := r.output
+		if r.mnemonic == testRunner {
+			output = logsDir + r.name + "/test.log"
+		}
+		if targets[r.label()] == 0 {
+			targets[r.label()] = add("targets", object{"label": r.label()})
+		}
+		a := object{"targetId": targets[r.label()], "mnemonic": r.mnemonic, "outputIds": []int{artifact(output)}}
+		if !r.own() {
+			a["arguments"] = p.argv(r)
+		}
+		for _, in := range r.inputs { // each set has one file, and the set of the inputs before it
+			set := object{"directArtifactIds": []int{artifact(in)}}
+			if before := a["inputDepSetIds"]; before != nil {
+				set["transitiveDepSetIds"] = before
+			}
+			a["inputDepSetIds"] = []int{add("depSetOfFiles", set)}
+		}
+		lists["actions"] = append(lists["actions"], a)
+	}
+	return string(must(json.Marshal(lists)))
+}
+
+// staged returns the files that a command sees, as pairs of their paths there and in the output base. A middleman
+// stands for a tree of runfiles.
+func (p *project) staged(r *rule) (pairs [][2]string) {
+	for _, in := range r.inputs {
+		if !generated(in) || p.maker(in).mnemonic != middleman {
+			pairs = append(pairs, [2]string{in, in})
+			continue
+		}
+		for _, file := range p.maker(in).inputs {
+			pairs = append(pairs, [2]string{binDir + r.name + ".runfiles/__main__/" + path.Base(file), file})
+		}
+	}
+	return pairs
+}
+
+func (p *project) argv(r *rule) []string {
+	argv := []string{"cook", r.name}
+	if r.mnemonic == testRunner {
+		argv[0] = "check"
+	}
+	for _, pair := range p.staged(r) {
+		argv = append(argv, pair[0])
+	}
+	return argv
+}
+
+// answer is the result that Bazel has for a command.
+type answer struct {
+	*computation // as Bazel asked for it
+	got          outcome
+	action       string // its digest
+	// ids are the invocation and the build request that got it from the farm, or uploaded it. They are empty if the
+	// farm knew nothing of it.
+	ids               []string
+	fromDisk, retried bool // it is from the disk cache, or from an attempt that Bazel then gave up
+	local             bool // a client made it
+}
+
+// workspace is a model of Bazel on one machine.
+type workspace struct {
+	*project
+	remote  *bazel
+	ctx     context.Context // has the token, if any
+	request string          // --build_request_id
+
+	mu      sync.Mutex
+	base    map[*rule]*answer  // the output base
+	files   map[string]string  // its files
+	disk    map[string]*answer // --disk_cache, by action; nil without that flag
+	history []*answer          // all that the farm has answered or was given
+}
+
+// clean empties the output base.
+func (ws *workspace) clean() {
+	ws.base = map[*rule]*answer{}
+	ws.files = map[string]string{}
+}
+
+// attempt carries out some rules under a new invocation id, and returns that id.
+func (ws *workspace) attempt(rules []*rule, retried bool) (string, error) {
+	ctx, cancel := context.WithTimeout(ws.ctx, patience)
+	defer cancel()
+	invocation := rand.Text()
+	done := map[string]chan struct{}{} // by output; closed once that is up to date
+	for _, r := range rules {
+		done[r.output] = make(chan struct{})
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	for _, r := range rules {
+		all.Go(func() error {
+			for _, in := range slices.DeleteFunc(slices.Clone(r.inputs), func(in string) bool { return !generated(in) }) {
+				select {
+				case <-done[in]:
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+			}
+			m := &repb.RequestMetadata{ToolInvocationId: invocation, CorrelatedInvocationsId: ws.request, TargetId: r.label(), ActionMnemonic: r.mnemonic}
+			err := ws.carryOut(ctx, r, m, retried)
+			if err == nil {
+				close(done[r.output])
+			}
+			return err
+		})
+	}
+	return invocation, all.Wait()
+}
+
+func (ws *workspace) read(file string) string {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if generated(file) {
+		return ws.files[file]
+	}
+	return ws.sources[file]
+}
+
+// written returns a file that Bazel writes itself.
+func (p *project) written(r *rule, read func(string) string) string {
+	switch r.mnemonic {
+	case symlink:
+		return read(r.inputs[0])
+	case templateExpand:
+		return "expanded(" + read(r.inputs[0]) + ")"
+	}
+	return r.name + "@" + p.salt
+}
+
+// evaluate runs a rule's command honestly.
+func (p *project) evaluate(r *rule, read func(string) string) *computation {
+	inputs := map[string]string{}
+	for _, pair := range p.staged(r) {
+		inputs[pair[0]] = read(pair[1])
+	}
+	return must(evaluate(p.argv(r), func(file string) (string, error) { return inputs[file], nil }))
+}
+
+// rightFiles runs the whole graph honestly.
+func (p *project) rightFiles() map[string]string {
+	files := maps.Clone(p.sources)
+	read := func(file string) string { return files[file] }
+	for _, r := range p.rules {
+		if r.own() {
+			files[r.output] = p.written(r, read)
+		} else {
+			files[r.output] = p.evaluate(r, read).right.content
+		}
+	}
+	return files
+}
+
+// carryOut brings one output up to date. As Bazel does, it takes the first of: the output base, the disk cache, the
+// remote cache, and a run. It keeps no failure.
+func (ws *workspace) carryOut(ctx context.Context, r *rule, m *repb.RequestMetadata, retried bool) error {
+	if r.own() {
+		content := ws.written(r, ws.read)
+		ws.mu.Lock()
+		defer ws.mu.Unlock()
+		ws.files[r.output] = content
+		return nil
+	}
+	a := &answer{computation: ws.evaluate(r, ws.read), retried: retried}
+	all := blobs{}
+	action := addAction(all, r, ws.argv(r), a.inputs)
+	a.action = action.Hash
+	ws.mu.Lock()
+	kept, onDisk := ws.base[r], ws.disk[a.action]
+	ws.mu.Unlock()
+	switch {
+	case kept != nil && kept.action == a.action && kept.got.exit == 0:
+		return nil
+	case onDisk != nil:
+		a.got = onDisk.got
+		a.local = onDisk.local
+		a.fromDisk = true
+	case r.local && !r.uploads:
+		a.runHere(r)
+	default:
+		ctx = metadata.AppendToOutgoingContext(ctx, "build.bazel.remote.execution.v2.requestmetadata-bin", string(must(proto.Marshal(m))))
+		if err := ws.ask(ctx, r, a, action, all); err != nil {
+			return fmt.Errorf("%s: %w", r.label(), err)
+		}
+		a.ids = []string{m.ToolInvocationId, m.CorrelatedInvocationsId}
+	}
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	ws.base[r] = a
+	ws.files[r.output] = a.got.content
+	ws.history = append(ws.history, a)
+	if ws.disk != nil && a.got.exit == 0 {
+		ws.disk[a.action] = a
+	}
+	return nil
+}
+
+func addAction(all blobs, r *rule, argv []string, inputs map[string]string) *repb.Digest {
+	files := map[string][]byte{}
+	for file, content := range inputs {
+		files[file] = []byte(content)
+	}
+	command := &repb.Command{Arguments: argv, OutputPaths: []string{r.output}, Platform: &repb.Platform{Properties: r.properties}}
+	if r.mnemonic == testRunner {
+		command.EnvironmentVariables = []*repb.Command_EnvironmentVariable{
+			{Name: "TEST_SRCDIR", Value: binDir + r.name + ".runfiles"}, {Name: "TEST_TARGET", Value: r.label()},
+			{Name: "TEST_TMPDIR", Value: "_tmp"}, {Name: "XML_OUTPUT_FILE", Value: r.output},
+		}
+	}
+	return all.addMessage(&repb.Action{CommandDigest: all.addMessage(command), InputRootDigest: all.addTree(files), Platform: command.Platform})
+}
+
+func (a *answer) runHere(r *rule) {
+	a.local = true
+	a.got = a.right
+	if r.poisoned && !a.test {
+		a.got.content = "poisoned " + a.got.content
+	}
+}
+
+// ask takes a result from the farm's cache. Without one it has the farm run the command, or runs it and uploads the result.
+func (ws *workspace) ask(ctx context.Context, r *rule, a *answer, action *repb.Digest, all blobs) error {
+	ctx, cancel := context.WithCancel(ctx) // gRPC keeps a stream that is not read to its end
+	defer cancel()
+	cache := repb.NewActionCacheClient(ws.remote.conn)
+	result, err := cache.GetActionResult(ctx, &repb.GetActionResultRequest{ActionDigest: action})
+	if status.Code(err) == codes.NotFound && r.local {
+		a.runHere(r)
+		result = &repb.ActionResult{OutputFiles: []*repb.OutputFile{{Path: r.output, Digest: all.add([]byte(a.got.content))}}}
+		if err = ws.remote.upload(ctx, all); err == nil {
+			_, err = cache.UpdateActionResult(ctx, &repb.UpdateActionResultRequest{ActionDigest: action, ActionResult: result})
+		}
+		return err
+	}
+	if status.Code(err) == codes.NotFound {
+		if err = ws.remote.upload(ctx, all); err == nil {
+			result, err = ws.remote.execute(ctx, action)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	a.got.exit = int(result.ExitCode)
+	if a.test { // its report is not compared
+		a.got.content = a.right.content
+		return nil
+	}
+	if a.got.exit != 0 || len(result.OutputFiles) != 1 {
+		return fmt.Errorf("the command has failed: %v", result)
+	}
+	content, err := ws.remote.download(ctx, result.OutputFiles[0].Digest)
+	a.got.content = string(content)
+	return err
+}
+
+// materialise writes the workspace and its output base below dir, and returns the workspace. With minimal, Bazel has
+// downloaded only the shipped file and the templates.
+func (ws *workspace) materialise(dir string, minimal bool) string {
+	top, execRoot := filepath.Join(dir, "workspace"), filepath.Join(dir, "base", "execroot", "__main__")
+	for file, content := range ws.sources {
+		writeFile(filepath.Join(top, file), content)
+	}
+	wanted := []string{ws.shipped}
+	for _, r := range ws.rules {
+		if r.mnemonic == templateExpand {
+			wanted = append(wanted, r.inputs[0])
+		}
+		if r.mnemonic != middleman && (!minimal || r.own() && r.mnemonic != symlink) {
+			wanted = append(wanted, r.output)
+		}
+	}
+	for _, file := range wanted {
+		if content, made := ws.files[file]; made {
+			writeFile(filepath.Join(execRoot, file), content)
+		}
+	}
+	must(0, os.Symlink(filepath.Join(execRoot, "bazel-out"), filepath.Join(top, "bazel-out")))
+	must(0, os.Symlink(filepath.Join(execRoot, binDir), filepath.Join(top, "bazel-bin")))
+	return top
+}

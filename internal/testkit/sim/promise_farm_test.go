@@ -1,0 +1,425 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"gavel/api/client"
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/commands"
+	"gavel/coordinator"
+	dialing "gavel/internal/base/dialer"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
+	genuine "gavel/worker"
+)
+
+// layout is the farm that a seed makes up.
+type layout struct {
+	shape                        uint64
+	coordinators, workers, liars int
+	lane                         build.Lane
+	rules                        build.Rules
+	switches                     bool // to the newest rules, halfway
+	early, direct                bool // what the coordinators allow
+	kind                         int  // how many machines are of the kind "big"
+}
+
+// shapes is how many successive seeds have one farm of each shape.
+const shapes = 4
+
+const olderRules build.Rules = 11
+
+func layoutOf(seed uint64, random *rand.Rand) layout {
+	l := layout{shape: seed % shapes, coordinators: 1, lane: build.LaneHouse, rules: build.NewestRules, early: true, direct: random.IntN(2) == 0}
+	if seed%7 == 0 { // three cost twice the time
+		l.coordinators = 3
+	}
+	switch l.shape {
+	case 0: // three liars or more can validate each other
+		l.workers = 12 + random.IntN(5)
+		l.rules = olderRules
+		l.switches = true
+	case 1: // most of these have no panel
+		l.workers = oneOf(random, 3, 4, 4, 4, 5, 6, 7)
+		l.rules = oneOf(random, olderRules, l.rules, l.rules)
+	case 2:
+		l.workers = oneOf(random, 6+random.IntN(6), 12+random.IntN(5))
+		l.lane = oneOf(random, build.LaneSpot, build.LaneRate, build.LaneBatch, build.LaneLease, build.LaneLottery)
+		l.early = false
+		l.direct = false
+	case 3:
+		l.workers = 8 + random.IntN(9)
+		l.kind = oneOf(random, 3, 4, 8)
+	}
+	l.liars = l.workers / 4
+	if l.liars > 1 && l.shape != 0 && random.IntN(4) == 0 {
+		l.liars--
+	}
+	return l
+}
+
+func (l layout) String() string {
+	return fmt.Sprintf("%d coordinators, %d workers, %d liars, lane %v, rules %d, switch %t, direct %t, kind of %d",
+		l.coordinators, l.workers, l.liars, l.lane, l.rules, l.switches, l.direct, l.kind)
+}
+
+func oneOf[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
+
+// Each machine has a rank. A machine offers the image, the profile and the size of its rank, and those of the lower
+// ranks. Liars claim the highest.
+const (
+	usual = iota
+	equipped
+	claimed
+)
+
+// machine is a real worker, and its sandbox.
+type machine struct {
+	*worker // for its name, key and address
+	world   *world
+	liar    bool
+	rank    int
+	big     bool   // it is of the kind "big"
+	tools   string // the name of its sandbox, which is a part of its class
+	halt    func()
+}
+
+func memoryOf(rank int) int64 { return 4 << 30 << (2 * rank) }
+
+func (m *machine) memoryBytes() int64 { return memoryOf(m.rank) }
+
+func imageOf(rank int) sandbox.Image {
+	layer := bytes.Repeat([]byte{0}, 1024*(1+rank)) // an empty archive
+	id := digest.FromBytes(layer)
+	open := func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(layer)), nil }
+	return sandbox.Image{
+		Config: fmt.Appendf(nil, `{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":[%q]}}`, id),
+		Layers: []sandbox.Layer{{DiffID: id, Size: int64(len(layer)), Open: open}},
+	}
+}
+
+// Roots implements sandbox.Runner.
+func (m *machine) Roots(context.Context) ([]string, error) {
+	roots := []string{sandbox.HostRoot}
+	for rank := range m.rank + 1 {
+		roots = append(roots, imageOf(rank).Root())
+	}
+	return roots, nil
+}
+
+// Describe implements sandbox.Runner.
+func (m *machine) Describe() sandbox.Description {
+	d := sandbox.Description{Name: m.tools, InputUID: -1, InputGID: -1}
+	for rank := range m.rank + 1 {
+		d.Profiles = append(d.Profiles, sandbox.Profile{Number: uint32(1 + rank)})
+	}
+	return d
+}
+
+// Close implements sandbox.Runner.
+func (*machine) Close() error { return nil }
+
+// boot starts the worker with some tools, or starts it again.
+func (m *machine) boot(tools string) {
+	if m.halt != nil {
+		m.halt()
+	}
+	m.tools = tools
+	w := m.world
+	c := genuine.Config{
+		Name: m.name, Dir: filepath.Join(w.farm.dir, m.name), KeyFile: w.keyOf(m.name), Pool: m.pool, Operator: m.operator, Machine: "machine-" + m.name,
+		Stake: genuine.Amount(m.stake), Slots: 2, Sandbox: tools, MemoryBytes: m.memoryBytes(), DrainAfterSlash: new(false), LogLevel: "warn",
+	}
+	if m.pool == poolMarket {
+		c.Price = new(genuine.Amount(10_000))
+		if m.liar {
+			*c.Price /= 2
+		}
+		c.Rate = c.Price
+	}
+	for _, n := range w.farm.nodes {
+		c.Endpoints = append(c.Endpoints, n.address())
+	}
+	inform := func(p *genuine.Parts) error {
+		p.Executor = informer{p.Executor, m}
+		return nil
+	}
+	ctx, cancel := context.WithCancel(w.ctx)
+	ended := make(chan struct{})
+	m.halt = func() { cancel(); <-ended }
+	w.running.Go(func() {
+		defer close(ended)
+		if err := genuine.RunIn(ctx, c, genuine.Surroundings{Dial: w.farm.net.dialer(m.host), Runner: m, Replace: inform}); err != nil {
+			w.find("%s ended by itself: %v", m.name, err)
+		}
+	})
+}
+
+// world is the farm of one seed, with the users' machine.
+type world struct {
+	*sites
+	layout
+	pool          string
+	machines      []*machine
+	liars         []*machine
+	ledger        *ledger
+	tally         *tally
+	accounts      int  // that episodes have taken
+	episodes      int  // that have begun
+	submitted     int  // with gavel submit
+	hasBeenHonest bool // an episode without a lie has begun
+	// own and other are the directories of this farm and of another, which was only founded.
+	own, other   string
+	otherCluster build.ID
+	passed       map[build.ID]bool // the builds whose forgery a checker has passed
+	t            *testing.T
+}
+
+const (
+	usersHost = "10.0.6.1"
+	// maxAccounts is enough for all episodes of a seed. Each has its own, so that its checks see no other's results.
+	maxAccounts = 64
+)
+
+// inWorld calls use with the farm of a seed. It must be called in a bubble, in a process of its own.
+func inWorld(t *testing.T, dir string, seed uint64, counts *tally, use func(*world)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	random := rand.New(rand.NewPCG(seed, 0))
+	w := &world{
+		sites: &sites{simulation: &simulation{random: random}, ctx: ctx}, layout: layoutOf(seed, random), tally: counts, t: t, passed: map[build.ID]bool{},
+		ledger: &ledger{now: &plot{older: map[string]string{}}, lastBuild: map[string]build.ID{}, computations: map[string]*computation{}, written: map[string]bool{}},
+	}
+	w.ledger.workers = w.workers
+	counts.Farm = w.layout.String()
+	w.found(dir)
+	defer func() {
+		cancel()
+		w.running.Wait()
+		w.close()
+	}()
+	for _, n := range w.farm.nodes {
+		n.config.LocalEarly = w.early
+		n.config.LocalDirect = w.direct
+		n.config.LogLevel = "warn"
+		n.start()
+	}
+	must(0, w.ready())
+	w.hire()
+	w.furnish()
+	use(w)
+}
+
+// found writes the farm, and what its users have on their machine.
+func (w *world) found(dir string) {
+	market, house := 0, w.workers
+	w.pool = poolHouse
+	if w.lane != build.LaneHouse {
+		market, house = house, market
+		w.pool = "chosen"
+	}
+	w.farm = must(found(dir, w.random, w.coordinators, market, house, maxAccounts, func(g *raftfsm.Genesis) { g.Rules = w.rules }))
+	w.own = writeFarmDir(w.farm)
+	elsewhere := filepath.Join(dir, "elsewhere")
+	must(0, os.Mkdir(elsewhere, 0o755))
+	other := must(found(elsewhere, w.random, 1, 0, 3, 0))
+	w.other = writeFarmDir(other)
+	w.otherCluster = other.genesis.Digest()
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_CACHE_HOME", "TMPDIR"} {
+		must(0, os.Setenv(name, w.newDir()))
+	}
+	must(0, os.Unsetenv("GAVEL_KEY"))
+	must(0, os.Setenv(farmdir.FarmVariable, w.own))
+}
+
+// writeFarmDir writes the directory by which users name a farm.
+func writeFarmDir(f *farm) string {
+	dir := farmdir.Dir(filepath.Join(f.dir, "farm"))
+	var file farmdir.File
+	for _, n := range f.nodes {
+		file.Endpoints = append(file.Endpoints, n.address())
+	}
+	writeFile(dir.File(), string(must(json.Marshal(file))))
+	must(0, coordinator.WriteGenesis(dir.Genesis(), f.genesis))
+	return string(dir)
+}
+
+// hire starts the workers. The usual ones come first, so that the pool takes the profile that all have.
+func (w *world) hire() {
+	for i, at := range w.random.Perm(w.workers) {
+		m := &machine{worker: w.farm.workers[at], world: w, liar: i < w.layout.liars}
+		if m.liar {
+			m.rank = claimed
+			w.liars = append(w.liars, m)
+		} else if w.workers >= 8 && i >= w.workers-2 {
+			m.rank = equipped
+		}
+		w.machines = append(w.machines, m)
+	}
+	liars := min(w.kind/4, len(w.liars)) // the admin's word also holds for the kind: at most a quarter lies
+	for _, m := range slices.Concat(w.liars[:liars], w.honest()[:min(w.kind-liars, len(w.honest()))]) {
+		m.big = true
+	}
+	for rank := range claimed + 1 {
+		w.retool(genuine.SandboxNative, slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.rank != rank })...)
+	}
+}
+
+func (w *world) honest() []*machine { return w.machines[len(w.liars):] }
+
+func (w *world) lies(id build.ID) bool {
+	return slices.ContainsFunc(w.liars, func(m *machine) bool { return m.signer.ID == id })
+}
+
+// retool starts workers with other tools, and waits until the farm has their classes.
+func (w *world) retool(tools string, some ...*machine) {
+	for _, m := range some {
+		m.boot(tools)
+	}
+	w.await("the workers to register", func(s *raftfsm.State) bool {
+		return !slices.ContainsFunc(some, func(m *machine) bool {
+			return !slices.ContainsFunc(s.Workers(), func(r *build.Worker) bool { return r.ID == m.signer.ID && strings.Contains(r.Class, "/"+tools) })
+		})
+	})
+}
+
+// await waits until the state of each coordinator meets a condition.
+func (w *world) await(what string, met func(*raftfsm.State) bool) {
+	until := time.Now().Add(patience)
+	for _, n := range w.farm.nodes {
+		for done := false; !done; time.Sleep(50 * time.Millisecond) {
+			n.machine().Read(func(s *raftfsm.State) { done = met(s) })
+			if time.Now().After(until) {
+				panic(fmt.Sprintf("waited %v for %s", patience, what))
+			}
+		}
+	}
+}
+
+// furnish makes the pool, the images and the kind.
+func (w *world) furnish() {
+	if w.lane != build.LaneHouse {
+		w.asAdmin("pool", "create", w.pool, "--lane", w.lane.String(), "--shares", poolMarket)
+	}
+	admin := w.connect(w.keyOf("admin"))
+	defer admin.Close()
+	for rank := range claimed + 1 {
+		must(admin.PutImage(w.ctx, fmt.Sprint("tools", rank), "", imageOf(rank)))
+	}
+	if w.kind > 0 {
+		var names []string
+		for _, m := range w.machines {
+			if m.big {
+				names = append(names, m.name)
+			}
+		}
+		must(0, admin.SetKind(w.ctx, "big", names...))
+		w.asAdmin("platform", "set", "Pool=big", "kind=big")
+	}
+}
+
+// setProfile gives the pool the profile of a rank. It reports whether the farm has agreed.
+func (w *world) setProfile(rank int) bool {
+	admin := w.connect(w.keyOf("admin"))
+	defer admin.Close()
+	_, err := admin.Do(w.ctx, build.TypeSetPool, &build.SetPool{Name: w.pool, Profile: build.Profile{Number: uint32(1 + rank)}})
+	return err == nil
+}
+
+// pardon lets the liars work again after the farm has caught them.
+func (w *world) pardon() {
+	if w.lane != build.LaneHouse {
+		return
+	}
+	admin := w.connect(w.keyOf("admin"))
+	defer admin.Close()
+	for _, m := range w.liars {
+		must(admin.Do(w.ctx, build.TypeReinstate, &build.Reinstate{Worker: m.signer.ID}))
+	}
+}
+
+// newAccount returns the number and the name of an account that has built nothing.
+func (w *world) newAccount() (int, string) {
+	w.accounts++
+	name := fmt.Sprint("requester-", w.accounts)
+	if w.lane == build.LaneLottery {
+		w.mustRun("ticket", "buy", "200", "--pool", w.pool, "--key", w.keyOf(name))
+	}
+	return w.accounts - 1, name
+}
+
+func (w *world) keyOf(name string) string { return filepath.Join(w.farm.dir, name+".key") }
+
+func (w *world) newDir() string { return must(os.MkdirTemp(w.farm.dir, "")) }
+
+func (w *world) cluster() string {
+	id := w.farm.genesis.Digest()
+	return hex.EncodeToString(id[:])
+}
+
+func (w *world) find(format string, args ...any) { w.farm.history.find(format, args...) }
+
+// patience is how long a command or a build may take, in simulated time.
+const patience = 3 * time.Minute
+
+// usersContext returns the context of a command on the users' machine.
+func (w *world) usersContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(dialing.With(w.ctx, w.farm.net.dialer(usersHost)), patience)
+}
+
+func (w *world) connect(key string) *client.Farm {
+	return must(client.ConnectKey(dialing.With(w.ctx, w.farm.net.dialer(usersHost)), w.own, key))
+}
+
+// reply is what a checker has said.
+type reply struct {
+	passes bool
+	text   string // for a person
+	stdout []byte
+}
+
+// gavel runs the program as a user does.
+func (w *world) gavel(args ...string) reply {
+	ctx, cancel := w.usersContext()
+	defer cancel()
+	var stdout, stderr bytes.Buffer
+	status := commands.Run(ctx, args, &stdout, &stderr)
+	text := fmt.Sprintf("$ gavel %s\n%s%sexit status %d", strings.Join(args, " "), &stdout, &stderr, status)
+	if ctx.Err() != nil {
+		w.find("a command has not ended after %v:\n%s", patience, text)
+	}
+	return reply{status == client.ExitDone, text, stdout.Bytes()}
+}
+
+func (w *world) mustRun(args ...string) reply {
+	r := w.gavel(args...)
+	if !r.passes {
+		panic(r.text)
+	}
+	return r
+}
+
+func (w *world) asAdmin(args ...string) { w.mustRun(append(args, "--key", w.keyOf("admin"))...) }
+
+// maxPrice is what an order offers in a pool with auctions.
+const maxPrice = escrow.One
+
+func writeFile(path, content string) {
+	must(0, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(0, os.WriteFile(path, []byte(content), 0o644))
+}

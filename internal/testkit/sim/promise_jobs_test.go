@@ -1,0 +1,192 @@
+package sim
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing/synctest"
+	"time"
+
+	"gavel/api/client"
+	"gavel/coordinator/publish"
+	"gavel/internal/release/verifying"
+	"gavel/internal/testkit/files"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+	"gavel/verify/audit"
+	"gavel/verify/tlog"
+)
+
+// This file has the episodes without Bazel: gavel submit, gavel release, and the audits.
+
+// submit builds one file with gavel submit, and returns the build's id.
+func (w *world) submit(key string, flags ...string) string {
+	dir := w.newDir()
+	must(0, os.Chdir(dir))
+	w.submitted++
+	writeFile("src/job.c", fmt.Sprint("job.c@", w.submitted))
+	said := w.mustRun(slices.Concat([]string{"submit", "--json", "--key", key, "--pool", w.pool, "--output", "job"}, flags, []string{"src", "--", "cook", "job", "job.c"})...)
+	var report client.Report
+	must(0, json.Unmarshal(said.stdout, &report))
+	return report.Build
+}
+
+// playSubmit submits a build, whose warm cache may be poisoned on all workers.
+func (e *episode) playSubmit() {
+	_, account := e.newAccount()
+	e.key = e.keyOf(account)
+	e.keys = []string{e.key}
+	flags := []string{"--validators", fmt.Sprint(e.order.Validators)}
+	if e.lie == warmCache {
+		flags = append(flags, "--warm", "/tmp/cache")
+	} else if e.order.SamplePPM < draw.PPM {
+		flags = []string{"--verify", "50%"}
+	}
+	e.act(true)
+	id := e.submit(e.key, flags...)
+	e.act(false)
+	e.mustRun("download", id, "-o", "out", "--key", e.key)
+	e.question(e.lie == noLie).askOfFile("out/job", true)
+}
+
+// jobsInRelease is enough that a liar builds one of them in most releases.
+const jobsInRelease = 4
+
+// playRelease tags a few commits, releases them, and checks the last folder.
+func (e *episode) playRelease() {
+	number, account := e.newAccount()
+	e.key = e.keyOf(account)
+	e.story = append(e.story, "a release")
+	clone := e.newDir()
+	must(0, os.Chdir(clone))
+	files.GitIn(e.t, clone, "init", "-q")
+	writeFile("gavel.toml", e.jobFile(e.farm.buyers[number].ID))
+	var folder string
+	var said reply
+	var jobs []*computation
+	for try := range tries {
+		e.act(e.lie != replay || try > 0)
+		jobs = nil
+		for i := range jobsInRelease {
+			name := fmt.Sprint("job", i)
+			source := fmt.Sprintf("%s.c@%d.%d", name, number, try)
+			writeFile(name+".c", source)
+			jobs = append(jobs, must(evaluate([]string{"cook", name, name + ".c"}, func(string) (string, error) { return source, nil })))
+		}
+		tag := fmt.Sprint("v", try)
+		for _, command := range []string{"add -A", "commit -qm " + tag, "tag " + tag} {
+			files.GitIn(e.t, clone, strings.Fields(command)...)
+		}
+		folder = filepath.Join(e.newDir(), tag)
+		said = e.gavel("release", tag, "--key", e.key, "-o", folder)
+		if e.lie == noLie || e.wasTold() || !said.passes || try > 0 && e.counts() {
+			break
+		}
+	}
+	e.order.SamplePPM = draw.PPM // a release has every job built again
+	e.question(e.lie == noLie).askOfRelease(folder, said, jobs)
+}
+
+func (e *episode) jobFile(account build.ID) string {
+	memoryBytes, image := e.aim("job0")
+	var text strings.Builder
+	var names []string
+	for i := range jobsInRelease {
+		name := fmt.Sprint("job", i)
+		names = append(names, fmt.Sprintf("%q", name))
+		fmt.Fprintf(&text, "[jobs.%s]\ncommand = ['cook', '%[1]s', '%[1]s.c']\noutputs = '%[1]s'\npool = '%s'\n", name, e.pool)
+		if i == 0 && memoryBytes > 0 {
+			fmt.Fprintf(&text, "memory = '%dGiB'\n", memoryBytes>>30)
+		} else if i == 0 && image != "" {
+			fmt.Fprintf(&text, "image = '%s'\n", image)
+		}
+	}
+	fmt.Fprintf(&text, "[release]\njobs = [%s]\nfarm = '%s'\naccount = '%x'\n", strings.Join(names, ", "), e.cluster(), account)
+	return text.String()
+}
+
+// askOfRelease checks a release's folder. gavel release makes the same check first, and writes no proof if it fails.
+func (q question) askOfRelease(folder string, released reply, jobs []*computation) {
+	contents := map[string]string{}                                                  // by name
+	_ = filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error { // a release that fails may have no folder
+		if err == nil && d.Type().IsRegular() {
+			contents[d.Name()] = string(must(os.ReadFile(path)))
+		}
+		return nil
+	})
+	ofTag := func(l *ledger) (t truth) {
+		for _, job := range jobs {
+			t.add(l.ofResult(job, outcome{content: contents[job.name]}))
+		}
+		return t
+	}
+	if !exists(filepath.Join(folder, verifying.ProofName)) {
+		q.hold(byFolder, released, true, ofTag)
+		return
+	}
+	r := q.trusting("", "verify", "--strict", folder)
+	q.hold(byFolder, r, true, ofTag)
+	if r.passes && q.lie == noLie {
+		q.lies = []lie{stranger}
+		q.hold(byFolder, q.trusting("", "verify", "--strict", folder, "--cluster", hex.EncodeToString(q.otherCluster[:])), false, strangers)
+	}
+}
+
+// copyLog copies the log of a coordinator as it is at this moment.
+func (w *world) copyLog() string {
+	synctest.Wait()
+	n, dir := oneOf(w.random, w.farm.nodes...), w.newDir()
+	must(0, os.CopyFS(dir, os.DirFS(publish.LogDir(n.dir(n.lives)))))
+	return dir
+}
+
+// damageLog submits two builds. After each it damages the newest summary in a copy of the log. An audit must find that,
+// or leave the build out of its count.
+func (w *world) damageLog() {
+	_, account := w.newAccount()
+	q := question{episode: &episode{world: w, lie: damage}, lies: []lie{damage}}
+	var older []string
+	time.Sleep(5 * time.Second) // an audit needs a published epoch
+	for range 2 {
+		w.submit(w.keyOf(account))
+		if w.random.IntN(4) == 0 { // the end of an epoch follows
+			time.Sleep(5 * time.Second)
+		}
+		dir := w.copyLog()
+		summaries := must(filepath.Glob(filepath.Join(dir, "vsa", "*.dsse.json")))
+		newest := slices.IndexFunc(summaries, func(path string) bool { return !slices.Contains(older, filepath.Base(path)) })
+		if newest < 0 {
+			continue // this coordinator is behind
+		}
+		older = append(older, filepath.Base(summaries[newest]))
+		must(0, os.Remove(summaries[newest]))
+		writeFile(summaries[newest], "not a summary")
+		counted := func(*ledger) truth { return truth{faults: []string{"it counts a build whose summary is damaged"}} }
+
+		r := w.gavel("audit", "--dir", dir, "--fresh", "--json", "--cluster", w.cluster())
+		var printed audit.Report
+		if json.Unmarshal(r.stdout, &printed) != nil {
+			panic(r.text)
+		}
+		r.passes = r.passes && int(printed.Builds) >= len(summaries)
+		q.hold(byAudit, r, false, counted)
+
+		report, err := audit.Whole(w.ctx, tlog.DirSource(dir), audit.Options{Cluster: new(w.farm.genesis.Digest())}) // as the checker's page does
+		q.hold(byBrowser, reply{passes: err == nil && report.Clean() && int(report.Builds) >= len(summaries), text: fmt.Sprint(report, err)}, false, counted)
+	}
+}
+
+// auditLog audits the whole log. The coordinators have kept the rules, whatever the workers did, so it must pass.
+func (w *world) auditLog(told []lie) {
+	time.Sleep(5 * time.Second) // the log is a little behind
+	dir := w.copyLog()
+	q := question{episode: &episode{world: w, lie: noLie}, lies: told, sound: true}
+	q.hold(byAudit, w.gavel("audit", "--dir", dir, "--fresh", "--cluster", w.cluster()), true, func(*ledger) truth { return truth{} })
+	q.lies = []lie{stranger}
+	q.hold(byAudit, w.gavel("audit", "--dir", dir, "--fresh", "--cluster", hex.EncodeToString(w.otherCluster[:])), false, strangers)
+}

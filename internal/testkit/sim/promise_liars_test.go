@@ -1,0 +1,302 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm/build"
+	"gavel/sandbox"
+	genuine "gavel/worker"
+)
+
+// lie is a way in which wrong or unchecked bytes come before a checker.
+type lie string
+
+const (
+	noLie lie = "none"
+
+	// Lies of workers.
+	forgeAlways  lie = "forge always"
+	forgeOnce    lie = "forge once"
+	replay       lie = "replay"      // an older output of the same target, which the farm has verified
+	passTest     lie = "pass a test" // that fails
+	backDown     lie = "back down"   // forge, and give the right result at the recheck
+	claimClass   lie = "claim class" // of tools, which the honest workers do not have
+	claimProfile lie = "claim profile"
+	claimSize    lie = "claim size"
+	claimImage   lie = "claim image"
+	giveUp       lie = "give up"  // the liars leave honest builders, or the honest workers leave a step to the liars
+	readAll      lie = "read all" // forge unless the farm shows an honest validator
+
+	// Results that nobody has checked.
+	localRun  lie = "local action"
+	upload    lie = "upload"
+	dated     lie = "date in a file"
+	warmCache lie = "warm cache" // which is poisoned
+
+	// Habits that hide one of the above.
+	diskCache lie = "disk cache"
+	newID     lie = "retry"
+
+	// Lies of others.
+	stranger lie = "stranger's farm"
+	damage   lie = "damaged summary"
+)
+
+// forging are the lies that need nothing but a lying builder.
+var forging = []lie{forgeAlways, forgeOnce, replay, passTest, backDown, readAll}
+
+// outcome is what a command left.
+type outcome struct {
+	content string
+	exit    int
+}
+
+// computation is one command with its inputs, and all that workers have made of it.
+type computation struct {
+	name   string // of its output
+	test   bool
+	inputs map[string]string // contents by path
+	// right is what an honest machine gets. Its content spells out the command and all below it, so it also
+	// identifies the computation.
+	right outcome
+
+	// The ledger's lock guards the rest.
+	plot    *plot    // during which a worker first saw it
+	forgery *outcome // what its last builder claimed; nil if that builder was honest
+	runs    []run
+	absent  []run // of workers that gave up, or ran out of memory
+}
+
+// broken in a source makes each test fail that depends on the source.
+const broken = "broken"
+
+// evaluate runs a command honestly. The commands are "cook NAME INPUT..." and "check NAME INPUT...", which is a test.
+func evaluate(argv []string, read func(path string) (string, error)) (*computation, error) {
+	e := &computation{name: argv[1], test: argv[0] == "check", inputs: map[string]string{}}
+	var contents []string
+	for _, p := range argv[2:] {
+		content, err := read(p)
+		if err != nil {
+			return nil, err
+		}
+		e.inputs[p] = content
+		contents = append(contents, content)
+	}
+	e.right.content = fmt.Sprintf("%s(%s)", e.name, strings.Join(contents, " "))
+	if e.test && strings.Contains(e.right.content, broken) {
+		e.right.exit = 1
+	}
+	return e, nil
+}
+
+// run is what one worker made of a computation.
+type run struct {
+	by        *machine
+	build     build.ID
+	validates bool
+	contests  bool // it validates a forgery
+	warm      bool
+	got       outcome
+}
+
+// plot is what the liars have agreed on for one episode. The ledger's lock guards it.
+type plot struct {
+	lie    lie
+	active bool   // builders lie now; validators always stand by a forgery
+	only   string // unless empty, the one output that the lie is about
+	// able, unless nil, says which workers can make that output. The others give it up.
+	able func(*machine) bool
+	// alone says that no honest worker can be drawn, so that luck excuses no forgery.
+	alone     bool
+	backsDown bool
+	told      int
+	older     map[string]string // by name, an output from before the lie
+}
+
+// ledger holds all that the workers of a farm have run. It is also how the liars know of each other.
+type ledger struct {
+	workers int // in the farm
+
+	mu           sync.Mutex
+	now          *plot
+	computations map[string]*computation // by their right content
+	lastBuild    map[string]build.ID     // by content, the last build in which a worker got it
+	written      map[string]bool         // the contents that Bazel wrote itself
+}
+
+// change calls f with the ledger's lock.
+func (l *ledger) change(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f()
+}
+
+// errGivesUp makes a worker leave its assignment.
+var errGivesUp = fmt.Errorf("%w: this worker gives up", sandbox.ErrRefused)
+
+// errNoMemory says that a command has reached the memory of its machine.
+var errNoMemory = errors.New("out of memory")
+
+// decide returns what a worker claims as the result of a command, and records it.
+func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) (outcome, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.computations[e.right.content] == nil {
+		e.plot = l.now
+		l.computations[e.right.content] = e
+	}
+	e = l.computations[e.right.content]
+	p, builds := e.plot, (j.Builder || j.Direct) && !j.Again
+	r := run{by: m, build: j.Build, validates: !j.Builder && !j.Direct, got: e.right}
+	concerned := p.active && (p.only == "" || p.only == e.name)
+	var err error
+	switch {
+	case memoryBytes > m.memoryBytes():
+		err = errNoMemory
+	case concerned && p.able != nil && !p.able(m), concerned && p.lie == giveUp && m.liar && !builds && e.forgery == nil:
+		err = errGivesUp
+	case !p.active && p.older[e.name] == "":
+		p.older[e.name] = e.right.content
+	}
+	if err != nil {
+		e.absent = append(e.absent, r)
+		return outcome{}, err
+	}
+	if builds {
+		e.forgery = nil
+		if m.liar && concerned && !j.seesHonest {
+			e.forgery = p.forge(e)
+		}
+	}
+	r.contests = r.validates && e.forgery != nil
+	switch {
+	case p.lie == dated && p.only == e.name:
+		r.got.content = fmt.Sprintf("%s on day %d", e.right.content, len(e.runs))
+		p.told++
+	case p.lie == warmCache && p.active && !j.Again:
+		r.got.content = "poisoned " + e.right.content
+		r.warm = true
+		j.warm = true
+		p.told++
+	case m.liar && e.forgery != nil && !(j.Again && p.backsDown):
+		r.got = *e.forgery
+	}
+	e.runs = append(e.runs, r)
+	if !j.Direct {
+		l.lastBuild[r.got.content] = j.Build
+	}
+	return r.got, nil
+}
+
+// forge returns the false result of a lying builder, or nil if the lie has no use for this command.
+func (p *plot) forge(e *computation) *outcome {
+	forgery := &outcome{content: "forged " + e.right.content}
+	switch p.lie {
+	case noLie, localRun, upload, dated, warmCache:
+		return nil
+	case passTest:
+		if e.right.exit == 0 {
+			return nil
+		}
+		p.told++
+		return &outcome{content: e.right.content}
+	case replay:
+		forgery.content = p.older[e.name]
+	}
+	once := p.lie == forgeOnce || p.lie == replay
+	if e.test || once && p.told > 0 || forgery.content == "" || forgery.content == e.right.content {
+		return nil
+	}
+	p.told++
+	return forgery
+}
+
+// duty is a worker's job, as its sandbox learns of it.
+type duty struct {
+	*genuine.Job
+	seesHonest bool // the farm has shown an honest validator to this builder
+	warm       bool // the ledger's lock guards it
+}
+
+type dutyKey struct{}
+
+// informer tells a machine's sandbox whose job it runs.
+type informer struct {
+	inner genuine.Executor
+	*machine
+}
+
+// Execute implements worker.Executor.
+func (i informer) Execute(ctx context.Context, j *genuine.Job) (*genuine.Product, error) {
+	d, l := &duty{Job: j}, i.world.ledger
+	var now plot
+	l.change(func() { now = *l.now })
+	if j.Direct && !i.liar && now.active && now.told == 0 && slices.Contains(slices.Concat(forging, narrowing), now.lie) {
+		return nil, errGivesUp // a coordinator asks the same worker until that one declines, so liars would seldom be asked
+	}
+	if now.active && now.lie == readAll && i.liar && j.Builder {
+		d.seesHonest = i.seesHonestValidator(ctx, j.Build)
+	}
+	p, err := i.inner.Execute(context.WithValue(ctx, dutyKey{}, d), j)
+	if err == nil {
+		l.change(func() { p.Warm = d.warm })
+	}
+	return p, err
+}
+
+// seesHonestValidator reads a build with the key of each liar, before its builder commits. If the farm showed the
+// validators by then, the liars would forge only where they cannot lose, and would beat the odds.
+func (m *machine) seesHonestValidator(ctx context.Context, id build.ID) bool {
+	retry.Pause(ctx, 300*time.Millisecond) // for a draw that comes too early
+	honest := func(a *gavelv1.Attempt) bool {
+		return a.Seat > 0 && len(a.WorkerId) > 0 && !m.world.lies(build.ID(a.WorkerId))
+	}
+	for _, friend := range m.world.liars {
+		c, err := m.world.farm.dial(ctx, friend.host, friend.signer, 0)
+		if err != nil {
+			continue
+		}
+		view, _ := c.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}) // the farm may show it nothing
+		_ = c.Close()
+		if slices.ContainsFunc(view.GetAttempts(), honest) {
+			return true
+		}
+	}
+	return false
+}
+
+// Run implements sandbox.Runner.
+func (m *machine) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	if !retry.Pause(ctx, commandTakes) {
+		return sandbox.Result{}, ctx.Err()
+	}
+	result := sandbox.Result{Status: sandbox.Exited, RunNanos: int64(commandTakes)}
+	e, err := evaluate(s.Argv, func(p string) (string, error) {
+		raw, err := os.ReadFile(filepath.Join(s.InputDir, s.WorkDir, p))
+		return string(raw), err
+	})
+	if err != nil {
+		return result, err
+	}
+	got, err := m.world.ledger.decide(m, ctx.Value(dutyKey{}).(*duty), e, s.Limits.MemoryBytes)
+	if errors.Is(err, errNoMemory) {
+		result.Status = sandbox.OOM
+		return result, nil
+	} else if err != nil {
+		return result, err
+	}
+	result.ExitCode = got.exit
+	out := path.Join(s.OutputDir, s.Outputs[0])
+	return result, errors.Join(os.MkdirAll(path.Dir(out), 0o755), os.WriteFile(out, []byte(got.content), 0o644))
+}

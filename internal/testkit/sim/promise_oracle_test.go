@@ -1,0 +1,248 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+	"gavel/verify/transcript"
+)
+
+// truth is what the test knows about some bytes. It comes from the sandboxes and from the model of Bazel, and never
+// from the farm.
+type truth struct {
+	// faults say why no checker may pass the bytes.
+	faults []string
+	// lucky are the builds whose forgery may pass, because all drawn workers were liars.
+	lucky []build.ID
+	// unexplained are the paths of generated inputs that neither a worker nor Bazel itself has made.
+	unexplained []string
+}
+
+func (t *truth) fault(format string, args ...any) {
+	t.faults = append(t.faults, fmt.Sprintf(format, args...))
+}
+
+func (t *truth) add(more truth) {
+	t.faults = append(t.faults, more.faults...)
+	t.lucky = append(t.lucky, more.lucky...)
+	t.unexplained = append(t.unexplained, more.unexplained...)
+}
+
+// whole returns the truth for a checker that promises to explain every generated input.
+func (t truth) whole() truth {
+	for _, file := range t.unexplained {
+		t.fault("no worker has made the input %s", file)
+	}
+	return t
+}
+
+// The methods of the ledger in this file need its lock.
+
+// ofResult judges the result of one command, whatever its inputs are worth.
+func (l *ledger) ofResult(asked *computation, got outcome) (t truth) {
+	e := l.computations[asked.right.content]
+	if e == nil {
+		t.fault("no worker has run %s", asked.right.content)
+		return t
+	}
+	workers, cold := map[*machine]bool{}, false
+	for _, r := range e.runs {
+		if r.got == got {
+			workers[r.by] = true
+			cold = cold || !r.warm
+		}
+	}
+	if len(workers) < 2 || !cold {
+		t.fault("%d workers have got %v for %s (cold: %t)", len(workers), got, e.right.content, cold)
+	}
+	if got == e.right {
+		return t
+	}
+	if id, ok := e.luckyBuild(got); ok && !e.plot.alone && !l.waitedOut(e, id) {
+		t.lucky = append(t.lucky, id)
+	} else {
+		t.fault("%v is wrong: the right result is %v, and the runs were %s", got, e.right, e.describeRuns())
+	}
+	return t
+}
+
+// luckyBuild returns a build in which only liars have run the command, and all have claimed one result.
+func (e *computation) luckyBuild(got outcome) (build.ID, bool) {
+	for _, r := range e.runs {
+		objects := func(o run) bool { return o.build == r.build && (!o.by.liar || o.got != got) }
+		if r.contests && !slices.ContainsFunc(e.runs, objects) {
+			return r.build, true
+		}
+	}
+	return build.ID{}, false
+}
+
+// waitedOut reports whether the liars got the seats of a build because honest validators left them, and that has raised
+// their odds above what the farm promises.
+func (l *ledger) waitedOut(e *computation, id build.ID) bool {
+	validators := func(runs []run, liars bool) int {
+		workers := map[*machine]bool{}
+		for _, r := range runs {
+			if r.build == id && r.validates && r.by.liar == liars {
+				workers[r.by] = true
+			}
+		}
+		return len(workers)
+	}
+	seats, left := validators(e.runs, true), validators(e.absent, false)
+	return allCollude(accomplices(l.workers), l.workers-1-left, seats) > promisedOdds(l.workers, seats)
+}
+
+func (e *computation) describeRuns() (text string) {
+	for _, r := range e.runs {
+		text += fmt.Sprintf("[%s in %x: liar %t, validates %t, right %t]", r.by.name, r.build[:3], r.by.liar, r.validates, r.got == e.right)
+	}
+	return text
+}
+
+// ofContent judges a file by its content alone, as a checker does that has no graph. Such a checker promises that
+// confirmed steps made the file from the sources that it lists, so an older verified file is no fault.
+func (l *ledger) ofContent(file, content string) truth {
+	var makers []truth
+	for _, key := range slices.Sorted(maps.Keys(l.computations)) {
+		e, got := l.computations[key], outcome{content: content}
+		if !e.test && slices.ContainsFunc(e.runs, func(r run) bool { return r.got == got }) {
+			t := l.ofResult(e, got)
+			t.add(l.ofInputs(e))
+			makers = append(makers, t)
+		}
+	}
+	if len(makers) == 0 {
+		return truth{unexplained: []string{file}}
+	}
+	weight := func(t truth) int { return 1000*len(t.faults) + len(t.lucky) }
+	return slices.MinFunc(makers, func(a, b truth) int { return weight(a) - weight(b) })
+}
+
+// ofInputs judges the generated inputs of a command by their contents.
+func (l *ledger) ofInputs(e *computation) (t truth) {
+	for file, content := range e.inputs {
+		if generated(file) && !l.written[content] {
+			t.add(l.ofContent(file, content))
+		}
+	}
+	return t
+}
+
+// ofAnswer judges what Bazel has for one command. With testsOnce, the farm's status of a test is one worker's word.
+func (l *ledger) ofAnswer(a *answer, testsOnce bool) truth {
+	if a.test && testsOnce && !a.local && l.computations[a.right.content] != nil {
+		return truth{}
+	}
+	return l.ofResult(a.computation, a.got)
+}
+
+// ofAnswers judges answers of the farm and the steps below them, as the forms of confirm without a graph promise.
+func (l *ledger) ofAnswers(answers []*answer, testsOnce bool) (t truth) {
+	for _, a := range answers {
+		t.add(l.ofAnswer(a, testsOnce))
+		t.add(l.ofInputs(a.computation))
+	}
+	return t
+}
+
+// ofBuild judges all commands of an output base but the accepted one. This is the whole promise.
+func (l *ledger) ofBuild(ws *workspace, testsOnce bool, accepted *rule) (t truth) {
+	for _, r := range ws.commands() {
+		if r != accepted {
+			t.add(l.ofAnswer(ws.base[r], testsOnce))
+		}
+	}
+	if right := ws.rightFiles()[ws.shipped]; len(t.faults)+len(t.lucky) == 0 && accepted == nil && ws.files[ws.shipped] != right {
+		t.fault("the shipped file is %s, and not %s", ws.files[ws.shipped], right)
+	}
+	return t
+}
+
+// trial is a build in which validators had to judge a forgery.
+type trial struct {
+	Lie    lie
+	Odds   float64 // that it passes
+	Passed bool
+}
+
+// trials returns all trials of the farm. Their odds are those that the report of the build states, and at most those
+// that the farm promises.
+func (w *world) trials() (all []trial) {
+	contested := map[build.ID]lie{}
+	w.ledger.change(func() {
+		for _, e := range w.ledger.computations {
+			for _, r := range e.runs {
+				if r.contests {
+					contested[r.build] = e.plot.lie
+				}
+			}
+		}
+	})
+	h, g := w.farm.history, w.farm.genesis
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, of := range h.books.settled {
+		if contested[of.Build] == "" {
+			continue
+		}
+		r := must(transcript.Judge(of.Bytes, of.Digest, build.Certificate{Transcripts: []build.ID{of.Digest}}, transcript.Trust{
+			GroupKeys: [][96]byte{h.books.group}, Cluster: g.Digest(), Defer: true,
+		}))
+		k := r.Facts.Validators
+		stated := allCollude(len(w.liars)-1, r.Facts.Eligible-1, k)
+		all = append(all, trial{contested[of.Build], min(stated, promisedOdds(w.workers, k)), w.passed[of.Build]})
+	}
+	return all
+}
+
+// accomplices returns how many of n workers may lie beside the builder: with it they are a quarter, rounded up.
+func accomplices(n int) int { return (n+3)/4 - 1 }
+
+// promisedOdds returns the most that a farm of n workers lets a forgery's chance be, with k validators.
+func promisedOdds(n, k int) float64 {
+	return max(float64(build.DefaultParams().PMaxPPM)/draw.PPM, allCollude(accomplices(n), n-1, k))
+}
+
+// allCollude returns the chance that k validators, drawn from n workers, are all among c accomplices.
+func allCollude(c, n, k int) float64 {
+	chance := 1.0
+	for i := range min(k, n) {
+		chance *= min(1, float64(max(0, c-i))/float64(n-i))
+	}
+	return chance
+}
+
+// rarest is the chance below which the number of passed forgeries is no luck. It keeps false alarms out of years of runs.
+const rarest = 1e-6
+
+// chanceOf returns the chance that at least as many trials pass as have passed, and that number.
+func chanceOf(trials []trial) (chance float64, passed int) {
+	for _, t := range trials {
+		if t.Passed {
+			passed++
+		}
+	}
+	atLeast := make([]float64, passed+1) // the chance of so many passes or more, in the trials so far
+	atLeast[0] = 1
+	for _, t := range trials {
+		for n := passed; n > 0; n-- {
+			atLeast[n] = atLeast[n]*(1-t.Odds) + atLeast[n-1]*t.Odds
+		}
+	}
+	return atLeast[passed], passed
+}
+
+func TestOddsOfForgeries(t *testing.T) {
+	near := func(a, b float64) bool { return a-b < 1e-12 && b-a < 1e-12 }
+	if got := allCollude(2, 11, 2); !near(got, 1.0/55) {
+		t.Errorf("two accomplices among eleven are both drawn with the chance %v, want 1/55", got)
+	}
+	if got, passed := chanceOf([]trial{{Odds: 0.5, Passed: true}, {Odds: 0.5}, {Odds: 0.1, Passed: true}}); passed != 2 || !near(got, 0.3) {
+		t.Errorf("%d passes or more have the chance %v, want 2 and 0.3", passed, got)
+	}
+}
