@@ -151,6 +151,17 @@ func TestAnAnswerMustComeFromItsOwnAction(t *testing.T) {
 	f.wants(t, Question{Answers: []Answer{{Step: a.Step}}}, "incomplete: no evidence")
 }
 
+// A program that a local command had linked was not named if only a test read it.
+func TestWithoutAGraphUnexplainedRunfilesAreNamed(t *testing.T) {
+	f := newFakeFarm()
+	f.run("link", nil, files{bin + "app": "A"}, confirmed)
+	explained := f.run("a_test", files{bin + "a_test.runfiles/main/app": "A"}, nil, confirmed)
+	local := f.run("b_test", files{bin + "b_test.runfiles/main/tool": "T", bin + "b_test.runfiles/main/data": "D"}, nil, confirmed)
+	if report := f.wants(t, answers(explained, local), ""); !slices.Equal(report.Unexplained, []string{bin + "b_test.runfiles"}) {
+		t.Errorf("the unexplained inputs are %q", report.Unexplained)
+	}
+}
+
 func TestWithoutAGraphGeneratedInputsAreNamed(t *testing.T) {
 	f := newFakeFarm()
 	f.run("compile", nil, files{bin + "lib": "L"}, confirmed)

@@ -116,6 +116,9 @@ func (w *walker) read(s *step, b lineage.Build) error {
 		if f.made == "" && needsCommand(in.Path) {
 			f.made = in.Path
 		}
+		if program, _, below := strings.Cut(in.Path, ".runfiles/"); below && lineage.Generated(in.Path) && !lineage.WrittenByBazel(in.Path) {
+			f.runfiles = program + ".runfiles"
+		}
 		if seen[in.SHA256] {
 			continue
 		}

@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -135,15 +136,16 @@ func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
 }
 
 // Unexplained returns the sorted paths of the generated inputs that Follow met and that no step made. It leaves out copies of sources,
-// and the files that Bazel is known to write or link itself.
+// and the files that Bazel is known to write or link itself. A runfile may be a source or a local command's output, and its path does
+// not tell which. So a directory of runfiles stands for all such files in it.
 func (v *Survey) Unexplained() (paths []string) {
 	for _, f := range v.w.files {
-		if f.settled && f.maker == nil && f.made != "" && !f.source {
-			paths = append(paths, f.made)
+		if path := cmp.Or(f.made, f.runfiles); f.settled && f.maker == nil && path != "" && !f.source {
+			paths = append(paths, path)
 		}
 	}
 	slices.Sort(paths)
-	return paths
+	return slices.Compact(paths)
 }
 
 // needsCommand reports whether a command must have made an input, as far as its path tells.

@@ -51,6 +51,7 @@ type file struct {
 	generated bool   // a step reads it below bazel-out/
 	source    bool   // a step reads it elsewhere
 	made      string // a path at which a step reads it, and which tells that a command made it
+	runfiles  string // a directory of runfiles in which a step reads it
 	judged    bool   // flaw is known
 	flaw      *file  // see walker.flaw
 }
