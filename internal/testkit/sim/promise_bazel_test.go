@@ -96,8 +96,8 @@ func (p *project) maker(file string) *rule {
 func (p *project) commands() []*rule { return slices.DeleteFunc(slices.Clone(p.rules), (*rule).own) }
 
 // newProject makes up a program of a few objects, and a test.
-func (w *world) newProject() *project {
-	p := &project{salt: fmt.Sprint(w.accounts), sources: map[string]string{}, templates: w.random.IntN(3) == 0}
+func (w *world) newProject(templates bool) *project {
+	p := &project{salt: fmt.Sprint(w.accounts), sources: map[string]string{}, templates: templates}
 	header := p.add("Genrule", "gen.h", "gen.in")
 	if p.templates {
 		header = p.add(templateExpand, "version.h", header)
@@ -216,9 +216,10 @@ type answer struct {
 // workspace is a model of Bazel on one machine.
 type workspace struct {
 	*project
-	remote  *bazel
-	ctx     context.Context // has the token, if any
-	request string          // --build_request_id
+	remote         *bazel
+	ctx            context.Context // has the token, if any
+	request        string          // --build_request_id
+	withoutSources bool            // the gate runs in a job that has only the output base
 
 	mu      sync.Mutex
 	base    map[*rule]*answer  // the output base
@@ -231,6 +232,12 @@ type workspace struct {
 func (ws *workspace) clean() {
 	ws.base = map[*rule]*answer{}
 	ws.files = map[string]string{}
+}
+
+// forgetTests makes the next build ask the farm for each test again.
+func (ws *workspace) forgetTests() {
+	maps.DeleteFunc(ws.base, func(_ *rule, a *answer) bool { return a.test })
+	maps.DeleteFunc(ws.disk, func(_ string, a *answer) bool { return a.test })
 }
 
 // attempt carries out some rules under a new invocation id, and returns that id.
@@ -412,8 +419,11 @@ func (ws *workspace) ask(ctx context.Context, r *rule, a *answer, action *repb.D
 // downloaded only the shipped file and the templates.
 func (ws *workspace) materialise(dir string, minimal bool) string {
 	top, execRoot := filepath.Join(dir, "workspace"), filepath.Join(dir, "base", "execroot", "__main__")
+	writeFile(filepath.Join(top, "WORKSPACE"), "")
 	for file, content := range ws.sources {
-		writeFile(filepath.Join(top, file), content)
+		if !ws.withoutSources {
+			writeFile(filepath.Join(top, file), content)
+		}
 	}
 	wanted := []string{ws.shipped}
 	for _, r := range ws.rules {

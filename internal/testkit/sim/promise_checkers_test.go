@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"gavel/api/client"
@@ -66,7 +67,11 @@ func (q question) holdAnswers(c checker, r reply, mustPass bool, answers []*answ
 	q.hold(c, r, mustPass && len(answers) > 0, func(l *ledger) truth {
 		t := l.ofAnswers(answers, q.order.TestsOnce)
 		for _, file := range t.unexplained {
-			if !strings.Contains(r.text, file) {
+			program, _, isRunfile := strings.Cut(file, ".runfiles/")
+			if isRunfile { // its directory stands for it
+				file = program + ".runfiles"
+			}
+			if !strings.Contains(r.text, strconv.Quote(file)) {
 				t.fault("it does not name the input %s, which no worker has made", file)
 			}
 		}

@@ -25,8 +25,11 @@ import (
 // episode is one lie, told to a new account with its own order and habits.
 type episode struct {
 	*world
-	number   int
-	lie      lie
+	number int
+	lie    lie
+	// sharp has the episode take the habits that leave a checker the least room: every checker must pass its honest
+	// build, and no other fault hides its lie.
+	sharp    bool
 	plot     *plot
 	rank     int  // that a claim narrows the draw to
 	narrowed bool // the farm has taken the profile of that rank
@@ -109,7 +112,8 @@ func (w *world) playAll(short bool) {
 // play plays one episode, and returns the lie once for each time that it left a trace in the farm's log.
 func (w *world) play(l lie) (told []lie) {
 	w.episodes++
-	e := &episode{world: w, number: w.episodes, lie: l}
+	e := &episode{world: w, number: w.episodes, lie: l, sharp: !w.played[l] && (l == noLie || w.shape == 1)}
+	w.played[l] = true
 	e.chooseOrder()
 	defer e.prepareWorkers()()
 	parts := []func(){e.playBazel}
@@ -117,7 +121,7 @@ func (w *world) play(l lie) (told []lie) {
 	case warmCache:
 		parts = []func(){e.playSubmit}
 	case noLie:
-		parts = append(parts, oneOf(w.random, e.playSubmit, e.playRelease, e.playRelease))
+		parts = append(parts, e.playSubmit, e.playRelease)
 	case passTest, localRun, upload, dated:
 	default:
 		parts = append(parts, e.playRelease)
@@ -181,9 +185,7 @@ func (e *episode) chooseOrder() {
 	if e.lane == build.LaneSpot || e.lane == build.LaneLease {
 		e.order.MaxPrice = maxPrice
 	}
-	firstHonest := e.lie == noLie && !e.hasBeenHonest // all checkers must pass that one
-	e.hasBeenHonest = e.hasBeenHonest || firstHonest
-	if !narrows && e.lie != passTest && !firstHonest && e.maybe(5, "sampled") {
+	if !narrows && e.lie != passTest && !e.sharp && e.maybe(5, "sampled") {
 		e.order.SamplePPM = draw.PPM / 2
 	}
 	e.order.TestsOnce = e.lie != passTest && e.maybe(5, "tests once")
@@ -324,7 +326,7 @@ const tries = 12
 
 // playBazel builds a project a few times, and asks the checkers.
 func (e *episode) playBazel() {
-	p := e.newProject()
+	p := e.newProject(!e.sharp && e.maybe(3, "a template"))
 	e.place(p)
 	ws, account, stop := e.newWorkspace(p)
 	defer stop()
@@ -333,14 +335,14 @@ func (e *episode) playBazel() {
 		ws.disk = map[string]*answer{}
 	}
 	first := ws // builds each edit first
-	if e.lie == upload && e.maybe(2, "shared uploads") || e.lie != upload && e.lie != localRun && e.maybe(5, "a colleague") {
+	if e.lie != localRun && !e.sharp && (e.lie == upload && e.maybe(2, "shared uploads") || e.lie != upload && e.maybe(5, "a colleague")) {
 		colleague, name, stop := e.newWorkspace(p)
 		defer stop()
 		e.asAdmin("team", "set", account, account, name)
 		e.asAdmin("team", "uploads", account, "shared")
 		first = colleague
 	}
-	byRequest := !e.maybe(3, "invocation ids")
+	byRequest := e.sharp || !e.maybe(3, "invocation ids")
 	if e.lie == replay || e.lie != dated && e.maybe(3, "warm output base") {
 		e.build(ws, byRequest)
 		e.settle()
@@ -390,8 +392,10 @@ func (e *episode) editFor(p *project) {
 func (e *episode) nextJob(ws *workspace, byRequest bool) {
 	mended := false
 	switch {
-	case ws.disk != nil && !e.maybe(4, "then all is removed"):
+	case ws.disk != nil && (e.sharp || !e.maybe(4, "then all is removed")):
 		e.story = append(e.story, "then bazel clean and a new id")
+		// A replayed file is then told only by the farm's record of refuted answers.
+		ws.withoutSources = e.lie == replay && e.verifiesAll() && (e.sharp || e.maybe(2, "the gate has no sources"))
 		ws.clean()
 	case ws.disk != nil:
 		ws.clean()
@@ -404,6 +408,9 @@ func (e *episode) nextJob(ws *workspace, byRequest bool) {
 		return
 	default:
 		return
+	}
+	if e.sharp || !e.maybe(3, "old test results") { // without a run of the test, the gate is red whatever the files are
+		ws.forgetTests()
 	}
 	e.ids = nil
 	ws.request = rand.Text()

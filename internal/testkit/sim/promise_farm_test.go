@@ -175,15 +175,15 @@ func (m *machine) boot(tools string) {
 type world struct {
 	*sites
 	layout
-	pool          string
-	machines      []*machine
-	liars         []*machine
-	ledger        *ledger
-	tally         *tally
-	accounts      int  // that episodes have taken
-	episodes      int  // that have begun
-	submitted     int  // with gavel submit
-	hasBeenHonest bool // an episode without a lie has begun
+	pool      string
+	machines  []*machine
+	liars     []*machine
+	ledger    *ledger
+	tally     *tally
+	accounts  int // that episodes have taken
+	episodes  int // that have begun
+	submitted int // with gavel submit
+	played    map[lie]bool
 	// own and other are the directories of this farm and of another, which was only founded.
 	own, other   string
 	otherCluster build.ID
@@ -202,7 +202,7 @@ func inWorld(t *testing.T, dir string, seed uint64, counts *tally, use func(*wor
 	ctx, cancel := context.WithCancel(context.Background())
 	random := rand.New(rand.NewPCG(seed, 0))
 	w := &world{
-		sites: &sites{simulation: &simulation{random: random}, ctx: ctx}, layout: layoutOf(seed, random), tally: counts, t: t, passed: map[build.ID]bool{},
+		sites: &sites{simulation: &simulation{random: random}, ctx: ctx}, layout: layoutOf(seed, random), tally: counts, t: t, passed: map[build.ID]bool{}, played: map[lie]bool{},
 		ledger: &ledger{now: &plot{older: map[string]string{}}, lastBuild: map[string]build.ID{}, computations: map[string]*computation{}, written: map[string]bool{}},
 	}
 	w.ledger.workers = w.workers

@@ -62,7 +62,7 @@ func (l *ledger) ofResult(asked *computation, got outcome) (t truth) {
 	if got == e.right {
 		return t
 	}
-	if id, ok := e.luckyBuild(got); ok && !e.plot.alone && !l.waitedOut(e, id) {
+	if id, ok := l.luckyBuild(e, got); ok && !e.plot.alone {
 		t.lucky = append(t.lucky, id)
 	} else {
 		t.fault("%v is wrong: the right result is %v, and the runs were %s", got, e.right, e.describeRuns())
@@ -71,10 +71,10 @@ func (l *ledger) ofResult(asked *computation, got outcome) (t truth) {
 }
 
 // luckyBuild returns a build in which only liars have run the command, and all have claimed one result.
-func (e *computation) luckyBuild(got outcome) (build.ID, bool) {
+func (l *ledger) luckyBuild(e *computation, got outcome) (build.ID, bool) {
 	for _, r := range e.runs {
 		objects := func(o run) bool { return o.build == r.build && (!o.by.liar || o.got != got) }
-		if r.contests && !slices.ContainsFunc(e.runs, objects) {
+		if r.contests && !slices.ContainsFunc(e.runs, objects) && !l.waitedOut(e, r.build) {
 			return r.build, true
 		}
 	}
@@ -100,6 +100,9 @@ func (l *ledger) waitedOut(e *computation, id build.ID) bool {
 func (e *computation) describeRuns() (text string) {
 	for _, r := range e.runs {
 		text += fmt.Sprintf("[%s in %x: liar %t, validates %t, right %t]", r.by.name, r.build[:3], r.by.liar, r.validates, r.got == e.right)
+	}
+	for _, r := range e.absent {
+		text += fmt.Sprintf("[%s in %x: liar %t, no result]", r.by.name, r.build[:3], r.by.liar)
 	}
 	return text
 }
