@@ -62,8 +62,8 @@ enough, and the record stays for three days after its first answer.
 --accept names a target whose own outputs need no confirmation, such as one that
 writes the date. The gate lists it each time, and still checks its inputs. It
 never excuses a refuted result. A flaky test is reported. It passes if a verdict
-confirms the status that Bazel was told, or if more machines got that status
-than are assumed to collude.
+confirms the status that Bazel was told, if the builder and each validator got
+that status once, or if more machines got it than are assumed to collude.
 
 With --invocation and without --graph, checks only the answers that Bazel got,
 the steps below them, and Bazel's own uploads. It names the generated inputs

@@ -103,9 +103,9 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 	j := job{first, t, "abc"}
 	lib, _ := j.write("//:lib", "lib") // from the cache
 	var tests sync.WaitGroup
-	for run := range 16 { // all three runs of each agree once in four billion times
+	for run := range 16 { // all three runs of each agree once in four billion times. The proxy waits, because an early pass may stay the only one
 		tests.Go(func() {
-			j.ask("//:coin_test", fmt.Sprintf("head -c 1 /dev/urandom | od -An -tu1 | grep -q '[02468]$'; exit $?; : %d", run), lib)
+			job{proxied.remote, t, j.id}.ask("//:coin_test", fmt.Sprintf("head -c 1 /dev/urandom | od -An -tu1 | grep -q '[02468]$'; exit $?; : %d", run), lib)
 		})
 	}
 	tests.Wait()

@@ -45,9 +45,9 @@ func (s *step) runs(record *build.Build) (runs []lineage.Run) {
 		switch {
 		case a.State != build.AttemptOpened, a.Slashed, a.LackedBytes:
 		case s.Row == lineage.Alone:
-			runs = append(runs, lineage.Run{Worker: a.Worker, Digest: build.RowDigest(s.action.Digest, a.Opening.Summary.Content)})
+			runs = append(runs, lineage.Run{Worker: a.Worker, First: a.Round == build.RoundFirst, Digest: build.RowDigest(s.action.Digest, a.Opening.Summary.Content)})
 		case s.Row < len(a.Opening.Rows):
-			runs = append(runs, lineage.Run{Worker: a.Worker, Digest: a.Opening.Rows[s.Row]})
+			runs = append(runs, lineage.Run{Worker: a.Worker, First: a.Round == build.RoundFirst, Digest: a.Opening.Rows[s.Row]})
 		}
 	}
 	return runs

@@ -178,8 +178,8 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 }
 
 // flaky reports whether the runs of a test differ, and the client was told a status that a flaky test explains. Workers that lie
-// look the same, so a verdict must confirm that status, or more machines must have got it than are assumed to collude. A failure needs
-// no such witness, because it passes nothing.
+// look the same, so a verdict must confirm that status, or the builder and each validator must have got it once, or more machines than are
+// assumed to collude. A failure needs no such witness, because it passes nothing.
 func flaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
 	digest := build.RowDigest(s.Action, told)
 	if !slices.ContainsFunc(r.all, func(run lineage.Run) bool { return run.Digest != digest }) {
@@ -193,11 +193,27 @@ func flaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
 	if r.confirmed[told] == nil { // a dispute asks so many machines that a liar's accomplices are likely among them
 		colluders += s.Assurance.Draw.Accomplices
 	}
-	witnessed := len(workers) > colluders && fairlyChecked(s)
+	witnessed := (len(workers) > colluders || allDrawnAmong(s, workers)) && fairlyChecked(s)
 	if a.Early == nil {
 		return s.Assurance.Failed || witnessed
 	}
 	return witnessed && !a.Early.Slashed
+}
+
+// allDrawnAmong reports whether the builder and all validators of a step are among some workers. Colluders get all these seats no
+// more often than for a forged file.
+func allDrawnAmong(s *walk.Step, workers map[build.ID]bool) bool {
+	drawn := 0
+	for _, run := range s.Runs {
+		switch {
+		case !run.First:
+		case workers[run.Worker]:
+			drawn++
+		default:
+			return false
+		}
+	}
+	return drawn > max(1, s.Assurance.Validators)
 }
 
 // fairlyChecked reports whether a step would be confirmed if its runs had agreed.

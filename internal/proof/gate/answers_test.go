@@ -3,6 +3,7 @@ package gate
 import (
 	"crypto/sha256"
 	"slices"
+	"strings"
 	"testing"
 
 	"gavel/internal/assurance"
@@ -169,5 +170,20 @@ func TestWithoutAGraphGeneratedInputsAreNamed(t *testing.T) {
 	report := f.wants(t, answers(f.run("pack", in, files{bin + "zip": "Z"}, confirmed)), "")
 	if !slices.Equal(report.Unexplained, []string{bin + "signed"}) {
 		t.Errorf("the unexplained inputs are %q", report.Unexplained)
+	}
+}
+
+// A flaky test ends without a panel, so on a large farm it never runs on more machines than may collude.
+func TestATestIsFlakyIfEachDrawnMachinePassedItOnce(t *testing.T) {
+	large := varying
+	large.Draw = assurance.NewDraw(100, 2, 250_000, 100_000)
+	for runs, want := range map[string]string{"ppfppp": "flaky a_test", "ppfpff": "varies a_test"} {
+		f := newFakeFarm()
+		s := f.run("a_test", nil, nil, large)
+		for i, status := range runs {
+			result := prooftest.Manifest(nil, uint32(strings.IndexRune("pf", status)))
+			s.Runs = append(s.Runs, lineage.Run{Worker: build.ID{byte(1 + i%3)}, First: i < 3, Digest: build.RowDigest(s.action, sumOf(result))})
+		}
+		f.wants(t, answers(s), want)
 	}
 }

@@ -18,5 +18,6 @@ type Checked struct {
 // Run is the result that one worker got for a step.
 type Run struct {
 	Worker build.ID
-	Digest Sum // build.RowDigest of the step's action and the result, also for a step that is no row of a shift
+	First  bool // the run is the builder's or a validator's first one
+	Digest Sum  // build.RowDigest of the step's action and the result, also for a step that is no row of a shift
 }
