@@ -84,6 +84,7 @@ func TestATeamLearnsThatItsCacheIsPoisoned(t *testing.T) {
 
 	// What the farm builds from a wrong file falls too.
 	var err error
+	unpoisoned := colleague.root
 	colleague.root, err = colleague.put(ctx, &repb.Directory{Files: []*repb.FileNode{{Name: "in", Digest: cas.Of([]byte("poison")).Proto()}}})
 	must(err)
 	colleague.script(t, "wc -c <in >out")
@@ -92,6 +93,7 @@ func TestATeamLearnsThatItsCacheIsPoisoned(t *testing.T) {
 	}
 
 	// A colleague's result that does not reproduce is named, although the account cannot read its build.
+	colleague.root = unpoisoned
 	random, ok := colleague.script(t, "od -An -N16 -tx1 /dev/urandom >out")
 	if !ok {
 		return

@@ -286,12 +286,12 @@ func (j *judge) addWithInputs(f Finding, wrongInput string) {
 	switch {
 	case f.Kind == Refuted:
 		return
-	case below != nil && below.Refuted:
-		f.Kind = Refuted
-		f.With = below.Input
 	case wrongInput != "":
 		f.Kind = Refuted
 		f.With = wrongInput
+	case below != nil && below.Refuted:
+		f.Kind = Refuted
+		f.With = below.Input
 	case below != nil && !ownFlaw && j.Shipment == nil: // the graph finds the steps below by their paths, and knows the accepted ones
 		f.Lacks = below.Assurance.Meets(assurance.Strict())
 		f.Kind = kindOf(f.Lacks)
