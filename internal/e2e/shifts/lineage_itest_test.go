@@ -13,6 +13,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/farmtest"
 )
@@ -136,7 +137,7 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	c.says(client.ExitFailed, c.online("verify", file, "--strict"), "gavel confirm")
 	c.says(client.ExitFailed, c.online("verify", file, "--key", c.f.Colleagues("strangers", "stranger")[0]), "another account built the file")
 	c.says(client.ExitDone, []string{"verify", report.Summary, file}, "genuine, but not built again: "+file, "graph.proof has 2 steps")
-	c.says(client.ExitFailed, []string{"verify", "--strict", report.Summary, file}, "gavel confirm")
+	c.says(client.ExitFailed, []string{"verify", "--strict", report.Summary, file, "--genesis", farmdir.Dir(c.f.Dir).Genesis()}, "gavel confirm")
 	c.says(client.ExitUsage, c.online("prove", file, "-o", file), "is not a proof")
 	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "includes the commands and the environment")
 	raw, err := os.ReadFile(proof)
