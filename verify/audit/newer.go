@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,7 +39,7 @@ type summaryFiles struct {
 	unread []string // paths that the search has not looked at
 	// unmatched has the paths that the search has read, and that belong to no leaf so far. byPart finds them by their
 	// signature and by their statement's digest, so a file still meets its leaf if one of the two was changed.
-	unmatched []string
+	unmatched map[string]bool
 	byPart    map[string]string
 	// firstUnread is the first leaf that has no file.
 	firstUnread *leaf
@@ -72,15 +73,15 @@ func (a *auditor) findSummary(ctx context.Context, r *attest.Record) (path strin
 	if !s.listed {
 		s.listed = true
 		s.byPart = map[string]string{}
+		s.unmatched = map[string]bool{}
 		if s.unread, err = a.listSummaries(); err != nil {
 			return "", err
 		}
 	}
 	for {
 		for _, part := range [][]byte{r.Signature, r.Digest} {
-			if at := slices.Index(s.unmatched, s.byPart[string(part)]); at >= 0 {
-				path = s.unmatched[at]
-				s.unmatched = slices.Delete(s.unmatched, at, at+1)
+			if path := s.byPart[string(part)]; s.unmatched[path] {
+				delete(s.unmatched, path)
 				return path, nil
 			}
 		}
@@ -101,7 +102,7 @@ func (a *auditor) lookAtSummary(ctx context.Context, path string, key []byte) er
 	if _, _, missing := missingFileDeviation(err); err != nil && !missing {
 		return err
 	}
-	s.unmatched = append(s.unmatched, path)
+	s.unmatched[path] = true
 	statement, signature, err := attest.ReadEnvelope(raw)
 	if err != nil {
 		return nil // reportUnmatchedSummaries reports the file, if a leaf has none
@@ -192,7 +193,7 @@ func (c *certifiedBuild) checkFilesOfSummary(ctx context.Context, at uint64) err
 // file without a leaf is no violation, because a coordinator writes the file before the checkpoint has its leaf.
 func (a *auditor) reportUnmatchedSummaries(ctx context.Context) error {
 	s := &a.summaries
-	for _, path := range s.unmatched {
+	for _, path := range slices.Sorted(maps.Keys(s.unmatched)) {
 		if s.firstUnread == nil {
 			delete(a.known, path) // the search has read the file, but has not checked it
 			continue
