@@ -27,9 +27,9 @@ type Confirmed struct {
 	Uploads []UsedUpload `json:"uploads,omitempty"`
 	// TestsOnce counts the tests that ran only once, at the requester's wish. No second worker checked their status.
 	TestsOnce int `json:"tests_once,omitempty"`
-	// Answers is the number of distinct results that one run of Bazel received. Only ConfirmInvocation sets it.
+	// Answers is the number of distinct results that one run of Bazel received. Confirm does not set it.
 	Answers int `json:"answers,omitempty"`
-	// Flaky lists the tests whose runs gave different results. Each test appears once. Only ConfirmInvocation sets it.
+	// Flaky lists the tests whose runs gave different results. Each test appears once. Confirm does not set it.
 	Flaky []Unconfirmed `json:"flaky,omitempty"`
 	// Nothing is true if the account received no result at all, not even from the cache.
 	Nothing bool `json:"nothing,omitempty"`
@@ -98,7 +98,7 @@ type Fallen struct {
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
 	// Warm is true if every run that got this result used directories that its worker had kept from earlier builds.
 	Warm bool `json:"warm,omitempty"`
-	// Target is the Bazel target of the action. Only ConfirmInvocation sets it, and only if the farm recorded the target.
+	// Target is the Bazel target of the action. It is set only if the record of an invocation or the graph names it.
 	Target string `json:"target,omitempty"`
 	// Why is a sentence about a file that was found by the graph, or about a test.
 	Why string `json:"why,omitempty"`

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,8 +13,10 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/proof/gate"
+	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
 
@@ -41,7 +44,7 @@ func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, er
 // inputs. With a graph, it also checks that a confirmed step ran each command below the files and below the graph's tests. A majority of the
 // coordinators must answer. If the farm has a record of none of the ids, the field Nothing is true. Confirmed.Holds gives the outcome.
 //
-// A test whose runs differ is listed as flaky if another machine got the status that Bazel was told. An early or direct answer may have no
+// A test whose runs differ is listed as flaky if enough other machines got the status that Bazel was told. An early or direct answer may have no
 // verdict, for example because its coordinator died. ConfirmBazel then submits the action again.
 func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, error) {
 	if len(b.Invocations) == 0 || b.Graph == nil && len(b.Files)+len(b.Accept) > 0 {
@@ -70,7 +73,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
 		return out, nil
 	}
-	l := &listing{Question: gate.Question{Provisional: info.Early}, ofInvocation: true}
+	l := &listing{Question: gate.Question{Provisional: info.Early, Read: f.readOutputs}, ofInvocation: true}
 	if l.Shipment, err = b.shipment(); err != nil {
 		return nil, err
 	}
@@ -99,6 +102,25 @@ func (b *BazelBuild) shipment() (*gate.Shipment, error) {
 		return nil, err
 	}
 	return gate.NewShipment(graph, b.Workspace, b.Files, b.Accept)
+}
+
+// readOutputs implements gate.Question.Read. The gate reports each output that is missing.
+func (f *Farm) readOutputs(ctx context.Context, wanted []lineage.Digest) map[lineage.Sum][]byte {
+	found := map[lineage.Sum][]byte{}
+	store, err := f.blobs()
+	if err != nil {
+		return found
+	}
+	var mu sync.Mutex
+	_ = cas.Parallel(ctx, verdictsAtOnce, wanted, func(ctx context.Context, d lineage.Digest) error {
+		if raw, err := cas.ReadAll(ctx, store, cas.OfSum(d.SHA256, d.SizeBytes)); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			found[d.SHA256] = raw
+		}
+		return nil
+	})
+	return found
 }
 
 // addAnswers lists the answers of Bazel's runs, and returns the number of their builds.

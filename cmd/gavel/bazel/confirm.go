@@ -56,8 +56,9 @@ machines have confirmed. The gate checks the evidence of each step as gavel
 verify does. It also waits for the verdicts on all answers that Bazel got under
 this id. Give aquery the flags of the build. A FILE may be a directory, such as
 bazel-bin/app.runfiles. Keep one id as long as you keep Bazel's output base: a
-test needs a run under one of the given ids. A majority of the coordinators is
-enough, and the record stays for three days after its first answer.
+test needs a run under one of the given ids. The record stays for three days
+after its first answer. A majority of the coordinators is enough, except for
+files from earlier ids on a farm that gives early answers.
 
 --accept names a target whose own outputs need no confirmation, such as one that
 writes the date. The gate lists it each time, and still checks its inputs. It

@@ -3,7 +3,6 @@ package bazel
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"gavel/api/client"
@@ -27,7 +26,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	default:
 		term.Print("all results held (%s)", checked)
 	}
-	var list causes
+	list := causes{outputs: map[string]bool{}, places: map[string]int{}}
 	list.addFallen(found.Fallen)
 	list.addUnconfirmed(found.NotReproducible)
 	list.addUploads(found.Uploads)
@@ -71,7 +70,8 @@ func showAccepted(term *cli.Terminal, shipped *client.Shipped) {
 // showTests names the tests whose status no other machine has confirmed.
 func showTests(term *cli.Terminal, found *client.Confirmed) {
 	for _, x := range found.Flaky[:min(len(found.Flaky), maxShown)] {
-		name, early := cmp.Or(x.Target, words.First(x.Outputs), "a test of build "+client.ShortID(x.Build)), ""
+		name := cmp.Or(x.Target, words.First(x.Outputs), "a test of build "+client.ShortID(x.Build))
+		early := ""
 		if x.Outvoted {
 			early = ". Bazel was told early that it passed, and the verdict is that it failed"
 		}
@@ -104,6 +104,7 @@ const maxShown = 20
 type causes struct {
 	kinds   [][]string      // the lines of each kind of cause
 	outputs map[string]bool // of the causes
+	places  map[string]int  // of each path in inputs
 	inputs  []spoiledInput  // in the order in which they were met
 }
 
@@ -118,18 +119,16 @@ func (c *causes) addKind() { c.kinds = append(c.kinds, nil) }
 func (c *causes) add(line string, outputs []string) {
 	last := len(c.kinds) - 1
 	c.kinds[last] = append(c.kinds[last], line)
-	if c.outputs == nil {
-		c.outputs = map[string]bool{}
-	}
 	for _, o := range outputs {
 		c.outputs[o] = true
 	}
 }
 
 func (c *causes) count(input, why string) {
-	at := slices.IndexFunc(c.inputs, func(in spoiledInput) bool { return in.path == input })
-	if at < 0 {
+	at, known := c.places[input]
+	if !known {
 		at = len(c.inputs)
+		c.places[input] = at
 		c.inputs = append(c.inputs, spoiledInput{path: input, why: why})
 	}
 	c.inputs[at].results++

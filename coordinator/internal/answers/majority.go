@@ -185,7 +185,8 @@ func (o *outbox) put(to members.Peer, parts []*gavelv1.InvocationRecord, result 
 	if hurried && o.failing {
 		result = nil
 	}
-	o.parts, o.results = append(o.parts, parts...), append(o.results, result)
+	o.parts = append(o.parts, parts...)
+	o.results = append(o.results, result)
 	if !o.sending {
 		o.sending = true
 		go o.send(to) // the goroutine ends at the latest when the connection is closed

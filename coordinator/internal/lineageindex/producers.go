@@ -184,7 +184,7 @@ func (q *question) best(all []producer) []producer {
 		seen[p.Step] = true
 		return again
 	})
-	refuted, room := slices.IndexFunc(all, func(p producer) bool { return p.Refuted && p.right != public }), maxProducers
+	refuted, room := slices.IndexFunc(all, func(p producer) bool { return (p.Refuted || q.byPath && p.pending()) && p.right != public }), maxProducers
 	var out []producer
 	if refuted >= room {
 		room--

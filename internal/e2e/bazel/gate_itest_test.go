@@ -119,7 +119,7 @@ func (w *gated) green(flags ...string) {
 // The gate once passed whatever it did not see: the file of a local command, of an earlier build, and of a disk cache.
 func TestTheGateKnowsWhoMadeEachFile(t *testing.T) {
 	w := newGated(t, farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1"))
-	for _, part := range []func(){w.honestBuilds, w.localCommands, w.diskCache, w.acceptedTargets} {
+	for _, part := range []func(){w.honestBuilds, w.localCommands, w.diskCache, w.oldObject, w.acceptedTargets} {
 		part()
 	}
 }
@@ -135,8 +135,8 @@ func (w *gated) honestBuilds() {
 
 	w.newID() // Bazel has nothing to do
 	w.remote("test", "//...")
-	w.gate(client.ExitDone, "//:package + //:packer", all, "all results held", "0 answers")
-	w.gate(client.ExitUsage, "//...", all, "has no run of the test")
+	w.gate(client.ExitDone, "//:package + //:packer", all, "all results held", "; 0 answers")
+	w.gate(client.ExitUsage, "//...", all, "has no passed run of the test")
 
 	w.newID()
 	w.bazel("clean")
@@ -191,6 +191,20 @@ func (w *gated) diskCache() {
 	}
 	w.bazel("clean")
 	w.green()
+}
+
+// oldObject puts back an object file that the farm has verified, after a header that it includes has changed.
+func (w *gated) oldObject() {
+	const object = "_objs/lib/lib.pic.o"
+	w.newID()
+	w.remote("build", "--output_groups=compilation_outputs", "//:lib")
+	w.gate(client.ExitDone, "//:lib", []string{"bazel-bin/" + object}, "all results held")
+	old := w.file(object)
+	w.write("answer.txt", "44\n")
+	w.remote("build", "--output_groups=compilation_outputs", "//:lib")
+	w.write("bazel-bin/"+object, old)
+	w.gate(client.ExitFailed, "//:lib", []string{"bazel-bin/" + object}, "from another version of")
+	w.bazel("clean")
 }
 
 func (w *gated) acceptedTargets() {

@@ -29,6 +29,9 @@ type node struct {
 
 	// stale says that the node is no command, and that its only way is not fresh.
 	stale bool
+	// old are the inputs in a pruned step's directory that the disk does not show to be today's.
+	old    []content
+	opened bool // its ways are gathered, or will be
 
 	// rating.go sets these.
 	progress progress
@@ -52,17 +55,21 @@ func (w *way) fresh() bool {
 
 type descent struct {
 	*judge
-	*Shipment
 	recorded map[string][]*walk.Step // the steps of the answers, by the path of each output
 	outputs  map[*walk.Step]outputs
 	nodes    map[any]*node
-	commands map[*action]bool // those on the best ways
-	open     []*node          // commands whose ways are not gathered yet
+	commands map[*action]bool                 // those on the best ways
+	dirs     map[lineage.Sum]map[string]entry // the steps' input directories
+	unread   []prunedWay                      // ways that wait for their lists of headers
+	open     []*node                          // commands whose ways are not gathered yet
 }
 
 // judgeShipment reports each command below the shipment that lacks a confirmed step.
 func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
-	d := &descent{judge: j, Shipment: j.Shipment, recorded: map[string][]*walk.Step{}, outputs: map[*walk.Step]outputs{}, nodes: map[any]*node{}, commands: map[*action]bool{}}
+	d := &descent{
+		judge: j, recorded: map[string][]*walk.Step{}, outputs: map[*walk.Step]outputs{}, nodes: map[any]*node{}, commands: map[*action]bool{},
+		dirs: map[lineage.Sum]map[string]entry{},
+	}
 	for _, s := range twins {
 		d.record(s)
 	}
@@ -73,17 +80,18 @@ func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 			continue
 		}
 		d.record(s)
-		if test := d.graph.actionOf(s.Recipe.Outputs); test != nil && test.test() && s.Recipe.Test {
+		if test := d.Shipment.graph.actionOf(s.Recipe.Outputs); test != nil && test.test() && s.Recipe.Test && (a.Early != nil || !s.Assurance.Failed) {
 			testRuns[test] = append(testRuns[test], s)
 		}
 	}
 	all := new(way)
-	for _, f := range d.files {
+	for _, f := range d.Shipment.files {
 		all.need(d.generated(f.artifact, f.content, reading{}))
 	}
-	for _, test := range d.graph.tests {
+	for _, test := range d.Shipment.graph.tests {
 		all.need(d.test(test, testRuns[test]))
 	}
+	d.openBelow(all)
 	if err := d.gather(ctx); err != nil {
 		j.incomplete(err)
 		return
@@ -93,6 +101,7 @@ func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 		d.reportOn(n)
 	}
 	j.report.Commands = len(d.commands)
+	j.incomplete(d.Shipment.disk.err)
 }
 
 func (d *descent) record(s *walk.Step) {
@@ -105,6 +114,7 @@ func (d *descent) record(s *walk.Step) {
 }
 
 // test returns the node of a test. Only the record of answers can explain it, because a test leaves no file that names its step.
+// runs are those of which Bazel was told that they passed.
 func (d *descent) test(test *action, runs []*walk.Step) *node {
 	n := &node{content: content{path: test.logDir()}, action: test}
 	for _, s := range runs {
@@ -114,7 +124,7 @@ func (d *descent) test(test *action, runs []*walk.Step) *node {
 	}
 	switch {
 	case len(n.ways) > 0:
-	case d.excuses(test.target, Local):
+	case d.Shipment.excuses(test.target, Local):
 		n.ways = []*way{d.withoutStep(test)}
 	default:
 		n.ways = []*way{{}}
@@ -122,16 +132,33 @@ func (d *descent) test(test *action, runs []*walk.Step) *node {
 	return n
 }
 
+// openBelow queues the commands that a way needs. A stale way explains nothing, so the steps of earlier builds below it are left alone.
+func (d *descent) openBelow(ways ...*way) {
+	for _, w := range ways {
+		if !w.fresh() {
+			continue
+		}
+		for _, n := range w.needs {
+			if n.opened {
+				continue
+			}
+			n.opened = true
+			if len(n.ways) == 0 {
+				d.open = append(d.open, n)
+			}
+			d.openBelow(n.ways...)
+		}
+	}
+}
+
 // gather finds the ways of all open nodes, and of the nodes below them. It asks the farm once for each level that the record lacks.
 func (d *descent) gather(ctx context.Context) error {
 	for len(d.open) > 0 {
 		var unexplained []*node
 		for len(d.open) > 0 {
-			n := d.open[0]
-			d.open = d.open[1:]
-			if !d.explainByRecord(n) {
-				unexplained = append(unexplained, n)
-			}
+			level := d.open
+			d.open = nil
+			unexplained = append(unexplained, d.explainByRecord(ctx, level)...)
 		}
 		if err := d.explainByFarm(ctx, unexplained); err != nil {
 			return err
@@ -140,16 +167,27 @@ func (d *descent) gather(ctx context.Context) error {
 	return nil
 }
 
-// explainByRecord adds the ways that the invocation's own answers give. It reports whether one is a confirmed run of today's command.
-func (d *descent) explainByRecord(n *node) (enough bool) {
-	var steps []*walk.Step
-	for _, o := range n.names() {
-		steps = append(steps, d.recorded[o.Path]...)
+// explainByRecord adds the ways that the invocation's own answers give. It returns the nodes for which none of these is a confirmed
+// run of today's command.
+func (d *descent) explainByRecord(ctx context.Context, nodes []*node) (unexplained []*node) {
+	for _, n := range nodes {
+		var steps []*walk.Step
+		for _, o := range n.names() {
+			steps = append(steps, d.recorded[o.Path]...)
+		}
+		d.addWays(n, steps)
 	}
-	d.addWays(n, steps)
-	return slices.ContainsFunc(n.ways, func(w *way) bool {
-		return w.fresh() && !d.otherCommand(n, w.step) && w.step.Assurance.Meets(assurance.Strict()) == nil
-	})
+	d.readHeaders(ctx)
+	for _, n := range nodes {
+		d.openBelow(n.ways...)
+		explains := func(w *way) bool {
+			return w.fresh() && !d.otherCommand(n, w.step) && w.step.Assurance.Meets(assurance.Strict()) == nil
+		}
+		if !slices.ContainsFunc(n.ways, explains) {
+			unexplained = append(unexplained, n)
+		}
+	}
+	return unexplained
 }
 
 // explainByFarm adds the ways that the farm's index gives, for files from an earlier build or from a disk cache.
@@ -182,6 +220,14 @@ func (d *descent) explainByFarm(ctx context.Context, nodes []*node) error {
 	for _, n := range nodes {
 		d.explainBy(n, makers)
 	}
+	d.readHeaders(ctx)
+	for _, n := range nodes {
+		accepted := d.Shipment.excuses(n.action.target, Local)
+		if len(n.ways) == 0 || accepted && !slices.ContainsFunc(n.ways, (*way).fresh) {
+			n.ways = []*way{d.withoutStep(n.action)}
+		}
+		d.openBelow(n.ways...)
+	}
 	return nil
 }
 
@@ -205,10 +251,6 @@ func (d *descent) explainBy(n *node, makers map[lineage.Output][]lineage.Produce
 		if d.otherCommand(n, w.step) {
 			w.stale = "by another command than the graph has"
 		}
-	}
-	accepted := d.excuses(n.action.target, Local)
-	if len(n.ways) == 0 || accepted && !slices.ContainsFunc(n.ways, (*way).fresh) {
-		n.ways = []*way{d.withoutStep(n.action)}
 	}
 }
 

@@ -2,12 +2,15 @@ package gate
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
 )
 
 // scene is a workspace in which lib.c becomes lib, and lib becomes app.
@@ -64,6 +67,7 @@ func (s *scene) wants(t *testing.T, want string) {
 		names = append(names, filepath.Join(work, "bazel-bin", name))
 	}
 	s.Shipment = must(NewShipment(must(ReadGraph(bytes.NewReader(printGraph(s.rules...)))), work, names, s.accepted))
+	s.Read = func(context.Context, []lineage.Digest) map[lineage.Sum][]byte { return s.blobs }
 	s.fakeFarm.wants(t, s.Question, want)
 }
 
@@ -100,6 +104,15 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 			s.disk["lib.c"] = "edited"
 			s.run("compile", files{"lib.c": "edited"}, files{bin + "lib": "L"}, confirmed)
 		}, ""},
+		"a source was added": {func(s *scene) {
+			s.got(s.compile(confirmed), s.link())
+			s.rules[0].in = paths("lib.c", "more.c")
+			s.disk["more.c"] = "more"
+		}, localLib},
+		"a source was removed": {func(s *scene) {
+			s.got(s.run("compile", files{"lib.c": "source", "debug.c": "debug"}, files{bin + "lib": "L"}, confirmed), s.link())
+		}, localLib},
+		"a newer input is on disk":     {func(s *scene) { s.compile(confirmed); s.link(); s.disk[bin+"lib"] = "newer" }, "local app"},
 		"a source that is not on disk": {func(s *scene) { s.compile(confirmed); s.link(); delete(s.disk, "lib.c") }, ""},
 		"a file of an older command":   {func(s *scene) { s.compile(confirmed); s.link(); s.rules[0].command = "compile -O2" }, localLib},
 		"a graph with other flags":     {func(s *scene) { s.got(s.compile(confirmed), s.link()); s.rules[0].command = "compile -O2" }, ""},
@@ -137,7 +150,7 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 			s.linkFrom(paths("bazel-out/stable-status.txt", "external/z/z.h"), files{"bazel-out/stable-status.txt": "v1", "external/z/z.h": "z"})
 		}, ""},
 		"steps that need each other": {func(s *scene) {
-			s.run("compile", files{bin + "app": "A"}, files{bin + "lib": "L"}, confirmed)
+			s.run("compile", files{"lib.c": "source", bin + "app": "A"}, files{bin + "lib": "L"}, confirmed)
 			s.link()
 		}, "incomplete: from its own output"},
 	} {
@@ -193,21 +206,29 @@ func TestADirectoryIsConfirmedAsAWhole(t *testing.T) {
 func TestATemplateOfCommandsIsNotBazelsOwn(t *testing.T) {
 	s := newScene()
 	s.rules[0] = rule{"lib", "CppCompileActionTemplate", "", paths("lib.c"), paths(bin + "lib/")}
+	s.rules[0].in = paths(bin + "sources/")
+	s.rules = append(s.rules, rule{"sources", "Genrule", "generate", nil, paths(bin + "sources/")})
+	s.disk[bin+"sources/a.c"] = "a"
 	s.linkFrom(paths(bin+"lib/"), files{bin + "lib/a.o": "1", bin + "lib/b.o": "2"})
 	s.run("compile a", nil, files{bin + "lib/a.o": "1"}, confirmed)
-	s.wants(t, "local lib/b.o, local app with lib/b.o")
+	s.wants(t, "local sources, local lib/b.o, local app with sources")
 	s.run("compile b", nil, files{bin + "lib/b.o": "2"}, confirmed)
+	s.run("generate", nil, files{bin + "sources/a.c": "a"}, confirmed)
 	s.wants(t, "")
 }
 
 func TestATestNeedsARunWithTodaysInputs(t *testing.T) {
-	const noRun = "incomplete: no run of the test //:a_test"
+	const noRun = "incomplete: no passed run of the test //:a_test"
 	s := newScene()
 	runfiles := s.withTest()
 	s.link()
 	test := s.run("a_test", runfiles, nil, confirmed)
 	s.wants(t, noRun)
 	s.got(s.run("a_test", files{logDir("a_test") + "/test.log": "log"}, nil, confirmed)) // Bazel turns the log into test.xml
+	s.wants(t, noRun)
+	failed := confirmed
+	failed.Failed = true
+	s.got(s.run("a_test", runfiles, nil, failed)) // and then it passed locally
 	s.wants(t, noRun)
 	s.got(test)
 	s.wants(t, "local lib, local app with lib, local a_test with lib")
@@ -279,20 +300,35 @@ func TestTheRecordExplainsAColdBuildAlone(t *testing.T) {
 }
 
 // Bazel does not compile a file again when a header changes that the file does not include. The step then has the old header.
-func TestAnUnusedHeaderMayBeOld(t *testing.T) {
-	s := newScene()
-	s.rules = append(s.rules, rule{"header", "Genrule", "generate", paths("header.in"), paths(bin + "header")})
-	s.rules[0] = rule{"lib", "CppCompile", "cc lib.c", paths("lib.c", "other.h", bin+"header"), paths(bin + "lib")}
-	s.run("cc lib.c", files{"lib.c": "source", "other.h": "old", bin + "header": "old H"}, files{bin + "lib": "L"}, confirmed)
-	s.link()
-	maps.Copy(s.disk, files{"other.h": "new", "header.in": "new", bin + "header": "new H"})
-	s.wants(t, "local header, local lib with header, local app with header")
-	s.run("generate -old", files{"header.in": "old"}, files{bin + "header": "old H"}, confirmed)
-	s.wants(t, "")
-
-	s.disk[bin+"header"] = "old H" // the old header is today's, as from a disk cache
-	s.wants(t, "local header, local lib with header, local app with header")
-	delete(s.disk, bin+"header")
-	s.disk["lib.c"] = "edited"
-	s.wants(t, "local lib, local app with lib")
+func TestOnlyAnUnusedHeaderMayBeOld(t *testing.T) {
+	const localLib, localHeader = "local lib, local app with lib", "local header, local lib with header, local app with header"
+	for name, c := range map[string]struct {
+		included string
+		change   func(*scene)
+		want     string
+	}{
+		"both are unused":                    {"", func(*scene) {}, ""},
+		"the source header is used":          {"./my\\ lib.h", func(*scene) {}, localLib},
+		"the generated one is used":          {bin + "header", func(*scene) {}, localLib},
+		"and it is not on disk":              {bin + "header", func(s *scene) { delete(s.disk, bin+"header") }, localHeader},
+		"the old one is today's":             {"", func(s *scene) { s.disk[bin+"header"] = "old H" }, localHeader},
+		"the old one was never confirmed":    {"", func(s *scene) { s.steps[0].Assurance = unsampled }, "weak header, weak lib with header, weak app with header"},
+		"its target has gone":                {"", func(s *scene) { s.rules = s.rules[:2]; s.rules[0].in = paths("lib.c") }, ""},
+		"the compiled file has changed":      {"", func(s *scene) { s.disk["lib.c"] = "edited" }, localLib},
+		"the farm lacks the compiler's list": {"", func(s *scene) { delete(s.blobs, listOf(&walk.Step{Checked: s.steps[1].Checked}).Digest) }, "incomplete: list of headers"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene()
+			s.rules = append(s.rules, rule{"header", "Genrule", "generate", paths("header.in"), paths(bin + "header")})
+			s.rules[0] = rule{"lib", "CppCompile", "cc lib.c", paths("lib.c", "my lib.h", bin+"header"), paths(bin + "lib")}
+			list := bin + "lib: lib.c \\\n " + c.included + "\n"
+			s.blobs.Add([]byte(list))
+			s.run("generate -old", files{"header.in": "old"}, files{bin + "header": "old H"}, confirmed)
+			s.run("cc lib.c", files{"lib.c": "source", "my lib.h": "old", bin + "header": "old H"}, files{bin + "lib": "L", bin + "lib.d": list}, confirmed)
+			s.link()
+			maps.Copy(s.disk, files{"my lib.h": "new", "header.in": "new", bin + "header": "new H"})
+			c.change(s)
+			s.wants(t, c.want)
+		})
+	}
 }

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
@@ -56,6 +58,7 @@ type disk struct {
 	workspace string // has the link bazel-out; "" if none was found
 	execRoot  string // has bazel-out, and links to the workspace's sources; "" if it is not known
 	read      map[string]*content
+	err       error // the first failure to read a file that exists
 }
 
 // openDisk finds the workspace at or above dir by its link bazel-out.
@@ -83,7 +86,7 @@ func (d *disk) useExecRoot(dir string) {
 	}
 }
 
-// content returns what the disk has at a path of the graph, or nil if nothing there can be read.
+// content returns what the disk has at a path of the graph, or nil.
 func (d *disk) content(name string) *content {
 	c, known := d.read[name]
 	if known || !filepath.IsLocal(name) {
@@ -93,13 +96,23 @@ func (d *disk) content(name string) *content {
 		if root == "" {
 			continue
 		}
-		if found, err := readContent(filepath.Join(root, filepath.FromSlash(name)), name); err == nil {
+		found, err := readContent(filepath.Join(root, filepath.FromSlash(name)), name)
+		if err == nil {
 			c = &found
 			break
+		}
+		if d.err == nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+			d.err = fmt.Errorf("comparing %s with the step that read it: %w", name, err)
 		}
 	}
 	d.read[name] = c
 	return c
+}
+
+// hasFiles reports whether the disk has a file at or below a path.
+func (d *disk) hasFiles(name string) bool {
+	c := d.content(name)
+	return c != nil && len(c.files) > 0
 }
 
 // differs reports whether the disk has another content at a path. A missing file does not differ, because Bazel need not download it.
@@ -125,7 +138,7 @@ func readContent(local, name string) (content, error) {
 			return err
 		}
 		f := lineage.File{Path: path.Join(name, filepath.ToSlash(strings.TrimPrefix(at, real)))}
-		if info, missing := os.Stat(at); missing == nil && info.Mode().IsRegular() {
+		if info, statErr := os.Stat(at); statErr == nil && info.Mode().IsRegular() {
 			f.SHA256, err = sumOfFile(at)
 		} else {
 			f.Target, err = os.Readlink(at)

@@ -36,6 +36,8 @@ type Question struct {
 	UnlistedDirect bool
 	// Shipment, unless nil, names the files and tests that must rest on confirmed steps.
 	Shipment *Shipment
+	// Read returns those of some small outputs that the farm has, by their digests. Only a Shipment needs it.
+	Read func(context.Context, []lineage.Digest) map[lineage.Sum][]byte
 }
 
 // Answer is a result that a client got, or may have got.

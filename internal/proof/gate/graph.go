@@ -252,6 +252,16 @@ func (g *Graph) holding(name string) *artifact {
 	return g.artifacts[name]
 }
 
+// hasSource reports whether a path is a source of the graph, or lies in a directory that is one.
+func (g *Graph) hasSource(name string) bool {
+	for at := name; at != "." && at != "/"; at = path.Dir(at) {
+		if g.artifacts[at] != nil {
+			return true
+		}
+	}
+	return false
+}
+
 func (a *action) gathers() bool { return a != nil && a.is(gathersRunfile) }
 
 // actionOf returns the action that declares one of these outputs of a step, or nil.

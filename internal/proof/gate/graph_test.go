@@ -52,7 +52,7 @@ func printGraph(rules ...rule) []byte {
 }
 
 // workspace writes the files of a workspace and of its output base, and returns the workspace.
-func workspace(t *testing.T, all files) string {
+func workspace(t testing.TB, all files) string {
 	dir := t.TempDir()
 	work, execRoot := filepath.Join(dir, "my work"), filepath.Join(dir, "base", "execroot", "main")
 	write := func(path, text string) {
@@ -122,6 +122,9 @@ func TestNamedFilesMustBeInTheGraph(t *testing.T) {
 	if s := must(NewShipment(g, work, nil, paths("//app", "@//app:app", "@@//app:app"))); strings.Join(s.Accepted(), " ") != "//app:app" {
 		t.Errorf("the accepted targets are %q", s.Accepted())
 	}
+	if _, err := NewShipment(g, t.TempDir(), nil, nil); err == nil {
+		t.Error("tests are taken outside a workspace, where no file shows which run is today's")
+	}
 	if _, err := NewShipment(must(ReadGraph(bytes.NewReader(printGraph(compileLib)))), work, nil, nil); err == nil {
 		t.Error("a shipment without files and tests is taken")
 	}
@@ -132,7 +135,7 @@ func FuzzReadGraph(f *testing.F) {
 	test := rule{"a_test", "TestRunner", "a_test", paths(bin + "link"), paths(logDir("a_test") + "/test.log")}
 	f.Add(printGraph(compileLib, rule{"link", "Symlink", "", paths(bin + "lib"), paths(bin + "link")}, test))
 	f.Add(printGraph(rule{"link", "Symlink", "", paths(bin + "link"), paths(bin + "link")}, test))
-	work := f.TempDir()
+	work := workspace(f, nil)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		g, err := ReadGraph(bytes.NewReader(text))
 		if err != nil {
@@ -147,6 +150,15 @@ func FuzzReadGraph(f *testing.F) {
 			if report := must(Judge(t.Context(), farm, farm.check, &Question{Shipment: s})); accepted == nil && report.Incomplete == nil {
 				t.Error("a test without a run passes")
 			}
+		}
+	})
+}
+
+func FuzzListedFiles(f *testing.F) {
+	f.Add("a.o: a.c \\\n my\\ lib.h $$x\\#\n")
+	f.Fuzz(func(t *testing.T, rule string) {
+		if paths := listedFiles(rule + " \n last.h"); paths[len(paths)-1] != "last.h" {
+			t.Errorf("the last path is %q", paths[len(paths)-1])
 		}
 	})
 }

@@ -16,15 +16,10 @@ import (
 type reading struct {
 	workspace string // see lineage.Recipe.Workspace
 	parts     bool   // the step reads single files of a generated directory
-	// test says that the step is a test. No output shows which run of a test is today's, so its generated inputs must be those on disk.
-	test bool
 	// pruned says that Bazel keeps the step's outputs when an input changes that the command did not use. past says that the step
 	// made such an input. Either step may have read files of an earlier commit, and these need confirmed steps all the same.
 	pruned, past bool
 }
-
-// anyAge reports whether the step's inputs may differ from today's.
-func (r reading) anyAge() bool { return r.pruned || r.past }
 
 // shared returns the node with a key. If there is none, it has explain give a new node its only way.
 func (d *descent) shared(key any, explain func(n *node, w *way)) *node {
@@ -71,17 +66,31 @@ func (d *descent) directory(dir lineage.Digest, prefix string, how reading) *nod
 		}
 		for _, f := range entries.Files {
 			f.Path = lineage.Usual(how.workspace, prefix+f.Path)
-			w.need(d.input(contentOf(f.Path, f), how))
+			d.addInput(n, contentOf(f.Path, f), how)
 		}
 		for _, sub := range entries.Directories {
-			w.need(d.subdirectory(sub.Digest, prefix+sub.Path, how))
+			if inner := d.subdirectory(sub.Digest, prefix+sub.Path, how); inner != nil {
+				w.need(inner)
+				n.old = append(n.old, inner.old...)
+			}
 		}
 	})
 }
 
+// addInput adds an input to the node of a directory. A pruned step's input is today's only if the disk shows that.
+func (d *descent) addInput(dir *node, c content, how reading) {
+	disk := d.Shipment.disk
+	if how.pruned && !how.past && (disk.content(c.path) == nil || disk.differs(c)) {
+		how.past = true
+		dir.old = append(dir.old, c)
+	}
+	how.pruned = false
+	dir.ways[0].need(d.input(c, how))
+}
+
 func (d *descent) subdirectory(dir lineage.Digest, inRoot string, how reading) *node {
 	name := strings.TrimSuffix(lineage.Usual(how.workspace, inRoot+"/"), "/")
-	a := d.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
+	a := d.Shipment.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
 	switch {
 	case strings.HasPrefix(name+"/", lineage.External):
 		return nil // repository rules run no actions, so the gate cannot check their files
@@ -98,10 +107,11 @@ func (d *descent) subdirectory(dir lineage.Digest, inRoot string, how reading) *
 		switch {
 		case err != nil:
 			n.unknown = err
-		case len(files) == 0: // Bazel 7 puts a step's own output directories among its inputs; emptyTrees finds the others
+		case len(files) == 0: // Bazel 7 puts a step's own output directories among its inputs; missingInputs finds the others
 		case a.path == name:
-			w.need(d.generated(a, contentOf(name, below(name, files)...), how))
+			d.addInput(n, contentOf(name, below(name, files)...), how)
 		default:
+			how.pruned = false
 			d.runfiles(a, files, how, w)
 		}
 	})
@@ -117,21 +127,33 @@ func below(dir string, files []lineage.File) []lineage.File {
 
 // input returns the node of a file or directory that a step read. It returns nil for a source that the workspace has too.
 func (d *descent) input(c content, how reading) *node {
-	a := d.graph.holding(c.path)
+	a := d.Shipment.graph.holding(c.path)
 	switch {
 	case !lineage.Generated(c.path):
-		if !how.anyAge() && !strings.HasPrefix(c.path, lineage.External) && d.disk.differs(c) {
-			return stale("from another version of %s", c.path)
-		}
-		return nil
+		return d.source(c, how)
 	case a != nil && a.maker != nil:
 		return d.generated(a, c, how)
 	case a != nil:
 		return withoutAction(a)
 	case lineage.WrittenByBazel(c.path): // a file of arguments, which is in no graph
 		return nil
+	case how.past: // the target has gone since
+		return d.command(new(action), c, false, true)
 	}
 	return stale("from %s, which the graph does not have", c.path)
+}
+
+// source returns nil, unless a step has read another source than today's.
+func (d *descent) source(c content, how reading) *node {
+	disk := d.Shipment.disk
+	switch {
+	case how.past || strings.HasPrefix(c.path, lineage.External):
+	case disk.differs(c):
+		return stale("from another version of %s", c.path)
+	case disk.content(c.path) == nil && !d.Shipment.graph.hasSource(c.path):
+		return stale("from %s, which is gone", c.path)
+	}
+	return nil
 }
 
 // withoutAction returns the node of an artifact that no action of the graph makes.
@@ -145,16 +167,12 @@ func withoutAction(a *artifact) *node {
 // generated returns the node of an artifact with a content. The content may be a part of a directory.
 func (d *descent) generated(a *artifact, c content, how reading) *node {
 	maker := a.maker
-	if how.pruned { // the file is today's only if the disk shows that
-		how.pruned = false
-		how.past = how.past || d.disk.content(c.path) == nil || d.disk.differs(c)
-	}
 	switch {
 	case maker.test():
 		return stale("from a report of the test %s", maker.target)
 	case maker.gathers():
 		return nil // it only stands for runfiles, which the step has read one by one
-	case !how.past && (maker.is(writesText) || how.test && maker.command()) && d.disk.differs(c):
+	case !how.past && (maker.is(writesText) || maker.command()) && d.Shipment.disk.differs(c):
 		return stale("from another version of %s", c.path)
 	case !maker.command():
 		return d.ownOutput(a, c, how)
@@ -162,13 +180,18 @@ func (d *descent) generated(a *artifact, c content, how reading) *node {
 		return d.command(maker, c, c.path == a.path, how.past)
 	}
 	w := new(way)
+	if maker.template() && !how.past { // no step shows that its input directory had no further files
+		for _, tree := range d.Shipment.graph.treesOf(maker) {
+			w.need(d.current(tree))
+		}
+	}
 	for _, f := range c.files {
 		w.need(d.command(maker, contentOf(f.Path, f), false, how.past))
 	}
 	return &node{ways: []*way{w}}
 }
 
-// command returns the node of a command's output. descent.gather finds its ways.
+// command returns the node of a command's output. It has no way until descent.gather has looked for some.
 func (d *descent) command(maker *action, c content, whole, past bool) *node {
 	type key struct {
 		sum  lineage.Sum
@@ -177,7 +200,6 @@ func (d *descent) command(maker *action, c content, whole, past bool) *node {
 	k := key{c.sum(), past}
 	if d.nodes[k] == nil {
 		d.nodes[k] = &node{content: c, action: maker, whole: whole, past: past}
-		d.open = append(d.open, d.nodes[k])
 	}
 	return d.nodes[k]
 }
@@ -212,7 +234,7 @@ func (d *descent) current(a *artifact) *node {
 			w.needs = d.withoutStep(a.maker).needs
 			return
 		}
-		if c := d.disk.content(a.path); c != nil {
+		if c := d.Shipment.disk.content(a.path); c != nil {
 			w.need(d.generated(a, *c, reading{}))
 			return
 		}
@@ -241,7 +263,7 @@ func (d *descent) depset(set *depset) *node {
 // runfiles adds to w the nodes of a program's runfiles. A runfile's path is that of its artifact without bazel-out/CONFIGURATION/bin. A
 // rule may choose other paths, so an artifact that is not found among the files is taken with its current content.
 func (d *descent) runfiles(program *artifact, files []lineage.File, how reading, w *way) {
-	gatherers := slices.DeleteFunc(slices.Clone(d.graph.runfiles[program.maker.target]), func(a *action) bool {
+	gatherers := slices.DeleteFunc(slices.Clone(d.Shipment.graph.runfiles[program.maker.target]), func(a *action) bool {
 		return configurationOf(a.outputs[0].path) != configurationOf(program.path)
 	})
 	if len(gatherers) == 0 {

@@ -59,7 +59,7 @@ func (d *descent) rateWay(n *node, w *way) rating {
 	switch flaw := flawOf(n, w); {
 	case flaw.Kind == Refuted:
 		r = ratedRefuted
-	case flaw.Kind != 0 && !d.excuses(n.action.target, flaw.Kind):
+	case flaw.Kind != 0 && !d.Shipment.excuses(n.action.target, flaw.Kind):
 		r = ratedUnconfirmed
 	}
 	for _, need := range w.needs {
@@ -140,7 +140,7 @@ func (d *descent) addCause(n *node, f Finding) {
 	if blamed := d.blamed[n.action]; blamed == 0 || f.Kind == Refuted && blamed != Refuted {
 		d.add(f)
 	}
-	if !d.excuses(f.Target, f.Kind) && (n.cause == nil || n.cause.Kind != Refuted) {
+	if !d.Shipment.excuses(f.Target, f.Kind) && (n.cause == nil || n.cause.Kind != Refuted) {
 		n.cause = &f
 	}
 }
@@ -159,8 +159,8 @@ func (d *descent) reportDoubted(n *node) {
 
 func (d *descent) reportTestWithoutRun(n *node) {
 	test := n.action
-	if !d.excuses(test.target, Local) || n.best.step != nil {
-		d.incomplete(fmt.Errorf("the farm's record has no run of the test %s with today's inputs. Bazel did not run it, ran it locally, or kept its result from a "+
+	if !d.Shipment.excuses(test.target, Local) || n.best.step != nil {
+		d.incomplete(fmt.Errorf("the farm's record has no passed run of the test %s with today's inputs. Bazel did not run it, ran it locally, or kept its result from a "+
 			"build with another id. Run it with this id and --nocache_test_results, leave it out of the query, or give --accept %[1]s", test.target))
 		return
 	}

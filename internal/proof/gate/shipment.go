@@ -56,6 +56,9 @@ func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipmen
 	if len(s.files)+len(g.tests) == 0 {
 		return nil, errors.New("nothing would be checked, because the graph has no test: name the files that you ship, such as bazel-bin/app")
 	}
+	if s.disk.execRoot == "" {
+		return nil, errors.New("the link bazel-out is not in this directory or above it, so the tests cannot be compared with today's files: run the gate in the workspace, or name a file that Bazel built")
+	}
 	return s, nil
 }
 
@@ -131,7 +134,7 @@ func (s *Shipment) nameOther(name, real string, linked bool) error {
 	generated := strings.Contains(filepath.ToSlash(real), "/bazel-out/")
 	runfile := strings.Contains(filepath.ToSlash(name), ".runfiles/")
 	switch {
-	case runfile && (linked && !generated || info.Size() == 0 || lineage.WrittenByBazel(filepath.ToSlash(real))):
+	case runfile && (linked && !generated || !info.IsDir() && info.Size() == 0 || lineage.WrittenByBazel(filepath.ToSlash(real))):
 		return nil
 	case !generated:
 		return fmt.Errorf("%s is not below Bazel's output directory: name the file in bazel-bin, and not a copy", name)

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,60 +14,71 @@ import (
 
 // wayOf returns the way in which a step ran the node's command.
 func (d *descent) wayOf(n *node, s *walk.Step) *way {
-	how := reading{workspace: s.Recipe.Workspace(), parts: n.action.template(), test: n.action.test(), pruned: n.action.prunes, past: n.past}
-	w := &way{step: s, needs: []*node{d.directory(s.Recipe.InputRoot, "", how)}}
+	how := reading{workspace: s.Recipe.Workspace(), parts: n.action.template(), pruned: n.action.prunes, past: n.past}
+	root := d.directory(s.Recipe.InputRoot, "", how)
+	w := &way{step: s, needs: []*node{root}}
 	switch {
-	case how.past, how.parts:
-	case how.pruned:
-		d.namedInputs(s.Recipe, w)
-	default:
-		d.emptyTrees(n.action, s.Recipe, w)
+	case len(root.old) > 0:
+		d.unread = append(d.unread, prunedWay{w, n.path, root.old})
+	case !how.past && !how.parts && !how.pruned:
+		d.missingInputs(n.action, s.Recipe, w)
 	}
 	return w
 }
 
-// namedInputs adds to w the inputs that a command names, as today's files. A compiler does use its source, whichever headers it skips.
-func (d *descent) namedInputs(r *lineage.Recipe, w *way) {
-	for _, arg := range r.Argv {
-		if d.graph.artifacts[arg] == nil {
-			continue
-		}
-		if files := d.filesAt(r, arg); len(files) > 0 {
-			w.need(d.input(contentOf(arg, files...), reading{}))
-		}
-	}
-}
-
-// emptyTrees adds to w the generated directories that the action reads, and of which the step has no file. A forged directory may be empty.
-func (d *descent) emptyTrees(a *action, r *lineage.Recipe, w *way) {
-	for _, tree := range d.graph.treesOf(a) {
-		if len(d.filesAt(r, tree.path)) == 0 {
-			w.need(d.input(content{path: tree.path}, reading{}))
+// missingInputs adds to w the action's inputs that the step lacks. A source was then added since. A generated directory was empty,
+// which needs a step like any other content. Java's compiler is given only some of its jars.
+func (d *descent) missingInputs(a *action, r *lineage.Recipe, w *way) {
+	for _, in := range allInputs(a) {
+		source := in.maker == nil && filepath.IsLocal(in.path) && !lineage.Generated(in.path) && !strings.HasPrefix(in.path, lineage.External)
+		switch {
+		case in.tree && !d.hasInput(r, in.path):
+			w.need(d.input(content{path: in.path}, reading{}))
+		case source && path.Ext(in.path) != ".jar" && !d.hasInput(r, in.path) && d.Shipment.disk.hasFiles(in.path):
+			w.need(stale("without %s", in.path))
 		}
 	}
 }
 
-// filesAt returns the inputs of a step at or below a path of the workspace.
-func (d *descent) filesAt(r *lineage.Recipe, name string) []lineage.File {
-	blobs, at := d.survey.Blobs(), r.InputRoot
+// entry is a file or a directory among a step's inputs.
+type entry struct {
+	lineage.Digest
+	dir bool
+}
+
+// hasInput reports whether a step has a file at or below a path of the workspace.
+func (d *descent) hasInput(r *lineage.Recipe, name string) bool {
+	at := entry{r.InputRoot, true}
 	for part := range strings.SplitSeq(path.Join(r.Workspace(), name), "/") {
-		dir, err := blobs.Directory(at)
-		if err != nil {
-			return nil
+		next, found := d.entriesOf(at.Digest)[part]
+		if !at.dir || !found {
+			return false
 		}
-		named := func(f lineage.File) bool { return f.Path == part }
-		if i := slices.IndexFunc(dir.Files, named); i >= 0 {
-			dir.Files[i].Path = name
-			return dir.Files[i : i+1]
-		}
-		i := slices.IndexFunc(dir.Directories, named)
-		if i < 0 {
-			return nil
-		}
-		at = dir.Directories[i].Digest
+		at = next
 	}
-	files, _ := blobs.Inputs(at) // descent.directory reports an error
-	return below(name, files)
+	if !at.dir {
+		return true
+	}
+	files, _ := d.survey.Blobs().Inputs(at.Digest) // descent.directory reports an error
+	return len(files) > 0
+}
+
+func (d *descent) entriesOf(digest lineage.Digest) map[string]entry {
+	entries, known := d.dirs[digest.SHA256]
+	if known {
+		return entries
+	}
+	entries = map[string]entry{}
+	if dir, err := d.survey.Blobs().Directory(digest); err == nil {
+		for _, f := range dir.Files {
+			entries[f.Path] = entry{f.Digest, false}
+		}
+		for _, sub := range dir.Directories {
+			entries[sub.Path] = entry{sub.Digest, true}
+		}
+	}
+	d.dirs[digest.SHA256] = entries
+	return entries
 }
 
 // otherCommand reports whether a step's arguments differ from those of the graph's action. Bazel moves long arguments into a file, and
@@ -76,5 +88,5 @@ func (d *descent) otherCommand(n *node, s *walk.Step) bool {
 	if n.past || a.template() || slices.Equal(a.argv, s.Recipe.Argv) {
 		return false
 	}
-	return !slices.ContainsFunc(s.Recipe.Argv, lineage.WrittenByBazel) && len(d.graph.treesOf(a)) == 0
+	return !slices.ContainsFunc(s.Recipe.Argv, lineage.WrittenByBazel) && len(d.Shipment.graph.treesOf(a)) == 0
 }

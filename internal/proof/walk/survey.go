@@ -31,11 +31,11 @@ type Step struct {
 	inputs    []*file
 }
 
-// Inputs yields the digest and a path of each file that the step read.
-func (s *Step) Inputs() iter.Seq2[lineage.Sum, string] {
-	return func(yield func(lineage.Sum, string) bool) {
+// Inputs yields the digest of each file that the step read.
+func (s *Step) Inputs() iter.Seq[lineage.Sum] {
+	return func(yield func(lineage.Sum) bool) {
 		for _, f := range s.inputs {
-			if !yield(f.sum, f.path) {
+			if !yield(f.sum) {
 				return
 			}
 		}

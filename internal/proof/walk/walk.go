@@ -235,7 +235,7 @@ func (w *walker) offer(found []lineage.Producer) (made []*file) {
 
 // byBazel reports whether Bazel may have put a file at a path by itself.
 func byBazel(path string) bool {
-	return strings.HasPrefix(path, "bazel-out/") || strings.HasPrefix(path, "external/")
+	return lineage.Generated(path) || strings.HasPrefix(path, lineage.External)
 }
 
 // The kinds of producers, the best first. Within a kind the farm's order by strength holds.

@@ -1,0 +1,87 @@
+package gate
+
+import (
+	"context"
+	"crypto/sha256"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/raftfsm/build"
+)
+
+// Bazel does not compile a file again when a header changes that the file does not include. So a step may have an old header and still be
+// today's. The compiler's list of included files tells which headers count. That list is an output of the step, and so it is confirmed too.
+
+// maxListBytes limits a compiler's list of included files.
+const maxListBytes = 16 << 20
+
+// prunedWay is the way of a step that has some inputs which may not be today's.
+type prunedWay struct {
+	*way
+	output string
+	old    []content
+}
+
+// listOf returns the output in which a compiler lists the files that it has read, or nil.
+func listOf(s *walk.Step) *build.Output {
+	at := slices.IndexFunc(s.Result.Outputs, func(o build.Output) bool {
+		return o.Type == build.OutputFile && path.Ext(o.Path) == ".d" && o.Size <= maxListBytes
+	})
+	if at < 0 {
+		return nil
+	}
+	return &s.Result.Outputs[at]
+}
+
+// readHeaders makes each waiting way need today's version of the inputs that its command used.
+func (d *descent) readHeaders(ctx context.Context) {
+	waiting := d.unread
+	d.unread = nil
+	var wanted []lineage.Digest
+	for _, w := range waiting {
+		if list := listOf(w.step); list != nil {
+			wanted = append(wanted, lineage.Digest{SHA256: list.Digest, SizeBytes: int64(list.Size)})
+		}
+	}
+	var lists map[lineage.Sum][]byte
+	if len(wanted) > 0 {
+		lists = d.Read(ctx, wanted)
+	}
+	for _, w := range waiting {
+		used := setOf(w.step.Recipe.Argv) // without a list, only the command tells
+		if list := listOf(w.step); list != nil {
+			text := lists[list.Digest]
+			if sha256.Sum256(text) != list.Digest {
+				w.need(unknown("%s may be built from an old header, and the farm does not give the compiler's list of headers: run bazel clean, and build again", w.output))
+				continue
+			}
+			used = setOf(listedFiles(string(text)))
+		}
+		for _, c := range w.old {
+			if slices.ContainsFunc(c.files, func(f lineage.File) bool { return used[f.Path] }) {
+				w.need(d.input(c, reading{}))
+			}
+		}
+	}
+}
+
+func setOf(list []string) map[string]bool {
+	set := make(map[string]bool, len(list))
+	for _, s := range list {
+		set[s] = true
+	}
+	return set
+}
+
+// listedFiles returns the paths in a rule for make, as the compilers' option -MD writes it.
+func listedFiles(rule string) (paths []string) {
+	const space = "\x00" // in a path
+	rule = strings.NewReplacer("\\\n", " ", "\\\r\n", " ", `\ `, space, `\#`, "#", "$$", "$").Replace(rule)
+	for word := range strings.FieldsSeq(rule) {
+		paths = append(paths, path.Clean(strings.ReplaceAll(word, space, " ")))
+	}
+	return paths
+}
