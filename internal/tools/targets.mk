@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi bench-ceiling footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi bench-ceiling bench-gate footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -123,6 +123,9 @@ bench-reapi: bin/bench ## executions a second and more, beside their limits: of 
 
 bench-ceiling: bin/bench ## builds a second that one cluster settles with 10, 100 and 1,000 workers; BENCH='-against FILE' compares with another gavel
 	@bin/bench ceiling $(BENCH)
+
+bench-gate: bin/bench ## gavel confirm for 20,000 actions, as a ratio to that of OLD=PROGRAM; BENCH='-dir DIR' keeps the filled farm for later runs
+	@bin/bench gate -old "$(OLD)" $(BENCH)
 
 footprint: bin/bench ## bytes and inodes that 20,000 actions in shifts and 1,000 single builds leave on a coordinator and the workers, by directory
 	@bin/bench footprint $(BENCH)

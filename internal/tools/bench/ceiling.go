@@ -142,7 +142,12 @@ func (c ceiling) startCluster(ctx context.Context, f *farms, name string) (coord
 	if _, err := f.start(ctx, name, flags...); err != nil {
 		return nil, err
 	}
-	file, err := farmdir.Dir(f.path(name)).Read()
+	return stopOnlyWorker(f.path(name))
+}
+
+// stopOnlyWorker stops the worker of a farm that gavel up runs with one, and returns the coordinators.
+func stopOnlyWorker(farm string) (coordinators []farmdir.Node, err error) {
+	file, err := farmdir.Dir(farm).Read()
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@
 //	bench profile     where the processor time of a busy farm goes
 //	bench footprint   what a load leaves on a coordinator's disk
 //	bench ceiling     builds a second that a cluster settles, and their cost, with 10 to 1,000 workers
+//	bench gate        the time of gavel confirm for a large build, as a ratio to that of an older release
 package main
 
 import (
@@ -35,6 +36,7 @@ var commands = map[string]func() runner{
 	"profile":   profileCommand,
 	"footprint": footprintCommand,
 	"ceiling":   ceilingCommand,
+	"gate":      gateCommand,
 }
 
 func main() {

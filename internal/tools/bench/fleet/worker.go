@@ -12,7 +12,6 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/cas"
 	"gavel/internal/protocol/salted"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -29,7 +28,7 @@ type worker struct {
 	key   *keys.Signer
 	price escrow.Credits // for a core-second; a bid is a hundred times as much
 	begun sync.Map       // the duties that are done or under way
-	made  sync.Map       // the action of each assignment, and the bid of each auction
+	made  sync.Map       // the result of each assignment, and the bid of each auction
 }
 
 // serve does what the farm asks, until ctx ends.
@@ -105,8 +104,10 @@ func (w *worker) ask(ctx context.Context, d *gavelv1.AskDuty) {
 // build starts an assignment, sends the builder's empty log, and commits to the result.
 func (w *worker) build(ctx context.Context, l *gavelv1.Lease) error {
 	id, lease, began := build.ID(l.Build), build.ID(l.Lease), time.Now()
-	known, _ := w.actions.Load(build.ID(l.ActionDigest))
-	a := known.(*action.Action)
+	r, err := w.resultOf(ctx, l)
+	if err != nil {
+		return err
+	}
 	if err := w.do(ctx, build.TypeStart, &build.LeaseRef{Build: id, Lease: lease}); err != nil {
 		return err
 	}
@@ -117,13 +118,14 @@ func (w *worker) build(ctx context.Context, l *gavelv1.Lease) error {
 		}
 		w.tasks.Go(func() { _, _ = w.AppendLog(ctx, id, lease, 0, [][]byte{end}) }) // a build settles without its log
 	}
-	w.made.Store(string(l.Lease), a)
-	m, output := result(a)
-	o := build.Opening{Summary: m.Summarise(), StartedWallMillis: began.UnixMilli(), FinishedWallMillis: began.UnixMilli() + 1, Work: build.Work{Millis: 1}}
+	w.made.Store(string(l.Lease), r)
+	o := build.Opening{
+		Summary: r.manifest.Summarise(), Rows: r.rows, Annex: r.annexed,
+		StartedWallMillis: began.UnixMilli(), FinishedWallMillis: began.UnixMilli() + 1, Work: build.Work{Millis: 1},
+	}
 	rand.Read(o.Nonce[:])
-	var err error
 	if l.Salts {
-		if o.Work.Salted, err = salted.Of(m, build.Salt(w.Cluster(), id, w.self.ID), output); err != nil {
+		if o.Work.Salted, err = salted.Of(r.manifest, build.Salt(w.Cluster(), id, w.self.ID), r.files...); err != nil {
 			return err
 		}
 	}
@@ -134,7 +136,7 @@ func (w *worker) build(ctx context.Context, l *gavelv1.Lease) error {
 	if l.Builder {
 		by.Role = attest.RoleBuilder
 	}
-	statement, err := a.Provenance(by, m).Statement()
+	statement, err := r.action.Provenance(by, r.manifest).Statement()
 	if err != nil {
 		return err
 	}
@@ -148,16 +150,13 @@ func (w *worker) build(ctx context.Context, l *gavelv1.Lease) error {
 	return w.do(ctx, build.TypeCommit, c)
 }
 
-// result returns what an action gives: one file with the action's digest.
-func result(a *action.Action) (m *build.Manifest, output []byte) {
-	output = []byte(a.Digest.String())
-	file := build.Output{Path: a.Outputs[0], Type: build.OutputFile, Digest: cas.Of(output).Sum(), Size: uint64(len(output))}
-	return &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{file}}, output
-}
-
 func (w *worker) deliver(ctx context.Context, u *gavelv1.Upload) error {
-	a, _ := w.made.Load(string(u.Lease))
-	m, output := result(a.(*action.Action))
-	_, err := w.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: u.Build, Lease: u.Lease, Manifest: m.Bytes(), Files: [][]byte{output}})
+	made, _ := w.made.Load(string(u.Lease))
+	r := made.(*result)
+	q := &gavelv1.DeliverRequest{Build: u.Build, Lease: u.Lease, Manifest: r.manifest.Bytes(), Files: r.files}
+	if r.annex != nil {
+		q.Annex = wire.Encode(r.annex)
+	}
+	_, err := w.Farm().Deliver(ctx, q)
 	return err
 }

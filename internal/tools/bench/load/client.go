@@ -93,8 +93,8 @@ func (c *client) action(ctx context.Context, root *repb.Digest, argv ...string) 
 	return digestOf(action), c.put(ctx, command, action)
 }
 
-// run has the server execute an action.
-func (c *client) run(ctx context.Context, action *repb.Digest) error {
+// run has the server execute an action, which must make so many files.
+func (c *client) run(ctx context.Context, action *repb.Digest, outputs int) error {
 	s, err := c.execute.Execute(ctx, &repb.ExecuteRequest{ActionDigest: action, SkipCacheLookup: true})
 	for err == nil {
 		var op *longrunningpb.Operation
@@ -111,8 +111,8 @@ func (c *client) run(ctx context.Context, action *repb.Digest) error {
 		if err := status.FromProto(answer.Status).Err(); err != nil {
 			return err
 		}
-		if answer.Result.GetExitCode() != 0 || len(answer.Result.GetOutputFiles()) != 1 {
-			return fmt.Errorf("the action ended with status %d and %d outputs, want status 0 and 1 output: %s", answer.Result.GetExitCode(), len(answer.Result.GetOutputFiles()), answer.Result.GetStdoutRaw())
+		if answer.Result.GetExitCode() != 0 || len(answer.Result.GetOutputFiles()) != outputs {
+			return fmt.Errorf("the action ended with status %d and %d outputs, want status 0 and %d: %s", answer.Result.GetExitCode(), len(answer.Result.GetOutputFiles()), outputs, answer.Result.GetStdoutRaw())
 		}
 		if strings.HasSuffix(answer.Result.GetExecutionMetadata().GetWorker(), " action 0") {
 			c.shifts.Add(1)

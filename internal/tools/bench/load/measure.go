@@ -89,7 +89,7 @@ func flood(ctx context.Context, c *client, root *repb.Digest, flight int, span t
 			for time.Since(begun) < span {
 				action, err := c.action(ctx, root, trivial...)
 				if err == nil {
-					err = c.run(ctx, action)
+					err = c.run(ctx, action, 1)
 				}
 				if err != nil {
 					mu.Lock()
@@ -119,7 +119,7 @@ func exactly(ctx context.Context, c *client, o Options) error {
 			if err != nil {
 				return err
 			}
-			return c.run(ctx, action)
+			return c.run(ctx, action, 1)
 		})
 	}
 	if err := all.Wait(); err != nil {
@@ -183,7 +183,7 @@ func latency(ctx context.Context, c *client, o Options) ([]row, error) {
 			return nil, err
 		}
 		uploads = append(uploads, time.Since(begun))
-		if err := c.run(ctx, action); err != nil {
+		if err := c.run(ctx, action, 1); err != nil {
 			return nil, err
 		}
 		runs = append(runs, time.Since(begun))
@@ -254,7 +254,7 @@ func manyFiles(ctx context.Context, c *client, o Options) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.run(ctx, action); err != nil {
+	if err := c.run(ctx, action, 1); err != nil {
 		return nil, err
 	}
 	limit := "copying them with tar and sync"
