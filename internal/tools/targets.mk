@@ -76,8 +76,9 @@ machines: build ## farms of a dozen machines in network namespaces: founded, dam
 	@sh $(SCRIPTS)/machines $(PLAYS)
 
 # The script sees CLIENTS only if the user has set it, and so never the systems above.
-real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove on a farm; CLIENTS=recc for one (needs root); not in CI
+real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove on a farm, and the gate checks Bazel 7; CLIENTS=recc for one (needs root); not in CI
 	@root=$$(sh $(SCRIPTS)/clients-root) && testdata/machines/real-clients.sh bin/gavel "$$root"
+	@case " $${CLIENTS:-bazel} " in *" bazel "*) GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$(sh $(SCRIPTS)/clients-root)" ;; esac
 
 real-managers: build ## go, npm, cargo, pip, Poetry and Meson of Debian sid build and test on a farm (needs root); not in CI
 	@sh $(SCRIPTS)/real-managers
