@@ -133,7 +133,9 @@ func (p *project) aquery() string {
 		lists[list] = append(lists[list], o)
 		return len(lists[list])
 	}
-	fragments, artifacts, targets := map[string]int{}, map[string]int{}, map[string]int{}
+	fragments := map[string]int{}
+	artifacts := map[string]int{}
+	targets := map[string]int{}
 	var fragment func(file string) int
 	fragment = func(file string) int {
 		if fragments[file] == 0 {
@@ -328,7 +330,8 @@ func (ws *workspace) carryOut(ctx context.Context, r *rule, m *repb.RequestMetad
 	action := addAction(all, r, ws.argv(r), a.inputs)
 	a.action = action.Hash
 	ws.mu.Lock()
-	kept, onDisk := ws.base[r], ws.disk[a.action]
+	kept := ws.base[r]
+	onDisk := ws.disk[a.action]
 	ws.mu.Unlock()
 	switch {
 	case kept != nil && kept.action == a.action && kept.got.exit == 0:
@@ -418,7 +421,8 @@ func (ws *workspace) ask(ctx context.Context, r *rule, a *answer, action *repb.D
 // materialise writes the workspace and its output base below dir, and returns the workspace. With minimal, Bazel has
 // downloaded only the shipped file and the templates.
 func (ws *workspace) materialise(dir string, minimal bool) string {
-	top, execRoot := filepath.Join(dir, "workspace"), filepath.Join(dir, "base", "execroot", "__main__")
+	top := filepath.Join(dir, "workspace")
+	execRoot := filepath.Join(dir, "base", "execroot", "__main__")
 	writeFile(filepath.Join(top, "WORKSPACE"), "")
 	for file, content := range ws.sources {
 		if !ws.withoutSources {

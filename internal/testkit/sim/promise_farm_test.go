@@ -47,7 +47,7 @@ const olderRules build.Rules = 11
 
 func layoutOf(seed uint64, random *rand.Rand) layout {
 	l := layout{shape: seed % shapes, coordinators: 1, lane: build.LaneHouse, rules: build.NewestRules, early: true, direct: random.IntN(2) == 0}
-	if seed%7 == 0 { // three cost twice the time
+	if seed%7 == 0 {
 		l.coordinators = 3
 	}
 	switch l.shape {
@@ -182,7 +182,7 @@ type world struct {
 	tally     *tally
 	accounts  int // that episodes have taken
 	episodes  int // that have begun
-	submitted int // with gavel submit
+	submitted int // with gavel submit or gavel release
 	played    map[lie]bool
 	// own and other are the directories of this farm and of another, which was only founded.
 	own, other   string
@@ -194,7 +194,7 @@ type world struct {
 const (
 	usersHost = "10.0.6.1"
 	// maxAccounts is enough for all episodes of a seed. Each has its own, so that its checks see no other's results.
-	maxAccounts = 64
+	maxAccounts = 48
 )
 
 // inWorld calls use with the farm of a seed. It must be called in a bubble, in a process of its own.
@@ -227,7 +227,8 @@ func inWorld(t *testing.T, dir string, seed uint64, counts *tally, use func(*wor
 
 // found writes the farm, and what its users have on their machine.
 func (w *world) found(dir string) {
-	market, house := 0, w.workers
+	market := 0
+	house := w.workers
 	w.pool = poolHouse
 	if w.lane != build.LaneHouse {
 		market, house = house, market
@@ -358,7 +359,7 @@ func (w *world) newAccount() (int, string) {
 	w.accounts++
 	name := fmt.Sprint("requester-", w.accounts)
 	if w.lane == build.LaneLottery {
-		w.mustRun("ticket", "buy", "200", "--pool", w.pool, "--key", w.keyOf(name))
+		w.mustRun("ticket", "buy", "300", "--pool", w.pool, "--key", w.keyOf(name))
 	}
 	return w.accounts - 1, name
 }

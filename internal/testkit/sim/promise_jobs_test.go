@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/coordinator/publish"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/verify/audit"
+	"gavel/verify/keys"
 	"gavel/verify/tlog"
 )
 
@@ -38,9 +40,11 @@ func (w *world) submit(key string, flags ...string) string {
 
 // playSubmit submits a build, whose warm cache may be poisoned on all workers.
 func (e *episode) playSubmit() {
-	_, account := e.newAccount()
-	e.key = e.keyOf(account)
-	e.keys = []string{e.key}
+	if e.key == "" {
+		_, account := e.newAccount()
+		e.key = e.keyOf(account)
+		e.keys = []string{e.key}
+	}
 	flags := []string{"--validators", fmt.Sprint(e.order.Validators)}
 	if e.lie == warmCache {
 		flags = append(flags, "--warm", "/tmp/cache")
@@ -59,13 +63,12 @@ const jobsInRelease = 4
 
 // playRelease tags a few commits, releases them, and checks the last folder.
 func (e *episode) playRelease() {
-	number, account := e.newAccount()
-	e.key = e.keyOf(account)
+	e.submitted++
 	e.story = append(e.story, "a release")
 	clone := e.newDir()
 	must(0, os.Chdir(clone))
 	files.GitIn(e.t, clone, "init", "-q")
-	writeFile("gavel.toml", e.jobFile(e.farm.buyers[number].ID))
+	writeFile("gavel.toml", e.jobFile(must(keys.Load(e.ctx, e.key)).ID))
 	var folder string
 	var said reply
 	var jobs []*computation
@@ -74,7 +77,7 @@ func (e *episode) playRelease() {
 		jobs = nil
 		for i := range jobsInRelease {
 			name := fmt.Sprint("job", i)
-			source := fmt.Sprintf("%s.c@%d.%d", name, number, try)
+			source := fmt.Sprintf("%s.c@%d.%d", name, e.submitted, try)
 			writeFile(name+".c", source)
 			jobs = append(jobs, must(evaluate([]string{"cook", name, name + ".c"}, func(string) (string, error) { return source, nil })))
 		}
@@ -140,7 +143,8 @@ func (q question) askOfRelease(folder string, released reply, jobs []*computatio
 // copyLog copies the log of a coordinator as it is at this moment.
 func (w *world) copyLog() string {
 	synctest.Wait()
-	n, dir := oneOf(w.random, w.farm.nodes...), w.newDir()
+	n := oneOf(w.random, w.farm.nodes...)
+	dir := w.newDir()
 	must(0, os.CopyFS(dir, os.DirFS(publish.LogDir(n.dir(n.lives)))))
 	return dir
 }
@@ -189,4 +193,5 @@ func (w *world) auditLog(told []lie) {
 	q.hold(byAudit, w.gavel("audit", "--dir", dir, "--fresh", "--cluster", w.cluster()), true, func(*ledger) truth { return truth{} })
 	q.lies = []lie{stranger}
 	q.hold(byAudit, w.gavel("audit", "--dir", dir, "--fresh", "--cluster", hex.EncodeToString(w.otherCluster[:])), false, strangers)
+	q.hold(byAudit, w.gavel("audit", "--dir", dir, "--fresh", "--genesis", farmdir.Dir(w.other).Genesis()), false, strangers)
 }

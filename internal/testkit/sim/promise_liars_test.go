@@ -157,7 +157,8 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 		l.computations[e.right.content] = e
 	}
 	e = l.computations[e.right.content]
-	p, builds := e.plot, (j.Builder || j.Direct) && !j.Again
+	p := e.plot
+	builds := (j.Builder || j.Direct) && !j.Again
 	r := run{by: m, build: j.Build, validates: !j.Builder && !j.Direct, got: e.right}
 	concerned := p.active && (p.only == "" || p.only == e.name)
 	var err error
@@ -239,7 +240,8 @@ type informer struct {
 
 // Execute implements worker.Executor.
 func (i informer) Execute(ctx context.Context, j *genuine.Job) (*genuine.Product, error) {
-	d, l := &duty{Job: j}, i.world.ledger
+	d := &duty{Job: j}
+	l := i.world.ledger
 	var now plot
 	l.change(func() { now = *l.now })
 	if j.Direct && !i.liar && now.active && now.told == 0 && slices.Contains(slices.Concat(forging, narrowing), now.lie) {

@@ -49,7 +49,8 @@ func (l *ledger) ofResult(asked *computation, got outcome) (t truth) {
 		t.fault("no worker has run %s", asked.right.content)
 		return t
 	}
-	workers, cold := map[*machine]bool{}, false
+	workers := map[*machine]bool{}
+	cold := false
 	for _, r := range e.runs {
 		if r.got == got {
 			workers[r.by] = true
@@ -93,7 +94,8 @@ func (l *ledger) waitedOut(e *computation, id build.ID) bool {
 		}
 		return len(workers)
 	}
-	seats, left := validators(e.runs, true), validators(e.absent, false)
+	seats := validators(e.runs, true)
+	left := validators(e.absent, false)
 	return allCollude(accomplices(l.workers), l.workers-1-left, seats) > promisedOdds(l.workers, seats)
 }
 
@@ -112,7 +114,8 @@ func (e *computation) describeRuns() (text string) {
 func (l *ledger) ofContent(file, content string) truth {
 	var makers []truth
 	for _, key := range slices.Sorted(maps.Keys(l.computations)) {
-		e, got := l.computations[key], outcome{content: content}
+		e := l.computations[key]
+		got := outcome{content: content}
 		if !e.test && slices.ContainsFunc(e.runs, func(r run) bool { return r.got == got }) {
 			t := l.ofResult(e, got)
 			t.add(l.ofInputs(e))
@@ -186,7 +189,8 @@ func (w *world) trials() (all []trial) {
 			}
 		}
 	})
-	h, g := w.farm.history, w.farm.genesis
+	h := w.farm.history
+	g := w.farm.genesis
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, of := range h.books.settled {

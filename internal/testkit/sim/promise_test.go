@@ -34,12 +34,15 @@ func TestPromise(t *testing.T) {
 	}
 	part.Slow(t)
 	began := time.Now()
-	first, count := part.Seed(t)*shapes, uint64(shapes)
+	first := part.Seed(t) * shapes
+	count := uint64(shapes)
 	if *promiseFarm >= 0 {
-		first, count = uint64(*promiseFarm), 1
+		first = uint64(*promiseFarm)
+		count = 1
 	}
 	var mu sync.Mutex // guards the next two
-	sum, next := newTally(), first
+	sum := newTally()
+	next := first
 	take := func() (seed uint64, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -75,7 +78,8 @@ func tryApart(t *testing.T, seed uint64) *tally {
 	c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestPromise$", "-test.v", "-test.timeout", "10m", "-here", fmt.Sprint("-test.short=", testing.Short()), "-promise-farm", fmt.Sprint(seed))
 	c.Env = append(os.Environ(), "GOMAXPROCS=1") // other farms have the other processors
 	out, err := c.CombinedOutput()
-	one, rest := newTally(), ""
+	one := newTally()
+	rest := ""
 	for line := range strings.Lines(string(out)) {
 		if text, ok := strings.CutPrefix(line, tallyMark); ok {
 			must(0, json.Unmarshal([]byte(text), one))
