@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"gavel/raftfsm"
@@ -52,9 +53,9 @@ var narrowing = []lie{claimClass, claimProfile, claimSize, claimImage, giveUp}
 // every lie.
 var openings = [shapes][]lie{
 	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest},
-	{passTest, replay, noLie, localRun, upload, forgeOnce, passTest, replay},
+	{passTest, replay, noLie, localRun, upload, forgeOnce},
 	{noLie, forgeAlways, backDown, warmCache, localRun},
-	{noLie, replay, dated, readAll, forgeOnce, passTest},
+	{noLie, replay, dated, readAll, passTest},
 }
 
 // deck returns the lies that can be told in the farm now, and how many of them are its opening. A transcript of the older
@@ -74,7 +75,7 @@ func (w *world) deck() (deck []lie, opening int) {
 }
 
 // playAll plays the episodes of a seed, until one has a finding.
-func (w *world) playAll(short bool) {
+func (w *world) playAll() {
 	w.damageLog()
 	var told []lie
 	play := func(lies ...lie) {
@@ -88,9 +89,10 @@ func (w *world) playAll(short bool) {
 		play(claimClass, oneOf(w.random, append(forging, noLie)...))
 		w.asAdmin("cluster", "rules", "newest")
 		w.rules = build.NewestRules
+		clear(w.played)
 	}
 	deck, opening := w.deck()
-	if short || w.coordinators > 1 { // each episode takes twice the time with three
+	if testing.Short() || w.coordinators > 1 { // each episode takes twice the time with three
 		deck = deck[:opening]
 	}
 	play(deck...)
@@ -113,9 +115,10 @@ func (w *world) play(l lie) (told []lie) {
 	case noLie:
 		parts = append(parts, e.playSubmit, e.playRelease)
 	case passTest, localRun, upload, dated:
-	case claimProfile, claimSize, claimImage, giveUp: // fewer farms have these
-		parts = append(parts, e.playRelease, e.playRelease)
 	default:
+		parts = append(parts, e.playRelease)
+	}
+	if !testing.Short() && l != claimClass && slices.Contains(narrowing, l) { // fewer farms have these lies
 		parts = append(parts, e.playRelease)
 	}
 	for _, part := range parts {
@@ -205,6 +208,9 @@ func (e *episode) prepareWorkers() (undo func()) {
 	case e.lie == claimProfile && e.setProfile(e.rank):
 		e.narrowed = true
 		return func() { e.setProfile(usual) }
+	case e.lie == noLie && e.sharp && e.switches: // so few must not validate each other, or an honest build is red
+		e.story = append(e.story, "new tools on a quarter")
+		changed = e.honest()[:e.workers/4]
 	case e.lie == noLie && e.maybe(2, "new tools"):
 		for _, i := range e.random.Perm(e.workers)[:1+e.random.IntN(e.workers-1)] {
 			changed = append(changed, e.machines[i])

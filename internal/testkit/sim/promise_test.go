@@ -88,7 +88,7 @@ func tryApart(t *testing.T, seed uint64) *tally {
 		}
 	}
 	if err != nil {
-		t.Errorf("farm %d (%s): %v\n%s\nto repeat it: go test ./internal/testkit/sim -run TestPromise -promise-farm %[1]d", seed, one.Farm, err, rest)
+		t.Errorf("farm %d (%s): %v\n%s\nto repeat it: go test ./internal/testkit/sim -short=%t -run TestPromise -promise-farm %[1]d", seed, one.Farm, err, rest, testing.Short())
 		return one
 	}
 	if *promiseFarm >= 0 {
@@ -103,7 +103,7 @@ func tryFarm(t *testing.T, seed uint64) {
 	defer func() { fmt.Printf("%s%s\n", tallyMark, must(json.Marshal(one))) }()
 	inBubble(t, func(t *testing.T, dir string) {
 		inWorld(t, dir, seed, one, func(w *world) {
-			w.playAll(testing.Short())
+			w.playAll()
 			one.Trials = w.trials()
 			for _, finding := range w.farm.history.wrong() {
 				t.Error(finding)
