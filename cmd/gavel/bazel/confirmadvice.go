@@ -10,7 +10,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// advise says how to mend each kind of cause that was found, and then how to build again.
+// advise says how to repair each kind of cause that was found, and then how to build again.
 func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	if !found.Failed(true) {
 		return
