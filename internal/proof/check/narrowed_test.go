@@ -20,7 +20,7 @@ func TestANarrowedDrawFailsEveryStrictCheck(t *testing.T) {
 	says(t, passes(t, p, o).Brief("app"), "genuine, but checked after a narrowed draw among 6 of 24 parties")
 
 	step := must(Steps(p, o))[lineage.Step{Build: id, Row: lineage.Alone}]
-	if err := step.Meets(assurance.Confirmed()); !errors.Is(err, assurance.ErrNarrowed) {
+	if err := step.Assurance.Meets(assurance.Confirmed()); !errors.Is(err, assurance.ErrNarrowed) {
 		t.Errorf("the gate would say %v", err)
 	}
 
