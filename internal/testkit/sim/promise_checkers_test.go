@@ -96,13 +96,13 @@ func (q question) askGates(ws *workspace, built bool) {
 		},
 		func() {
 			answers := slices.DeleteFunc(slices.Clone(ws.history), func(a *answer) bool { return !isNamed(a) })
-			q.holdAnswers(byInvocation, q.gavel(append(named, "--json")...), true, answers)
+			q.holdAnswers(byInvocation, q.gavel(append(named, "--json")...), !q.unrecorded, answers)
 		},
 	}
 	if built {
 		asks = append(asks, func() {
-			unrecorded := slices.ContainsFunc(ws.commands(), func(r *rule) bool { return r.mnemonic == testRunner && !isNamed(ws.base[r]) })
-			q.askGraph(ws, named, !unrecorded)
+			oldTest := slices.ContainsFunc(ws.commands(), func(r *rule) bool { return r.mnemonic == testRunner && !isNamed(ws.base[r]) })
+			q.askGraph(ws, named, !q.unrecorded && !oldTest)
 		})
 	}
 	for _, i := range q.random.Perm(len(asks)) { // the first meets the answers that have no verdict yet

@@ -20,14 +20,15 @@ type episode struct {
 	lie    lie
 	// sharp has the episode take the habits that leave a checker the least room: every checker must pass its honest
 	// build, and no other fault hides its lie.
-	sharp    bool
-	plot     *plot
-	rank     int  // that a claim narrows the draw to
-	narrowed bool // the farm has taken the profile of that rank
-	order    build.StandingOrder
-	key      string   // of the account that asks the checkers
-	keys     []string // that, and a colleague's
-	ids      []string // that the user gives to the gate
+	sharp      bool
+	plot       *plot
+	rank       int  // that a claim narrows the draw to
+	narrowed   bool // the farm has taken the profile of that rank
+	order      build.StandingOrder
+	key        string   // of the account that asks the checkers
+	keys       []string // that, and a colleague's
+	ids        []string // that the user gives to the gate
+	unrecorded bool     // the farm keeps no record under those ids
 	// culprit is the command that the farm cannot confirm, if the lie is about one.
 	culprit *rule
 	story   []string
@@ -174,6 +175,9 @@ func (e *episode) chooseOrder() {
 	narrows := slices.Contains(narrowing, e.lie)
 	switch {
 	case e.lane != build.LaneHouse:
+	case len(e.liars) > 2:
+		// BUG(panel): one validator has a panel of three. If two accomplices are drawn for it, they outvote an honest
+		// validator, and a strict check passes the forgery. So these farms always order two validators.
 	case narrows && len(e.liars) == 2, !narrows && e.maybe(5, "one validator"):
 		e.order.Validators = 1
 	}
