@@ -30,6 +30,7 @@ import (
 	"gavel/internal/protocol/remote"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
+	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
 )
@@ -121,6 +122,25 @@ func (r *run) publish(ctx context.Context) error {
 	return nil
 }
 
+// awaitPrices waits until the builds of a batch pool have their prices. The log has their results only then.
+func (r *run) awaitPrices(ctx context.Context) error {
+	for _, t := range r.tasks {
+		if t.report.State != build.Pricing.String() {
+			continue
+		}
+		r.note(t, "waiting for the end of the pool's epoch, because a proof needs the build's price")
+		for b, err := range r.farm.WatchBuild(ctx, t.step().Build) {
+			if err != nil {
+				return err
+			}
+			if b.State == build.Settled.String() {
+				break
+			}
+		}
+	}
+	return nil
+}
+
 // proveRelease returns the proof of all tasks if it passes, and the farm as CLUSTER/ACCOUNT.
 func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, _ error) {
 	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag, Manifests: r.release.manifests}
@@ -132,6 +152,9 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 		claim.Images = append(claim.Images, img.Config)
 	}
 	account, err := r.farm.Account(ctx)
+	if err == nil {
+		err = r.awaitPrices(ctx)
+	}
 	if err == nil {
 		p, err = (&remote.Farm{Client: r.farm.Client}).Evidence(ctx, steps)
 	}
