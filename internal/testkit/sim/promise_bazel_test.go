@@ -419,7 +419,7 @@ func (ws *workspace) ask(ctx context.Context, r *rule, a *answer, action *repb.D
 }
 
 // materialise writes the workspace and its output base below dir, and returns the workspace. With minimal, Bazel has
-// downloaded only the shipped file and the templates.
+// downloaded only the shipped file, the templates and the inputs of local commands.
 func (ws *workspace) materialise(dir string, minimal bool) string {
 	top := filepath.Join(dir, "workspace")
 	execRoot := filepath.Join(dir, "base", "execroot", "__main__")
@@ -430,16 +430,19 @@ func (ws *workspace) materialise(dir string, minimal bool) string {
 		}
 	}
 	wanted := []string{ws.shipped}
-	for _, r := range ws.rules {
-		if r.mnemonic == templateExpand {
-			wanted = append(wanted, r.inputs[0])
+	for _, r := range slices.Backward(ws.rules) {
+		if r.local || r.mnemonic == templateExpand {
+			wanted = append(wanted, r.inputs...)
+		}
+		if r.own() && slices.Contains(wanted, r.output) {
+			wanted = append(wanted, r.inputs...)
 		}
 		if r.mnemonic != middleman && (!minimal || r.own() && r.mnemonic != symlink) {
 			wanted = append(wanted, r.output)
 		}
 	}
 	for _, file := range wanted {
-		if content, made := ws.files[file]; made {
+		if content, made := ws.files[file]; made && ws.maker(file).mnemonic != middleman {
 			writeFile(filepath.Join(execRoot, file), content)
 		}
 	}

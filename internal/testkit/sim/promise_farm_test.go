@@ -314,8 +314,12 @@ func (w *world) await(what string, met func(*raftfsm.State) bool) {
 
 // furnish makes the pool, the images and the kind.
 func (w *world) furnish() {
+	create := []string{"pool", "create", w.pool, "--lane", w.lane.String(), "--shares", poolMarket}
+	if w.lane == build.LaneBatch {
+		create = append(create, "--epoch", "2s")
+	}
 	if w.lane != build.LaneHouse {
-		w.asAdmin("pool", "create", w.pool, "--lane", w.lane.String(), "--shares", poolMarket)
+		w.asAdmin(create...)
 	}
 	admin := w.connect(w.keyOf("admin"))
 	defer admin.Close()

@@ -255,6 +255,9 @@ func (e *episode) counts() bool {
 
 // question returns a question about the episode's build. If the farm has left a class of liars out, that build is an honest one.
 func (e *episode) question(honest bool) question {
+	if e.lane == build.LaneBatch { // before its epoch is priced, a build has no evidence, and the checkers say so
+		e.settle()
+	}
 	q := question{episode: e, sound: honest && e.verifiesAll()}
 	if e.counts() {
 		q.lies = []lie{e.lie}

@@ -158,6 +158,9 @@ func (w *world) damageLog() {
 	time.Sleep(5 * time.Second) // an audit needs a published epoch
 	for range 2 {
 		w.submit(w.keyOf(account))
+		if w.lane == build.LaneBatch { // the log gets the build with its price
+			q.settle()
+		}
 		if w.random.IntN(4) == 0 { // the end of an epoch follows
 			time.Sleep(5 * time.Second)
 		}
