@@ -72,6 +72,13 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 			return err
 		}
 	}
+	if len(r.Repeated) > 0 { // before rules 12, only the evidence of a new run shows that its draw was narrowed
+		again, err := proving.Gather(ctx, farm, q.Request, false)
+		if err != nil {
+			return err
+		}
+		confirm.FailNarrowed(r.Repeated, again.Report.Steps)
+	}
 	if slices.ContainsFunc(r.Repeated, func(o confirm.Outcome) bool { return o.Differs }) {
 		// This question also brings the index of every coordinator up to date, and the caches decide by it.
 		if again, err := proving.Gather(ctx, farm, q.Request, false); err == nil && again.Report.Verified() {

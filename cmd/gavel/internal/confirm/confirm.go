@@ -86,6 +86,21 @@ func (o *Outcome) judge(was *build.Manifest, run Run, validators int) {
 	}
 }
 
+// FailNarrowed fails each outcome whose action still has a narrowed draw among steps, which are from a new proof of the file.
+func FailNarrowed(outcomes []Outcome, steps []check.Step) {
+	narrowed := map[string]assurance.Assurance{}
+	for _, s := range steps {
+		if s.Assurance.Narrowed() {
+			narrowed[s.ActionSHA256] = s.Assurance
+		}
+	}
+	for i := range outcomes {
+		if is, found := narrowed[outcomes[i].Action]; found && outcomes[i].Failure == "" {
+			outcomes[i].Failure = "it was built again, and " + is.Meets(order(1)).Error()
+		}
+	}
+}
+
 // difference names the first thing in which two results differ.
 func difference(was, is *build.Manifest) string {
 	if is.Status != was.Status || is.ExitCode != was.ExitCode || is.Signal != was.Signal {

@@ -92,6 +92,17 @@ func TestNarrowedStepIsBuiltAgain(t *testing.T) {
 	}
 }
 
+// Under rules 11, three liars with a class of their own built their forgery again, and the file was confirmed.
+func TestANarrowedStepStaysUnconfirmed(t *testing.T) {
+	narrowed := reproduced(2)
+	narrowed.Draw = assurance.Draw{Parties: 12, Accomplices: 2, Ordered: 2, Others: 2, Asked: 2, Answered: 2, Older: true}
+	outcomes := []confirm.Outcome{{Action: "a"}, {Action: "b"}}
+	confirm.FailNarrowed(outcomes, []check.Step{{ActionSHA256: "a", Assurance: narrowed}, {ActionSHA256: "b", Assurance: reproduced(2)}})
+	if !strings.Contains(outcomes[0].Failure, "3 of 12") || outcomes[1].Failure != "" {
+		t.Errorf("the outcomes are %+v, want only the first to fail", outcomes)
+	}
+}
+
 // store implements confirm.Store.
 type store map[cas.Digest]bool
 
