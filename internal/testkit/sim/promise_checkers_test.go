@@ -2,12 +2,12 @@ package sim
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"gavel/api/client"
@@ -64,18 +64,12 @@ func (q question) hold(c checker, r reply, mustPass bool, truthOf func(*ledger) 
 
 // holdAnswers holds a form of confirm that has no graph. It may pass an input that it cannot explain, but must name it.
 func (q question) holdAnswers(c checker, r reply, mustPass bool, answers []*answer) {
+	var report client.Confirmed
+	if r.passes {
+		must(0, json.Unmarshal(r.stdout, &report))
+	}
 	q.hold(c, r, mustPass && len(answers) > 0, func(l *ledger) truth {
-		t := l.ofAnswers(answers, q.order.TestsOnce)
-		for _, file := range t.unexplained {
-			program, _, isRunfile := strings.Cut(file, ".runfiles/")
-			if isRunfile { // its directory stands for it
-				file = program + ".runfiles"
-			}
-			if !strings.Contains(r.text, strconv.Quote(file)) {
-				t.fault("it does not name the input %s, which no worker has made", file)
-			}
-		}
-		return t
+		return l.ofAnswers(answers, q.order.TestsOnce, report.Unexplained).whole()
 	})
 }
 
