@@ -91,7 +91,9 @@ func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	for _, test := range d.Shipment.graph.tests {
 		all.need(d.test(test, testRuns[test]))
 	}
-	d.openBelow(all)
+	for _, n := range all.needs {
+		d.openBelow(&way{needs: []*node{n}}) // each alone, because one that is stale must not hide the others
+	}
 	if err := d.gather(ctx); err != nil {
 		j.incomplete(err)
 		return

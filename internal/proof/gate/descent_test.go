@@ -144,6 +144,12 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 			s.Provisional = true
 		}, "incomplete: coordinator-2"},
 		"a graph without the dependencies": {func(s *scene) { s.got(s.compile(confirmed), s.link()); s.rules = s.rules[1:] }, "incomplete: lacks the action that makes"},
+		"a changed link beside a good file": {func(s *scene) {
+			s.got(s.compile(confirmed), s.link())
+			s.rules = append(s.rules, rule{"link", "Symlink", "", paths("lib.c"), paths(bin + "link")})
+			s.disk[bin+"link"] = "changed"
+			s.named = paths("link", "app")
+		}, "incomplete: from another version of lib.c"},
 		"an input that the graph lacks":    {func(s *scene) { s.linkFrom(nil, files{bin + "extra": "X"}) }, "local app"},
 		"an empty file of a local command": {func(s *scene) { s.linkFrom(paths(bin+"lib"), files{bin + "lib": ""}) }, localLib},
 		"a stamp and a repository": {func(s *scene) {
