@@ -338,3 +338,21 @@ func TestOnlyAnUnusedHeaderMayBeOld(t *testing.T) {
 		})
 	}
 }
+
+// Bazel 7 downloads only what is needed, and leaves the rest of a directory out.
+func TestADirectoryNeedNotBeDownloaded(t *testing.T) {
+	made := files{bin + "lib/a": "1", bin + "lib/b": "2"}
+	for want, all := range map[string][]files{
+		"":          {{bin + "lib": emptyDirectory}, {bin + "lib/b": "2"}, made},
+		"local app": {{bin + "lib/b": "newer"}, {bin + "lib/c": "3"}},
+	} {
+		for _, downloaded := range all {
+			s := newScene()
+			s.rules[0].out = paths(bin + "lib/")
+			s.run("compile", files{"lib.c": "source"}, made, confirmed)
+			s.linkFrom(paths(bin+"lib/"), made)
+			maps.Copy(s.disk, downloaded)
+			s.wants(t, want)
+		}
+	}
+}

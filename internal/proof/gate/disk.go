@@ -27,9 +27,11 @@ func contentOf(name string, files ...lineage.File) content {
 	for _, f := range files {
 		c.files = append(c.files, lineage.File{Path: f.Path, Digest: lineage.Digest{SHA256: f.SHA256}, Target: f.Target})
 	}
-	slices.SortFunc(c.files, func(a, b lineage.File) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortFunc(c.files, byPath)
 	return c
 }
+
+func byPath(a, b lineage.File) int { return strings.Compare(a.Path, b.Path) }
 
 // single reports whether the content is one file or link, and no directory.
 func (c content) single() bool { return len(c.files) == 1 && c.files[0].Path == c.path }
@@ -98,7 +100,9 @@ func (d *disk) content(name string) *content {
 		}
 		found, err := readContent(filepath.Join(root, filepath.FromSlash(name)), name)
 		if err == nil {
-			c = &found
+			if len(found.files) > 0 { // Bazel leaves an empty directory if it does not download one
+				c = &found
+			}
 			break
 		}
 		if d.err == nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
@@ -109,12 +113,6 @@ func (d *disk) content(name string) *content {
 	return c
 }
 
-// hasFiles reports whether the disk has a file at or below a path.
-func (d *disk) hasFiles(name string) bool {
-	c := d.content(name)
-	return c != nil && len(c.files) > 0
-}
-
 // differs reports whether the disk has another content at a path. A missing file does not differ, because Bazel need not download it.
 // Links are not compared, because the disk is read through them.
 func (d *disk) differs(c content) bool {
@@ -123,7 +121,10 @@ func (d *disk) differs(c content) bool {
 	if there == nil || slices.ContainsFunc(c.files, isLink) || slices.ContainsFunc(there.files, isLink) {
 		return false
 	}
-	return !slices.Equal(there.files, c.files)
+	return slices.ContainsFunc(there.files, func(f lineage.File) bool {
+		at, found := slices.BinarySearchFunc(c.files, f, byPath)
+		return !found || c.files[at] != f
+	})
 }
 
 // readContent reads a file or a directory, and gives it a path of the graph. It reads a link to a file as that file, as Bazel does.

@@ -51,6 +51,9 @@ func printGraph(rules ...rule) []byte {
 	return must(json.Marshal(printed))
 }
 
+// emptyDirectory is a text that workspace writes as a directory.
+const emptyDirectory = "/"
+
 // workspace writes the files of a workspace and of its output base, and returns the workspace.
 func workspace(t testing.TB, all files) string {
 	dir := t.TempDir()
@@ -59,6 +62,8 @@ func workspace(t testing.TB, all files) string {
 		err := os.MkdirAll(filepath.Dir(path), 0o755)
 		if target, link := strings.CutPrefix(text, "-> "); err == nil && link {
 			err = os.Symlink(target, path)
+		} else if err == nil && text == emptyDirectory {
+			err = os.Mkdir(path, 0o755)
 		} else if err == nil {
 			err = os.WriteFile(path, []byte(text), 0o644)
 		}

@@ -34,7 +34,7 @@ func (d *descent) missingInputs(a *action, r *lineage.Recipe, w *way) {
 		switch {
 		case in.tree && !d.hasInput(r, in.path):
 			w.need(d.input(content{path: in.path}, reading{}))
-		case source && path.Ext(in.path) != ".jar" && !d.hasInput(r, in.path) && d.Shipment.disk.hasFiles(in.path):
+		case source && path.Ext(in.path) != ".jar" && !d.hasInput(r, in.path) && d.Shipment.disk.content(in.path) != nil:
 			w.need(stale("without %s", in.path))
 		}
 	}

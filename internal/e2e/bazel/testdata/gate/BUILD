@@ -19,6 +19,11 @@ tree(name = "directory", cmd = "mkdir -p $1/sub && echo here >$1/sub/file && tou
 
 tree(name = "nothing", cmd = "mkdir -p $1")
 
+# Bazel compiles each file of this directory, and the graph has none of those commands.
+tree(name = "sources", cmd = "mkdir -p $1 && echo 'int main() {}' >$1/main.cc", suffix = ".cc")
+
+cc_binary(name = "generated", srcs = [":sources"])
+
 genrule(name = "empty", outs = ["empty.txt"], cmd = "touch $@")
 
 # The test makes the file "forged" beside the workspace, where only a local command sees it.
@@ -28,7 +33,7 @@ sh_binary(name = "packer", srcs = ["pack.sh"], data = [":empty"])
 
 genrule(
     name = "package",
-    srcs = [":app", ":stamp", ":greeting", ":directory", ":nothing", ":notes"],
+    srcs = [":app", ":generated", ":stamp", ":greeting", ":directory", ":nothing", ":notes"],
     outs = ["package.txt"],
     cmd = "$(location :packer) $(SRCS) >$@",
     tools = [":packer"],

@@ -6,8 +6,8 @@ def _expand(ctx):
 expand = rule(_expand, attrs = {"template": attr.label(allow_single_file = True)})
 
 def _tree(ctx):
-    out = ctx.actions.declare_directory(ctx.label.name)
+    out = ctx.actions.declare_directory(ctx.label.name + ctx.attr.suffix)
     ctx.actions.run_shell(outputs = [out], arguments = [out.path], command = ctx.attr.cmd)
     return DefaultInfo(files = depset([out]), runfiles = ctx.runfiles([out]))
 
-tree = rule(_tree, attrs = {"cmd": attr.string()})
+tree = rule(_tree, attrs = {"cmd": attr.string(), "suffix": attr.string()})
