@@ -55,6 +55,8 @@ type Shipped struct {
 	Tests int `json:"tests"` // each shard of a test counts
 	// Commands counts the commands of these files and tests, and all commands below them.
 	Commands int `json:"commands"`
+	// Written are the named files whose text Bazel wrote itself. They pass with any content.
+	Written []string `json:"written,omitempty"`
 	// Accepted lists each accepted target.
 	Accepted []AcceptedTarget `json:"accepted,omitempty"`
 }

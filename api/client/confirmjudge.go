@@ -100,7 +100,7 @@ func (l *listing) judge(ctx context.Context, farm gate.Farm, checker walk.Checke
 		out.Unfollowed = refusal.Plain(err).Error()
 	}
 	if s := l.Shipment; s != nil {
-		out.Shipped = &Shipped{Files: s.Files(), Tests: s.Tests(), Commands: report.Commands}
+		out.Shipped = &Shipped{Files: s.Files(), Tests: s.Tests(), Commands: report.Commands, Written: s.Written()}
 		for _, target := range s.Accepted() {
 			out.Shipped.Accepted = append(out.Shipped.Accepted, AcceptedTarget{target, report.Excused[target]})
 		}

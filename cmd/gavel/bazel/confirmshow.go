@@ -32,7 +32,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	list.addUploads(found.Uploads)
 	list.addUnconfirmed(found.NotRebuilt)
 	list.show(term)
-	showAccepted(term, found.Shipped)
+	showTrusted(term, found.Shipped)
 	if n := len(found.Unexplained); n > 0 {
 		term.Print("not checked: %s that no step of the farm made: %s", words.Count(n, "generated input"), words.Paths(found.Unexplained))
 		term.Say("Bazel wrote these inputs, or a local command did. The gate with --graph tells which: see gavel confirm --help")
@@ -54,9 +54,13 @@ func (f *confirmFlags) checked(found *client.Confirmed) string {
 	return fmt.Sprintf("%s in the last %v", words.Count(found.Builds, "build"), f.since)
 }
 
-func showAccepted(term *cli.Terminal, shipped *client.Shipped) {
+// showTrusted names what has passed without a confirmation.
+func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 	if shipped == nil {
 		return
+	}
+	if n := len(shipped.Written); n > 0 {
+		term.Print("taken on trust: %s whose text Bazel wrote itself: %s", words.Count(n, "named file"), words.Paths(shipped.Written))
 	}
 	for _, a := range shipped.Accepted {
 		if a.Unconfirmed > 0 {

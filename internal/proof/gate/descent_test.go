@@ -155,6 +155,14 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 		"a stamp and a repository": {func(s *scene) {
 			s.linkFrom(paths("bazel-out/stable-status.txt", "external/z/z.h"), files{"bazel-out/stable-status.txt": "v1", "external/z/z.h": "z"})
 		}, ""},
+		"a repository that was fetched again": {func(s *scene) {
+			s.linkFrom(paths("external/z/z.h"), files{"external/z/z.h": "z"})
+			s.disk["external/z/z.h"] = "again"
+		}, ""},
+		"an edit in a local repository": {func(s *scene) {
+			s.linkFrom(paths("external/z/z.h"), files{"external/z/z.h": "z"})
+			maps.Copy(s.disk, files{"external/z": "-> ../../my work/z", "z/z.h": "edited"})
+		}, "local app"},
 		"steps that need each other": {func(s *scene) {
 			s.run("compile", files{"lib.c": "source", bin + "app": "A"}, files{bin + "lib": "L"}, confirmed)
 			s.link()

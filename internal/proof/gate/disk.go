@@ -57,15 +57,16 @@ func (c content) sum() lineage.Sum {
 
 // disk reads the files of Bazel's workspace and of its output directory. It reads each path once.
 type disk struct {
-	workspace string // has the link bazel-out; "" if none was found
-	execRoot  string // has bazel-out, and links to the workspace's sources; "" if it is not known
-	read      map[string]*content
-	err       error // the first failure to read a file that exists
+	workspace    string // has the link bazel-out; "" if none was found
+	execRoot     string // has bazel-out, and links to the workspace's sources; "" if it is not known
+	read         map[string]*content
+	repositories map[string]bool // caches fetched
+	err          error           // the first failure to read a file that exists
 }
 
 // openDisk finds the workspace at or above dir by its link bazel-out.
 func openDisk(dir string) *disk {
-	d := &disk{read: map[string]*content{}}
+	d := &disk{read: map[string]*content{}, repositories: map[string]bool{}}
 	at, err := filepath.Abs(dir)
 	for ; err == nil; at = filepath.Dir(at) {
 		if out, err := filepath.EvalSymlinks(filepath.Join(at, "bazel-out")); err == nil {
@@ -88,17 +89,51 @@ func (d *disk) useExecRoot(dir string) {
 	}
 }
 
+// places returns where a path of the graph may lie. Other repositories are in the output base, which is two levels above the
+// execution root. With the sibling layout, the graph has them beside the execution root.
+func (d *disk) places(name string) (local []string) {
+	if repository, sibling := strings.CutPrefix(name, "../"); sibling {
+		name = lineage.External + repository
+	}
+	roots := []string{d.execRoot, d.workspace}
+	if strings.HasPrefix(name, lineage.External) && d.execRoot != "" {
+		roots = []string{filepath.Dir(filepath.Dir(d.execRoot))}
+	}
+	for _, root := range roots {
+		if root != "" {
+			local = append(local, filepath.Join(root, filepath.FromSlash(name)))
+		}
+	}
+	return local
+}
+
+// fetched reports whether a path is in a repository that a rule has made. Its files are not compared, because the query may have run
+// that rule again. A local_repository is a link to a directory of the user, so its files are sources.
+func (d *disk) fetched(name string) bool {
+	rest, external := strings.CutPrefix(name, lineage.External)
+	if !external {
+		return false
+	}
+	repository, _, _ := strings.Cut(rest, "/")
+	is, known := d.repositories[repository]
+	if !known {
+		is = !slices.ContainsFunc(d.places(lineage.External+repository), func(local string) bool {
+			_, err := os.Readlink(local)
+			return err == nil
+		})
+		d.repositories[repository] = is
+	}
+	return is
+}
+
 // content returns what the disk has at a path of the graph, or nil.
 func (d *disk) content(name string) *content {
 	c, known := d.read[name]
 	if known || !filepath.IsLocal(name) {
 		return c
 	}
-	for _, root := range []string{d.execRoot, d.workspace} {
-		if root == "" {
-			continue
-		}
-		found, err := readContent(filepath.Join(root, filepath.FromSlash(name)), name)
+	for _, local := range d.places(name) {
+		found, err := readContent(local, name)
 		if err == nil {
 			if len(found.files) > 0 { // Bazel leaves an empty directory if it does not download one
 				c = &found

@@ -75,7 +75,11 @@ func workspace(t testing.TB, all files) string {
 	write(filepath.Join(work, "bazel-out"), "-> "+filepath.Join(execRoot, "bazel-out"))
 	write(filepath.Join(work, "bazel-bin"), "-> "+filepath.Join(execRoot, bin))
 	for name, text := range all {
-		write(filepath.Join(work, name), text)
+		if strings.HasPrefix(name, "external/") {
+			write(filepath.Join(dir, "base", name), text)
+		} else {
+			write(filepath.Join(work, name), text)
+		}
 	}
 	return work
 }
@@ -166,4 +170,19 @@ func FuzzListedFiles(f *testing.F) {
 			t.Errorf("the last path is %q", paths[len(paths)-1])
 		}
 	})
+}
+
+// The gate once skipped each runfile that led out of Bazel's output directory, as it does for a source.
+func TestARunfileMustLeadToAFileOfTheGraph(t *testing.T) {
+	gather := rule{"lib", "Middleman", "", paths(bin+"lib", "data.txt"), paths("bazel-out/k8-fastbuild/internal/_middlemen/lib-runfiles")}
+	g := must(ReadGraph(bytes.NewReader(printGraph(compileLib, gather))))
+	for target, taken := range map[string]bool{"data.txt": true, "foreign": false} {
+		work := workspace(t, files{bin + "lib": "L", "data.txt": "data", "foreign": "F", bin + "lib.runfiles/main/lib": "-> ../../lib"})
+		if err := os.Symlink(filepath.Join(work, target), filepath.Join(work, bin, "lib.runfiles/main/data.txt")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := NewShipment(g, work, paths(filepath.Join(work, "bazel-bin/lib.runfiles")), nil); (err == nil) != taken {
+			t.Errorf("with a link to %s, the error is %v", target, err)
+		}
+	}
 }

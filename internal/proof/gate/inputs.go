@@ -92,8 +92,8 @@ func (d *descent) subdirectory(dir lineage.Digest, inRoot string, how reading) *
 	name := strings.TrimSuffix(lineage.Usual(how.workspace, inRoot+"/"), "/")
 	a := d.Shipment.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
 	switch {
-	case strings.HasPrefix(name+"/", lineage.External):
-		return nil // repository rules run no actions, so the gate cannot check their files
+	case d.Shipment.disk.fetched(name):
+		return nil
 	case !lineage.Generated(name) || a == nil || a.maker == nil:
 		return d.directory(dir, inRoot+"/", how)
 	}
@@ -147,10 +147,10 @@ func (d *descent) input(c content, how reading) *node {
 func (d *descent) source(c content, how reading) *node {
 	disk := d.Shipment.disk
 	switch {
-	case how.past || strings.HasPrefix(c.path, lineage.External):
+	case how.past || disk.fetched(c.path):
 	case disk.differs(c):
 		return stale("from another version of %s", c.path)
-	case disk.content(c.path) == nil && !d.Shipment.graph.hasSource(c.path):
+	case disk.content(c.path) == nil && !strings.HasPrefix(c.path, lineage.External) && !d.Shipment.graph.hasSource(c.path):
 		return stale("from %s, which is gone", c.path)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,8 @@ type Shipment struct {
 	disk     *disk
 	files    []shipped
 	accepted []string
+
+	runfileSources map[string]bool // real paths; nil until they are needed
 }
 
 // shipped is a named file or directory, with the content that it has on disk.
@@ -43,7 +46,7 @@ func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipmen
 	s.accepted = slices.Compact(s.accepted)
 	for _, name := range names {
 		before := len(s.files)
-		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s does not exist: build it first, and let Bazel download it (--remote_download_toplevel)", name)
 		}
 		if err := s.name(name); err != nil {
@@ -116,7 +119,9 @@ func (s *Shipment) addArtifact(real string) (found bool, _ error) {
 		}
 		s.disk.useExecRoot(filepath.FromSlash(slashed[:from]))
 		c, err := readContent(real, name)
-		if err != nil {
+		if target, linkErr := os.Readlink(real); linkErr == nil && errors.Is(err, fs.ErrNotExist) { // an output may be a link to nothing
+			c = contentOf(name, lineage.File{Path: name, Target: target})
+		} else if err != nil {
 			return true, fmt.Errorf("reading %s: %w", name, err)
 		}
 		s.files = append(s.files, shipped{a, c})
@@ -134,12 +139,17 @@ func (s *Shipment) nameOther(name, real string, linked bool) error {
 	generated := strings.Contains(filepath.ToSlash(real), "/bazel-out/")
 	runfile := strings.Contains(filepath.ToSlash(name), ".runfiles/")
 	switch {
+	case runfile && linked && !generated && !s.isRunfileSource(real):
+		return fmt.Errorf("%s leads to %s, which is no source of the graph: build again", name, real)
 	case runfile && (linked && !generated || !info.IsDir() && info.Size() == 0 || lineage.WrittenByBazel(filepath.ToSlash(real))):
 		return nil
 	case !generated:
 		return fmt.Errorf("%s is not below Bazel's output directory: name the file in bazel-bin, and not a copy", name)
 	case !info.IsDir():
 		return fmt.Errorf("no action of the graph makes %s: query its target with deps(), and give bazel aquery the flags of the build", name)
+	}
+	if root, _, _ := strings.Cut(filepath.ToSlash(real), "/bazel-out/"); s.disk.execRoot == "" && root != "" {
+		s.disk.useExecRoot(filepath.FromSlash(root))
 	}
 	entries, err := os.ReadDir(real)
 	if err != nil {
@@ -151,6 +161,34 @@ func (s *Shipment) nameOther(name, real string, linked bool) error {
 		}
 	}
 	return nil
+}
+
+// isRunfileSource reports whether a real path is that of a source which some program of the graph has among its runfiles.
+func (s *Shipment) isRunfileSource(real string) bool {
+	if s.runfileSources == nil {
+		s.runfileSources = map[string]bool{}
+		for _, a := range allInputs(slices.Concat(slices.Collect(maps.Values(s.graph.runfiles))...)...) {
+			if a.maker != nil {
+				continue
+			}
+			for _, local := range s.disk.places(a.path) {
+				if resolved, err := filepath.EvalSymlinks(local); err == nil {
+					s.runfileSources[resolved] = true
+				}
+			}
+		}
+	}
+	return s.runfileSources[real]
+}
+
+// Written returns the paths of the named files whose text Bazel wrote itself. No machine can confirm them.
+func (s *Shipment) Written() (paths []string) {
+	for _, f := range s.files {
+		if f.maker.is(writesText) {
+			paths = append(paths, f.content.path)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(paths)))
 }
 
 // actionOf is Graph.actionOf. s may be nil.
