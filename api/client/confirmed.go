@@ -111,7 +111,8 @@ const (
 	CauseUnsampled       = "unsampled"        // nobody built the result again
 	CauseWarm            = "warm"             // every machine that got the result used directories from earlier builds
 	CauseNotReproducible = "not-reproducible" // the action gives another result each time
-	CauseLocal           = "local"            // no worker made the file from today's sources
+	CauseLocal           = "local"            // no worker made the file
+	CauseOutdated        = "outdated"         // the farm made the file only from other sources, or by another command
 	CauseOther           = "other"
 )
 

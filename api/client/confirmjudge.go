@@ -122,7 +122,7 @@ func (c *Confirmed) addFinding(f gate.Finding, from origin, mayBeFlaky bool) {
 	switch {
 	case f.Kind == gate.Refuted:
 		c.Fallen = append(c.Fallen, fallen(f, x, from))
-	case f.With != "", f.Kind == gate.Weak, f.Kind == gate.Local:
+	case f.With != "", f.Kind == gate.Weak, f.Kind == gate.Local, f.Kind == gate.Outdated:
 		c.NotRebuilt = append(c.NotRebuilt, x)
 	case f.Kind == gate.Once:
 		c.TestsOnce++
@@ -155,6 +155,8 @@ func causeOf(f gate.Finding) (cause, why string) {
 	switch {
 	case f.Kind == gate.Local:
 		return CauseLocal, cmp.Or(f.Why, "no worker made it")
+	case f.Kind == gate.Outdated:
+		return CauseOutdated, cmp.Or(f.Why, "it is old")
 	case f.Kind == gate.NotReproducible, f.Kind == gate.Flaky:
 		return CauseNotReproducible, "its result differs from build to build"
 	case errors.Is(f.Lacks, assurance.ErrNotRebuilt):

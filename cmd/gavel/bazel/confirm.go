@@ -113,6 +113,9 @@ confirmed, 1 if one is not, and 2 if inputs are gone and nothing was submitted.
 A CI job that got FILE from the cache also builds the last step again, so that
 the log names this job, as gavel verify --release demands.`,
 		Args: func(c *cobra.Command, args []string) error {
+			if slices.ContainsFunc(f.invocations, func(id string) bool { return strings.HasPrefix(id, "--") }) {
+				return cli.Usage("--invocation has no value, perhaps because its variable is empty: give the id that Bazel got with --build_request_id")
+			}
 			if len(args) == 0 || c.Flags().Changed("graph") {
 				return nil
 			}

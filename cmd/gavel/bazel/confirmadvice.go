@@ -34,7 +34,7 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 		term.Say("nothing can confirm an action whose result differs from build to build: gavel flaky says why it differs")
 	}
 	if counts[client.CauseLocal]+len(found.Uploads) > 0 {
-		term.Say("let the farm run each command: give Bazel --remote_executor, and remove the tags no-remote, no-remote-exec and local, --remote_local_fallback and dynamic execution. " +
+		term.Say("let the farm run each command: give Bazel --remote_executor, and remove the tags no-remote, no-remote-exec, local and exclusive. Turn off --remote_local_fallback and dynamic execution. " +
 			"Build once with --noremote_accept_cached, or the cache gives Bazel the upload again")
 	}
 	if counts[client.CauseUnsampled] > 0 {
@@ -46,7 +46,11 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	if counts[client.CauseOther] > 0 {
 		term.Say("gavel worker list shows which workers can check each other, and gavel confirm FILE repeats the steps of one file")
 	}
-	f.adviseToBuildAgain(term)
+	if len(counts) == 1 && counts[client.CauseNotReproducible] > 0 && len(found.Fallen)+len(found.Uploads) == 0 {
+		term.Say("repair the action, and then %s", f.onlyNewAnswers())
+	} else {
+		term.Say("run bazel clean, and empty Bazel's --disk_cache if you use one: both keep these results. Then %s", f.onlyNewAnswers())
+	}
 	f.adviseToAccept(term, acceptable)
 }
 
@@ -62,13 +66,12 @@ func adviseOnWorkers(term *cli.Terminal, fallen []client.Fallen) {
 	}
 }
 
-func (f *confirmFlags) adviseToBuildAgain(term *cli.Terminal) {
-	const clean = "to build again, run bazel clean, and empty Bazel's --disk_cache if you use one: both keep these results"
+// onlyNewAnswers says how to keep the answers of this build out of the next check.
+func (f *confirmFlags) onlyNewAnswers() string {
 	if len(f.invocations) > 0 {
-		term.Say("%s. Give that build a new id, or this list comes again", clean)
-	} else {
-		term.Say("%s. Then give --since the time since that clean, or this list comes again", clean)
+		return "build with a new id, or this list comes again"
 	}
+	return "build again, and give --since the time since that build began, or this list comes again"
 }
 
 // adviseToAccept names the flags that pass the targets whose results cannot be confirmed.

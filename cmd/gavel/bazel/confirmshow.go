@@ -166,7 +166,7 @@ func (c *causes) addUnconfirmed(list []client.Unconfirmed) {
 func (c *causes) addUploads(list []client.UsedUpload) {
 	c.addKind()
 	for _, u := range list {
-		name := strings.TrimSpace(cli.Visible(u.Target) + "  " + cmp.Or(words.First(u.Outputs), "action "+u.Action))
+		name := cmp.Or(strings.TrimSpace(cli.Visible(u.Target)+"  "+words.First(u.Outputs)), "action "+u.Action)
 		why := "no build of the farm has confirmed it"
 		if u.Made {
 			why = "Bazel ran its command locally, and " + why

@@ -72,7 +72,7 @@ func (s *scene) wants(t *testing.T, want string) {
 }
 
 func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
-	const localLib = "local lib, local app with lib"
+	const localLib, oldLib = "local lib, local app with lib", "outdated lib, outdated app with lib"
 	for name, c := range map[string]struct {
 		make func(*scene)
 		want string
@@ -98,7 +98,7 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 		"a file of an older source": {func(s *scene) {
 			s.got(s.compile(confirmed), s.link())
 			s.disk["lib.c"] = "edited"
-		}, localLib},
+		}, oldLib},
 		"an edit that changes no output": {func(s *scene) {
 			s.got(s.compile(confirmed), s.link())
 			s.disk["lib.c"] = "edited"
@@ -108,13 +108,13 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 			s.got(s.compile(confirmed), s.link())
 			s.rules[0].in = paths("lib.c", "more.c")
 			s.disk["more.c"] = "more"
-		}, localLib},
+		}, oldLib},
 		"a source was removed": {func(s *scene) {
 			s.got(s.run("compile", files{"lib.c": "source", "debug.c": "debug"}, files{bin + "lib": "L"}, confirmed), s.link())
-		}, localLib},
-		"a newer input is on disk":     {func(s *scene) { s.compile(confirmed); s.link(); s.disk[bin+"lib"] = "newer" }, "local app"},
+		}, oldLib},
+		"a newer input is on disk":     {func(s *scene) { s.compile(confirmed); s.link(); s.disk[bin+"lib"] = "newer" }, "outdated app"},
 		"a source that is not on disk": {func(s *scene) { s.compile(confirmed); s.link(); delete(s.disk, "lib.c") }, ""},
-		"a file of an older command":   {func(s *scene) { s.compile(confirmed); s.link(); s.rules[0].command = "compile -O2" }, localLib},
+		"a file of an older command":   {func(s *scene) { s.compile(confirmed); s.link(); s.rules[0].command = "compile -O2" }, oldLib},
 		"a graph with other flags":     {func(s *scene) { s.got(s.compile(confirmed), s.link()); s.rules[0].command = "compile -O2" }, ""},
 		"arguments in a file": {func(s *scene) {
 			s.run("compile @"+bin+"lib-0.params", files{"lib.c": "source", bin + "lib-0.params": "-O2"}, files{bin + "lib": "L"}, confirmed)
@@ -150,7 +150,7 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 			s.disk[bin+"link"] = "changed"
 			s.named = paths("link", "app")
 		}, "incomplete: from another version of lib.c"},
-		"an input that the graph lacks":    {func(s *scene) { s.linkFrom(nil, files{bin + "extra": "X"}) }, "local app"},
+		"an input that the graph lacks":    {func(s *scene) { s.linkFrom(nil, files{bin + "extra": "X"}) }, "outdated app"},
 		"an empty file of a local command": {func(s *scene) { s.linkFrom(paths(bin+"lib"), files{bin + "lib": ""}) }, localLib},
 		"a stamp and a repository": {func(s *scene) {
 			s.linkFrom(paths("bazel-out/stable-status.txt", "external/z/z.h"), files{"bazel-out/stable-status.txt": "v1", "external/z/z.h": "z"})
@@ -162,7 +162,7 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 		"an edit in a local repository": {func(s *scene) {
 			s.linkFrom(paths("external/z/z.h"), files{"external/z/z.h": "z"})
 			maps.Copy(s.disk, files{"external/z": "-> ../../my work/z", "z/z.h": "edited"})
-		}, "local app"},
+		}, "outdated app"},
 		"steps that need each other": {func(s *scene) {
 			s.run("compile", files{"lib.c": "source", bin + "app": "A"}, files{bin + "lib": "L"}, confirmed)
 			s.link()
@@ -190,7 +190,7 @@ func TestTheGateGoesThroughBazelsOwnActions(t *testing.T) {
 		s.wants(t, "")
 		if mnemonic == "TemplateExpand" {
 			s.disk[bin+"own"] = "expanded with another text"
-			s.wants(t, "local app")
+			s.wants(t, "outdated app")
 		}
 	}
 }
@@ -315,20 +315,20 @@ func TestTheRecordExplainsAColdBuildAlone(t *testing.T) {
 
 // Bazel does not compile a file again when a header changes that the file does not include. The step then has the old header.
 func TestOnlyAnUnusedHeaderMayBeOld(t *testing.T) {
-	const localLib, localHeader = "local lib, local app with lib", "local header, local lib with header, local app with header"
+	const oldLib, oldHeader = "outdated lib, outdated app with lib", "outdated header, outdated lib with header, outdated app with header"
 	for name, c := range map[string]struct {
 		included string
 		change   func(*scene)
 		want     string
 	}{
 		"both are unused":                    {"", func(*scene) {}, ""},
-		"the source header is used":          {"./my\\ lib.h", func(*scene) {}, localLib},
-		"the generated one is used":          {bin + "header", func(*scene) {}, localLib},
-		"and it is not on disk":              {bin + "header", func(s *scene) { delete(s.disk, bin+"header") }, localHeader},
-		"the old one is today's":             {"", func(s *scene) { s.disk[bin+"header"] = "old H" }, localHeader},
+		"the source header is used":          {"./my\\ lib.h", func(*scene) {}, oldLib},
+		"the generated one is used":          {bin + "header", func(*scene) {}, oldLib},
+		"and it is not on disk":              {bin + "header", func(s *scene) { delete(s.disk, bin+"header") }, oldHeader},
+		"the old one is today's":             {"", func(s *scene) { s.disk[bin+"header"] = "old H" }, oldHeader},
 		"the old one was never confirmed":    {"", func(s *scene) { s.steps[0].Assurance = unsampled }, "weak header, weak lib with header, weak app with header"},
 		"its target has gone":                {"", func(s *scene) { s.rules = s.rules[:2]; s.rules[0].in = paths("lib.c") }, ""},
-		"the compiled file has changed":      {"", func(s *scene) { s.disk["lib.c"] = "edited" }, localLib},
+		"the compiled file has changed":      {"", func(s *scene) { s.disk["lib.c"] = "edited" }, oldLib},
 		"the farm lacks the compiler's list": {"", func(s *scene) { delete(s.blobs, listOf(&walk.Step{Checked: s.steps[1].Checked}).Digest) }, "incomplete: list of headers"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -351,8 +351,8 @@ func TestOnlyAnUnusedHeaderMayBeOld(t *testing.T) {
 func TestADirectoryNeedNotBeDownloaded(t *testing.T) {
 	made := files{bin + "lib/a": "1", bin + "lib/b": "2"}
 	for want, all := range map[string][]files{
-		"":          {{bin + "lib": emptyDirectory}, {bin + "lib/b": "2"}, made},
-		"local app": {{bin + "lib/b": "newer"}, {bin + "lib/c": "3"}},
+		"":             {{bin + "lib": emptyDirectory}, {bin + "lib/b": "2"}, made},
+		"outdated app": {{bin + "lib/b": "newer"}, {bin + "lib/c": "3"}},
 	} {
 		for _, downloaded := range all {
 			s := newScene()

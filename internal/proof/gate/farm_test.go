@@ -140,7 +140,7 @@ func (f *fakeFarm) check(p *lineage.Proof) (map[lineage.Step]lineage.Checked, er
 	return checked, nil
 }
 
-var kindNames = map[Kind]string{Refuted: "refuted", Weak: "weak", NotReproducible: "varies", Local: "local", Uploaded: "uploaded", Flaky: "flaky", Once: "once"}
+var kindNames = map[Kind]string{Refuted: "refuted", Weak: "weak", NotReproducible: "varies", Local: "local", Outdated: "outdated", Uploaded: "uploaded", Flaky: "flaky", Once: "once"}
 
 // wants judges a question. want has the findings, each as "KIND OUTPUT" or "KIND OUTPUT with INPUT", then the excused targets, and
 // then "incomplete: " with a part of the reason. They are joined by commas.

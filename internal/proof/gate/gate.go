@@ -85,8 +85,10 @@ const (
 	Weak
 	// NotReproducible is the result of an action that gives another result each time.
 	NotReproducible
-	// Local is a file that no step of the farm made from today's sources.
+	// Local is a file that no step of the farm made.
 	Local
+	// Outdated is a file that the farm made only from other sources, or by another command.
+	Outdated
 	// Uploaded is an upload that no verified build has confirmed.
 	Uploaded
 	// Flaky is a test whose runs differ. Another machine got the status that the client was told.

@@ -160,7 +160,7 @@ func (d *descent) reportDoubted(n *node) {
 func (d *descent) reportTestWithoutRun(n *node) {
 	test := n.action
 	if !d.Shipment.excuses(test.target, Local) || n.best.step != nil {
-		d.incomplete(fmt.Errorf("the farm's record has no passed run of the test %s with today's inputs. Bazel did not run it, ran it locally, or kept its result from a "+
+		d.incomplete(fmt.Errorf("the farm's record has no passed run of the test %s with today's inputs. It failed, or Bazel did not run it, ran it locally, or kept its result from a "+
 			"build with another id. Run it with this id and --nocache_test_results, leave it out of the query, or give --accept %[1]s", test.target))
 		return
 	}
@@ -179,8 +179,8 @@ func (d *descent) reportStale(n *node) {
 		d.incomplete(fmt.Errorf("a named file or an input was built %s: build again, and give bazel aquery the flags of the build", how))
 		return
 	}
-	why := "the farm built it only " + how + ", so Bazel ran its command locally, or kept an old file"
-	d.addCause(n, Finding{Kind: Local, Target: n.action.target, Outputs: []string{n.path}, Why: why})
+	why := "the farm built it only " + how + ", so the file is old, or a local command made it"
+	d.addCause(n, Finding{Kind: Outdated, Target: n.action.target, Outputs: []string{n.path}, Why: why})
 }
 
 // staleness says how a way differs from today's workspace or graph.
