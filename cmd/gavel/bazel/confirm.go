@@ -42,7 +42,7 @@ func ConfirmCommand() *cobra.Command {
 	var f confirmFlags
 	c := &cobra.Command{
 		Use:   "confirm [FILE...]",
-		Short: "check that other machines built the files that Bazel ships, or have them confirm one",
+		Short: "check that other machines built the files that you ship",
 		Long: `With --graph, this is the gate for a Bazel build. Run it in the workspace, after
 Bazel and before you publish its files:
 
