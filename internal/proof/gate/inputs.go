@@ -230,6 +230,10 @@ func (d *descent) current(a *artifact) *node {
 		return withoutAction(a)
 	}
 	return d.shared(a, func(n *node, w *way) {
+		if a.maker.is(writesText) {
+			d.textInputs(a.maker, w)
+			return
+		}
 		if !a.maker.command() {
 			w.needs = d.withoutStep(a.maker).needs
 			return
@@ -247,6 +251,20 @@ func (d *descent) current(a *artifact) *node {
 			n.unknown = fmt.Errorf("%s is not on disk, and Bazel or a local command has read it: build with --remote_download_all", a.path)
 		}
 	})
+}
+
+// textInputs adds to w the inputs of a text that Bazel wrote. A file of arguments has only the names of the files that a template of
+// commands has made, and Bazel takes those names from the template's own input.
+func (d *descent) textInputs(a *action, w *way) {
+	for _, in := range allInputs(a) {
+		if in.maker == nil || !in.maker.template() {
+			w.need(d.current(in))
+			continue
+		}
+		for _, tree := range d.Shipment.graph.treesOf(in.maker) {
+			w.need(d.current(tree))
+		}
+	}
 }
 
 func (d *descent) depset(set *depset) *node {
