@@ -176,8 +176,8 @@ func (e *episode) chooseOrder() {
 	switch {
 	case e.lane != build.LaneHouse:
 	case len(e.liars) > 2:
-		// BUG(panel): one validator has a panel of three. If two accomplices are drawn for it, they outvote an honest
-		// validator, and a strict check passes the forgery. So these farms always order two validators.
+		// BUG(panel): one validator has a panel of three. If two accomplices are drawn for it, they outvote an honest validator,
+		// and a strict check passes the forgery, as docs/SECURITY.md says. So these farms always order two validators.
 	case narrows && len(e.liars) == 2, !narrows && e.maybe(5, "one validator"):
 		e.order.Validators = 1
 	}
