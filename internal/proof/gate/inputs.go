@@ -180,15 +180,23 @@ func (d *descent) generated(a *artifact, c content, how reading) *node {
 		return d.command(maker, c, c.path == a.path, how.past)
 	}
 	w := new(way)
-	if maker.template() && !how.past { // no step shows that its input directory had no further files
-		for _, tree := range d.Shipment.graph.treesOf(maker) {
-			w.need(d.current(tree))
-		}
+	if maker.template() && !how.past {
+		d.templateInputs(maker, len(c.files) > 0, w)
 	}
 	for _, f := range c.files {
 		w.need(d.command(maker, contentOf(f.Path, f), false, how.past))
 	}
 	return &node{ways: []*way{w}}
+}
+
+// templateInputs adds to w the directories that a template of commands reads. Each of its steps has read only one file, and so none shows
+// that a directory is whole. If Bazel has not downloaded a directory, and the record lacks it, those steps must be enough.
+func (d *descent) templateInputs(template *action, hasSteps bool, w *way) {
+	for _, tree := range d.Shipment.graph.treesOf(template) {
+		if !hasSteps || d.Shipment.disk.content(tree.path) != nil || len(d.recorded[tree.path]) > 0 {
+			w.need(d.current(tree))
+		}
+	}
 }
 
 // command returns the node of a command's output. It has no way until descent.gather has looked for some.
@@ -254,15 +262,11 @@ func (d *descent) current(a *artifact) *node {
 }
 
 // textInputs adds to w the inputs of a text that Bazel wrote. A file of arguments has only the names of the files that a template of
-// commands has made, and Bazel takes those names from the template's own input.
+// commands has made, and the command that gets these arguments reads those files too.
 func (d *descent) textInputs(a *action, w *way) {
 	for _, in := range allInputs(a) {
 		if in.maker == nil || !in.maker.template() {
 			w.need(d.current(in))
-			continue
-		}
-		for _, tree := range d.Shipment.graph.treesOf(in.maker) {
-			w.need(d.current(tree))
 		}
 	}
 }
