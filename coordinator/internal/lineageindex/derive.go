@@ -249,7 +249,11 @@ func (b *batch) addRefuted(ctx context.Context, s *settled, attempt int) error {
 			r.upheld = s.upheld[i]
 		}
 		same := r.upheld != nil && slices.Equal(r.upheld.Outputs, r.result.Outputs)
-		if same || len(r.result.Outputs) == 0 || r.Assurance.Verdict == assurance.NotReproducible {
+		if same || len(r.result.Outputs) == 0 {
+			continue
+		}
+		if r.Assurance.Verdict == assurance.NotReproducible {
+			b.addDisputed(r)
 			continue
 		}
 		r.Refuted, r.worker = true, []build.ID{a.Worker}

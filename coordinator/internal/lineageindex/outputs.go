@@ -14,6 +14,21 @@ func outputName(o lineage.Output) lineage.Sum {
 	return wire.NewHasher("lineage output").Text(o.Path).Fixed(o.Sum).Sum()
 }
 
+// addDisputed indexes an early answer that a build which does not reproduce has not delivered. That may be an honest result, so
+// no proof and no recall lists it. But it may be a copy of an older verified file, so the gate finds it by its paths.
+func (b *batch) addDisputed(r *ran) {
+	r.Refuted = true
+	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])
+	b.put(bucketResults, r.result.Bytes(), r.key[:])
+	upheld, newestFirst := namesOf(r.upheld), r.key.inverted()
+	for _, o := range r.result.Outputs {
+		path, generated := lineage.GeneratedPath(o.Path)
+		if name := outputName(lineage.Output{Path: path, Sum: o.Digest}); generated && upheld[name] == "" {
+			b.put(bucketMade, []byte(o.Path), name[:], r.Account[:8], []byte{r.rank()}, newestFirst[:])
+		}
+	}
+}
+
 // namesOf maps each name under which the index lists the result m to the first output path with that name. m may be nil.
 func namesOf(m *build.Manifest) map[lineage.Sum]string {
 	paths := map[lineage.Sum]string{}

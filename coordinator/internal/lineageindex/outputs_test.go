@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -29,5 +30,21 @@ func TestAnOutputIsFoundByItsPath(t *testing.T) {
 		if [2]int{upheld, refuted} != want {
 			t.Errorf("%s has %d upheld and %d refuted makers, want %v", path, upheld, refuted, want)
 		}
+	}
+}
+
+// Colluders on a panel gave a forged early answer the verdict "does not reproduce", and so no index knew that Bazel had got it.
+func TestADisputedAnswerIsFoundOnlyByItsPath(t *testing.T) {
+	const dir = "bazel-out/k8-fastbuild/bin/"
+	f := newFakeFarm(t)
+	f.settle(order{account: 1, worker: 1}, &fakeStep{outputs: []string{"right"}, forged: []string{"old"}, dir: dir})
+	f.builds[0].Build.Verdict = build.EnvironmentDependent
+	x := f.index()
+	makers := func(name lineage.Sum) []maker {
+		return must(x.makers(name, build.ID{1}, func(owner) bool { return true }))
+	}
+	byPath := makers(outputName(lineage.Output{Path: dir + "out0", Sum: sumOf("old")}))
+	if len(byPath) != 1 || !byPath[0].Refuted || byPath[0].Assurance.Verdict != assurance.NotReproducible || len(makers(sumOf("old"))) > 0 {
+		t.Errorf("by its path the answer has the makers %+v, and by its digest %+v", byPath, makers(sumOf("old")))
 	}
 }

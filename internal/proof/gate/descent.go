@@ -24,6 +24,8 @@ type node struct {
 	ways  []*way // one is enough
 	// doubted is an answer with this content that the caller's team got, and that is refuted or has no verdict.
 	doubted *lineage.Producer
+	// disputed is such an answer whose build ended as not reproducible. Colluders on a panel can give a forgery that verdict.
+	disputed *lineage.Producer
 	// unknown says why the gate cannot tell where the node comes from.
 	unknown error
 
@@ -239,7 +241,12 @@ func (d *descent) explainBy(n *node, makers map[lineage.Output][]lineage.Produce
 	var steps []*walk.Step
 	for _, name := range n.names() {
 		for _, p := range makers[name] {
+			disputed := p.Own && p.Assurance.Verdict == assurance.NotReproducible && !p.Assurance.Withdrawn
+			if disputed {
+				n.disputed = &p
+			}
 			switch {
+			case doubtful(p) && disputed:
 			case doubtful(p) && p.Own && (n.doubted == nil || p.Refuted):
 				n.doubted = &p
 			case !doubtful(p) && p.Readable:

@@ -127,6 +127,16 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 			s.link()
 			s.refute(files{bin + "lib": "L"})
 		}, "refuted lib, refuted app with lib"},
+		"one whose panel was split": {func(s *scene) {
+			s.compile(confirmed)
+			s.link()
+			s.refute(files{bin + "lib": "L"}).Assurance = varying
+		}, "varies lib, varies app with lib"},
+		"one that was delivered as not reproducible": {func(s *scene) {
+			s.compile(confirmed)
+			s.link()
+			s.run("compile -new", nil, files{bin + "lib": "L"}, varying)
+		}, "varies lib, varies app with lib"},
 		"until this id has a confirmed one": {func(s *scene) {
 			s.got(s.compile(confirmed))
 			s.link()
@@ -277,6 +287,7 @@ func TestAnAcceptedTargetExcusesOnlyItsOwnOutputs(t *testing.T) {
 		"its early answer": {"//:lib", func(s *scene) {
 			s.Answers = append(s.Answers, s.run("compile", nil, files{bin + "lib": "other"}, varying).early(files{bin + "lib": "L"}), s.link().answer())
 		}, "excused //:lib 1"},
+		"its early answer of an earlier id": {"//:lib", func(s *scene) { s.refute(files{bin + "lib": "L"}).Assurance = varying; s.link() }, "excused //:lib 1"},
 		"a local command with its upload": {"//:lib", func(s *scene) {
 			s.link()
 			s.Uploads = []Upload{{Outputs: paths(bin + "lib")}}

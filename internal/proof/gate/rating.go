@@ -46,6 +46,8 @@ func (d *descent) rate(n *node) rating {
 		n.rating = ratedRefuted
 	case n.doubted != nil || n.unknown != nil:
 		n.rating = max(n.rating, ratedUnknown)
+	case n.disputed != nil && !d.Shipment.excuses(n.action.target, NotReproducible):
+		n.rating = max(n.rating, ratedUnconfirmed)
 	}
 	n.progress = rated
 	return n.rating
@@ -124,6 +126,10 @@ func (d *descent) reportWay(n *node) {
 	}
 	below := n.cause
 	flaw := flawOf(n, n.best)
+	if n.disputed != nil && flaw.Kind != Refuted && flaw.Kind != NotReproducible {
+		flaw.Kind = NotReproducible
+		flaw.Step = stepOf(n, n.disputed)
+	}
 	if flaw.Kind != 0 {
 		d.addCause(n, flaw)
 	}
@@ -152,9 +158,13 @@ func (d *descent) reportDoubted(n *node) {
 		d.incomplete(fmt.Errorf("%s equals an answer that has no verdict yet: try again later", n.path))
 		return
 	}
-	step := &walk.Step{Step: n.doubted.Step, Checked: lineage.Checked{Assurance: n.doubted.Assurance}, Recipe: &lineage.Recipe{Argv: n.action.argv}}
 	const why = "it equals a refuted answer that your team got earlier, and this id has no confirmed answer for it"
-	d.addCause(n, Finding{Kind: Refuted, Step: step, Target: n.action.target, Outputs: []string{n.path}, Why: why})
+	d.addCause(n, Finding{Kind: Refuted, Step: stepOf(n, n.doubted), Target: n.action.target, Outputs: []string{n.path}, Why: why})
+}
+
+// stepOf returns what the farm says about the step of an earlier answer for a node.
+func stepOf(n *node, p *lineage.Producer) *walk.Step {
+	return &walk.Step{Step: p.Step, Checked: lineage.Checked{Assurance: p.Assurance}, Recipe: &lineage.Recipe{Argv: n.action.argv}}
 }
 
 func (d *descent) reportTestWithoutRun(n *node) {
