@@ -365,6 +365,7 @@ func addAction(all blobs, r *rule, argv []string, inputs map[string]string) *rep
 	for file, content := range inputs {
 		files[file] = []byte(content)
 	}
+	//lint:ignore SA1019 Bazel sends the platform in both places
 	command := &repb.Command{Arguments: argv, OutputPaths: []string{r.output}, Platform: &repb.Platform{Properties: r.properties}}
 	if r.mnemonic == testRunner {
 		command.EnvironmentVariables = []*repb.Command_EnvironmentVariable{
@@ -372,6 +373,7 @@ func addAction(all blobs, r *rule, argv []string, inputs map[string]string) *rep
 			{Name: "TEST_TMPDIR", Value: "_tmp"}, {Name: "XML_OUTPUT_FILE", Value: r.output},
 		}
 	}
+	//lint:ignore SA1019 Bazel sends the platform in both places
 	return all.addMessage(&repb.Action{CommandDigest: all.addMessage(command), InputRootDigest: all.addTree(files), Platform: command.Platform})
 }
 
