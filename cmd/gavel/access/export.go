@@ -24,9 +24,9 @@ farm's address another machine can use the farm. It needs no file:
   gavel keys new ci
   gavel account open ci --key ci --farm farm
   gavel account mint ci 100 --farm farm
-  gavel keys export ci --farm farm                  prints the line
+  gavel keys export ci --farm farm  # prints the line
 
-  export GAVEL_FARM=farm.example:7300 GAVEL_KEY=…   on the other machine
+  export GAVEL_FARM=farm.example:7300 GAVEL_KEY=…  # on the other machine
   gavel submit --output app . -- make
 
 Whoever has the line can act for the account. Store it as a secret, such as the

@@ -26,10 +26,10 @@ other's results from the action cache, with their output and their tests. In a
 farm that was made with --private by this release, the accounts of one operator
 are a team already.
 
-  gavel team set web ann ben --ci app     by the admin
-  gavel team uploads web shared           all members get each upload
-  gavel team logs web shared              they read each other's logs
-  gavel team withdrawn                    uploads that builds have contradicted`,
+  gavel team set web ann ben --ci app  # by the admin
+  gavel team uploads web shared        # all members get each upload
+  gavel team logs web shared           # they read each other's logs
+  gavel team withdrawn                 # uploads that builds have contradicted`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
 			return cli.Usage("the subcommand is missing: gavel team list, set, remove, uploads, logs or withdrawn")
@@ -134,8 +134,8 @@ or else in its payer's. An account that is left out gets no more hits. A new
 team shares its logs; see gavel team logs.
 
   gavel team set web ann ben --ci app --farm farm
-  gavel team set acme --operator      all requesters of the operator acme
-  gavel team set acme                 they share nothing
+  gavel team set acme --operator  # all requesters of the operator acme
+  gavel team set acme             # they share nothing
 
 This needs the admin's key, keys/admin in the farm's directory.`,
 		Args: func(c *cobra.Command, args []string) error { return cli.Wants("TEAM")(c, args[:min(1, len(args))]) },

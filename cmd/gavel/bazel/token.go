@@ -31,8 +31,8 @@ func TokenCommand() *cobra.Command {
 machine needs no gavel.
 
   gavel keys token --name laptop --total 50 --for 168h
-  gavel bazelrc                       the lines for Bazel
-  gavel keys token list               what each token has spent
+  gavel bazelrc          # the lines for Bazel
+  gavel keys token list  # what each token has spent
   gavel keys token revoke laptop
 
 The flags below are the token's order. The farm keeps it, and refuses builds

@@ -35,10 +35,10 @@ func DiffCommand() *cobra.Command {
 		Short: "show why results, builds, files or directories differ",
 		Long: `Shows why results differ, down to the file inside an archive and the byte.
 
-  gavel diff 5f2c91aa --farm farm --html why.html   the results of a build
-  gavel diff 5f2c91aa 0b7e44d1                      two builds
-  gavel diff monday.tar.gz tuesday.tar.gz           two files or directories
-  gavel diff <(sh build.sh) <(sh build.sh)          two pipes
+  gavel diff 5f2c91aa --farm farm --html why.html  # the results of a build
+  gavel diff 5f2c91aa 0b7e44d1                     # two builds
+  gavel diff monday.tar.gz tuesday.tar.gz          # two files or directories
+  gavel diff <(sh build.sh) <(sh build.sh)         # two pipes
 
 With BUILD it compares the result that the farm delivered with each result that
 differs from it. If none was delivered, it compares the first with the others.

@@ -59,10 +59,10 @@ func InitCommand() *cobra.Command {
 		Long: `Looks at the project in DIR, or here, and prints the gavel submit command that
 builds it. Everything else goes to standard error, so a shell can run it:
 
-  gavel init                    show the command
-  gavel init --write            write it into DIR/gavel.toml, for gavel run
-  gavel init src | sh           run it
-  gavel init --output app src   the files of the project do not show the result
+  gavel init                   # show the command
+  gavel init --write           # write it into DIR/gavel.toml, for gavel run
+  gavel init src | sh          # run it
+  gavel init --output app src  # the files of the project do not show the result
 
 It reads files such as go.mod, Cargo.toml, package.json, pyproject.toml,
 CMakeLists.txt, WORKSPACE, Makefile and build.sh, and runs nothing of the project.

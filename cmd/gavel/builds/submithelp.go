@@ -9,8 +9,8 @@ result. Send no secrets: unless the pool is private, strangers build it.
 
   gavel submit [--output PATH]… DIR -- COMMAND…
 
-  gavel submit --output app . -- make           build app
-  gavel submit . -- make check                  a test: no --output
+  gavel submit --output app . -- make  # build app
+  gavel submit . -- make check         # a test: no --output
   gavel submit --image debian --git --output dist . -- ./build.sh
 
 Everyday flags:

@@ -28,8 +28,8 @@ func Command() *cobra.Command {
 repositories and branches. A job shows the OpenID token that its CI system gives
 it, and gets an account that has a budget and lives for minutes.
 
-  gavel ci add app --github acme/app --branch main    by the admin
-  gavel ci login "$GAVEL_KEY"                         in the job
+  gavel ci add app --github acme/app --branch main  # by the admin
+  gavel ci login "$GAVEL_KEY"                       # in the job
   gavel submit --output app . -- make
   gavel ci logout`,
 		Args: cobra.NoArgs,

@@ -63,9 +63,9 @@ var everyday = []struct{ name, flags string }{
 
 const examples = `
 For example:
-  gavel up --dir farm &             start a farm; wait for "ready"
-  gavel init --write && gavel run   build the project in this directory
-  gavel down                        stop the farm
+  gavel up --dir farm &            # start a farm; wait for "ready"
+  gavel init --write && gavel run  # build the project in this directory
+  gavel down                       # stop the farm
 gavel COMMAND --help explains one command, and gavel help all lists them all.
 `
 

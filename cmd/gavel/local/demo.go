@@ -62,7 +62,7 @@ builds three projects on it. It shows every auction, draw and payment, and then
 checks the results. This takes about half a minute.
 
   gavel demo
-  gavel demo --dir farm      keep the farm: gavel up --dir farm starts it again
+  gavel demo --dir farm  # keep the farm: gavel up --dir farm starts it again
   gavel demo --sandbox docker --image "$(testdata/images/debian.sh --go)"
 
 The three projects:

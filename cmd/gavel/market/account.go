@@ -110,13 +110,13 @@ together have what was minted minus what was burned. In a farm with a treasurer
 that is deposits minus payouts, and nobody mints or burns.
 
   gavel account --farm farm --json
-  gavel account mint requester 100 --farm farm     make new credits
-  gavel account grant requester 100 --farm farm    move credits of the treasury
-  gavel account burn worker-3 5 --farm farm        destroy credits
-  gavel account admit acme w9.pub=rack-1           admit an operator, its worker
-  gavel account open alice --key alice             open an account of your own
-  gavel account transfer bob 5 --key alice         give credits to another
-  gavel account payout all --farm gavel-worker     get earnings as money
+  gavel account mint requester 100 --farm farm   # make new credits
+  gavel account grant requester 100 --farm farm  # move credits of the treasury
+  gavel account burn worker-3 5 --farm farm      # destroy credits
+  gavel account admit acme w9.pub=rack-1         # admit an operator, its worker
+  gavel account open alice --key alice           # open an account of your own
+  gavel account transfer bob 5 --key alice       # give credits to another
+  gavel account payout all --farm gavel-worker   # get earnings as money
 
 mint, grant, burn and admit need the admin's key, which is the file keys/admin
 in the farm's directory. With --json, amounts are in micro-credits. Each build

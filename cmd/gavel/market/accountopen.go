@@ -31,7 +31,7 @@ or a transfer does.
 
   gavel keys new alice
   gavel account open alice --key alice --farm farm
-  gavel account mint alice 100 --farm farm            (by the admin)
+  gavel account mint alice 100 --farm farm  # by the admin
   gavel submit --key alice --farm farm --output app . -- make
 
 Use the same --key with all commands that act for this account.`,
@@ -73,9 +73,9 @@ func admitCommand() *cobra.Command {
 worker's key as KEY.pub=MACHINE, with the machine that it runs on, and a
 requester's key as KEY.pub. The worker then registers itself:
 
-  gavel keys new w9                                    on the new machine
-  gavel account admit acme w9.pub=rack-1 --farm farm   by the admin
-  gavel worker --config worker.json                    on the new machine
+  gavel keys new w9                                   # on the new machine
+  gavel account admit acme w9.pub=rack-1 --farm farm  # by the admin
+  gavel worker --config worker.json                   # on the new machine
 
 An operator's workers may join the farm's private pools, and its requesters
 build there for free. With --outside they may use only pools with prices. An

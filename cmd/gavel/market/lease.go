@@ -21,10 +21,11 @@ func LeaseCommand() *cobra.Command {
 		Short: "reserve a worker for your builds ahead of time",
 		Long: `Reserves a worker for your builds ahead of time, in a lease pool.
 
-  gavel lease bid --pool ahead --first 1 --last 2 --price 5   5 credits a period
+  gavel pool create ahead --lane lease                  # once, by the admin
+  gavel lease bid --pool ahead --first 1 --last 2 --price 5  # for each period
   gavel lease list --pool ahead
-  gavel lease sell --pool ahead --price 3                     offer it to others
-  gavel lease lend --pool ahead --to alice --periods 2        by the admin, free
+  gavel lease sell --pool ahead --price 3               # offer it to others
+  gavel lease lend --pool ahead --to alice --periods 2  # by the admin, free
 
 If you hold a lease, your builds need no auction: they go to your worker, which
 serves nobody else in this time.
@@ -55,6 +56,7 @@ func leaseBidCommand() *cobra.Command {
 		Long: `Bids for a slot of a worker in a lease pool, for the periods N to M. You offer
 CREDITS for each period.
 
+  gavel pool create ahead --lane lease  # once, by the admin
   gavel lease bid --pool ahead --first 1 --last 2 --price 5
 
 The first bid starts an auction. The whole amount is reserved until the closing

@@ -35,7 +35,7 @@ says which worker gets which build.
   gavel pool create burst --lane batch --pricing vcg --reserve 2 --epoch 10s
   gavel pool set burst --validator-fee 0.1
   gavel pool show burst
-  gavel pool verify burst                    compute its draws and prices again
+  gavel pool verify burst  # compute its draws and prices again
   gavel pool show burst --case 0 | gavel lab clear --check -
 
 The lanes:

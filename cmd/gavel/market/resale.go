@@ -152,7 +152,7 @@ func leaseSellCommand() *cobra.Command {
 		Long: `Offers a lease of yours, with all its periods that have not ended.
 
   gavel lease sell --price 3 --pool ahead
-  gavel lease sell --price 3 --lease 7-3600      if you hold several
+  gavel lease sell --price 3 --lease 7-3600  # if you hold several
 
 The lease stays yours until somebody buys it. Then you get the price, your
 deposit, and the rent of all periods that have not ended. The buyer takes over

@@ -25,6 +25,7 @@ func TicketCommand() *cobra.Command {
 		Long: `Buys, sells and shows lottery tickets. In a lottery pool a build needs a slot,
 and the slots go to tickets that are drawn at random.
 
+  gavel pool create free --lane lottery  # once, by the admin
   gavel ticket buy 3 --pool free
   gavel submit --pool free --output app . -- make
   gavel ticket list --pool free
@@ -140,6 +141,7 @@ func ticketBuyCommand() *cobra.Command {
 		Short: "buy lottery tickets",
 		Long: `Buys N lottery tickets at the pool's price, for your account or that of --key.
 
+  gavel pool create free --lane lottery  # once, by the admin
   gavel ticket buy 3 --pool free
 
 In an all-pay pool you pay now. In a winner-pays pool the price of each ticket

@@ -329,9 +329,9 @@ func treasurerReconcileCommand() *cobra.Command {
 		Long: `Books the payouts that the bank has paid and a recovered farm may have lost.
 Transfers and payouts wait for this, or their credits could leave twice.
 
-  gavel treasurer run --once --folder bank --farm farm   books lost deposits first
+  gavel treasurer run --once --folder bank --farm farm  # books lost deposits
   gavel treasurer reconcile paid.csv --farm farm
-  gavel treasurer reconcile --none --farm farm           the bank has paid nothing
+  gavel treasurer reconcile --none --farm farm          # the bank paid nothing
 
 FILE has the columns reference, account and amount, with a line for each payout
 that the bank has paid since the time that the recovery names, at most 1024. Wait

@@ -29,7 +29,7 @@ A wide one adds the time, cost, worker and pool. In a pipe the fields are
 the id, the verdict, the account, the pool and the worker.
 
   gavel builds --farm farm
-  gavel builds --running --farm farm    only those that have not ended
+  gavel builds --running --farm farm  # only those that have not ended
 
 gavel status without BUILD lists only your own builds. The farm
 lists the latest 4,096 builds that have ended.`,

@@ -38,7 +38,7 @@ func clusterHandoverCommand() *cobra.Command {
 and certify results.
 
   gavel cluster handover --farm farm
-  gavel cluster handover --give-up --farm farm   stop it and keep the old key
+  gavel cluster handover --give-up --farm farm  # stop it and keep the old key
 
 This needs the admin's key, keys/admin in the farm's directory. It happens so:
   1. The coordinators make the new key. Work goes on with the old one.

@@ -29,10 +29,10 @@ func ImageCommand() *cobra.Command {
 run. No registry is needed.
 
   gavel image add debian:12 debootstrap:bookworm?include=build-essential
-  gavel image add app app.tar       a file of docker save, podman save or skopeo
-  gavel image add app ./layout      an OCI layout, or any root directory
+  gavel image add app app.tar   # a file of docker save, podman save or skopeo
+  gavel image add app ./layout  # an OCI layout, or any root directory
   gavel image add app docker://registry.example/app:1.2
-  gavel image allow registry.example    the farm pulls what Bazel's actions name
+  gavel image allow registry.example  # the farm pulls what Bazel's actions name
   gavel image list
   gavel image show debian:12
   gavel image rm app && gavel image gc
@@ -209,7 +209,7 @@ func imageCollectCommand() *cobra.Command {
 layers that no other image needs.
 
   gavel image gc --dry-run
-  gavel image gc --key farm/keys/admin    images of everybody, by the admin
+  gavel image gc --key farm/keys/admin  # images of everybody, by the admin
 
 Images that a running build needs stay, and so do those that somebody asked for
 in the last 20 seconds. Workers remove images by themselves, first those that

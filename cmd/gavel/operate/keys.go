@@ -26,13 +26,13 @@ func KeysCommand() *cobra.Command {
 		Short: "make, show and change keys",
 		Long: `Makes, shows and changes the keys of requesters, workers and coordinators.
 
-  gavel keys new alice              writes alice (0600) and alice.pub
-  gavel keys show alice             its account, fingerprint and public key
-  gavel keys export alice           the key as one line, for another machine
-  gavel keys token --total 50       a token for Bazel on another machine
-  gavel keys revoke worker-3        by the admin: the key is refused from now on
-  gavel keys rotate alice alice-2 --key alice      replace a key by a new one
-  gavel keys history                which keys were revoked or replaced
+  gavel keys new alice         # writes alice (0600) and alice.pub
+  gavel keys show alice        # its account, fingerprint and public key
+  gavel keys export alice      # the key as one line, for another machine
+  gavel keys token --total 50  # a token for Bazel on another machine
+  gavel keys revoke worker-3   # by the admin: the key is refused from now on
+  gavel keys rotate alice alice-2 --key alice  # replace a key by a new one
+  gavel keys history           # which keys were revoked or replaced
 
 Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 		Args: cobra.NoArgs,

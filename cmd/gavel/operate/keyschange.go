@@ -86,9 +86,9 @@ func keysHistoryCommand() *cobra.Command {
 		Short: "show which keys were revoked or replaced",
 		Long: `Shows when and why keys were revoked or replaced.
 
-  gavel keys history alice      of one account
-  gavel keys history cluster    of the cluster's own key
-  gavel keys history            of all keys that were ever changed
+  gavel keys history alice    # of one account
+  gavel keys history cluster  # of the cluster's own key
+  gavel keys history          # of all keys that were ever changed
 
 The farm remembers only the newest changes of each key. Its transparency log has
 all of them.`,
@@ -214,7 +214,7 @@ keeps its id, its credits and everything else.
   gavel keys new alice-2
   gavel keys rotate alice alice-2 --key alice --farm farm
   gavel keys rotate admin admin-2 --key farm/keys/admin --farm farm
-  gavel keys rotate worker-3 w3-2 --farm farm         after its key was revoked
+  gavel keys rotate worker-3 w3-2 --farm farm  # after its key was revoked
 
 Make NEWKEY with gavel keys new: a key that any account ever had is refused. The
 old key must sign the new one, so give it with --key. If the old key was

@@ -25,7 +25,7 @@ func workerStakeCommand() *cobra.Command {
 needs stake for every pool with prices. So a worker of a private pool takes part
 in a priced pool that shares it only after this command:
 
-  gavel account mint worker-3 500 --farm farm        with a treasurer: deposit
+  gavel account mint worker-3 500 --farm farm  # with a treasurer: deposit
   gavel worker stake worker-3 500 --farm farm
 
 This needs the worker's key, as gavel worker drain does. gavel worker unstake

@@ -35,10 +35,10 @@ func AuditCommand() *cobra.Command {
 the first entry, computes everything again by the farm's own rules, and names
 the entry and the field of each difference.
 
-  gavel audit --farm farm                     the log of a farm on this machine
-  gavel audit --url https://farm.example/log  a log that is served
-  gavel audit export -o copy --farm farm      copy all that an audit needs
-  gavel audit --dir copy                      audit the copy, offline
+  gavel audit --farm farm                 # the log of a farm on this machine
+  gavel audit --url https://farm.example/log  # a log that is served
+  gavel audit export -o copy --farm farm  # copy all that an audit needs
+  gavel audit --dir copy                  # audit the copy, offline
 
 It starts from what was requested and signed, and computes every command, bid,
 reveal, score, award, draw, verdict, stake, fee, transfer and balance. It checks
@@ -92,7 +92,7 @@ func auditExportCommand() *cobra.Command {
 		Long: `Audits a log, and copies all that the audit reads into a new directory.
 
   gavel audit export -o copy --farm farm
-  gavel audit --dir copy                     checks the copy without a network
+  gavel audit --dir copy  # checks the copy without a network
 
 The copy has the genesis, leaves, tiles, checkpoint, entries, transcripts,
 manifests and summaries. If any byte of it changes, gavel audit --dir finds it.

@@ -34,7 +34,7 @@ func ProveCommand() *cobra.Command {
 with the farm's evidence for each. Ship that file with FILE.
 
   gavel prove bazel-bin/app -o app.proof --source .
-  gavel verify app --proof app.proof --source CLONE --cluster ID     offline
+  gavel verify app --proof app.proof --source CLONE --cluster ID  # offline
 
 With --source the proof names the commit that this clone has checked out.
 

@@ -187,7 +187,7 @@ fetches the inputs from the farm. With BUNDLE it needs no farm and no network.
 
   gavel rebuild 5f2c91aa --farm farm
 
-  gavel download BUILD --farm farm --inputs inputs   while the farm is there
+  gavel download BUILD --farm farm --inputs inputs  # while the farm is there
   cd inputs/attestations
   gavel rebuild worker-3.sigstore.json --key worker-3.pub
 

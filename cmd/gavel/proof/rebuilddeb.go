@@ -38,8 +38,8 @@ func rebuildDebCommand() *cobra.Command {
 		Long: `Builds a Debian package from its source, and compares the result with the
 package in Debian's archive.
 
-  gavel rebuild deb --local base-files             on this machine
-  gavel rebuild deb --farm farm base-files         on a farm
+  gavel rebuild deb --local base-files      # on this machine
+  gavel rebuild deb --farm farm base-files  # on a farm
   gavel rebuild deb --local --save-image buildd hostname
   gavel rebuild deb --local --image buildd hostname
 

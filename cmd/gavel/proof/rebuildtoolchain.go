@@ -29,7 +29,7 @@ func rebuildToolchainCommand() *cobra.Command {
 		Long: `Builds a Go toolchain from its sources, and compares every program in it (bin
 and pkg/tool) with the toolchain that the Go project published.
 
-  gavel rebuild gotoolchain --local 1.26.8                   on this machine
+  gavel rebuild gotoolchain --local 1.26.8  # on this machine
   gavel rebuild gotoolchain --farm farm --max-price 50 1.26.8
 
 The go command fetches the module golang.org/toolchain and checks it against the

@@ -42,11 +42,11 @@ func RecallCommand() *cobra.Command {
 used their outputs, with the files that they made. A step is a build, or one
 action in a shift. Give one of these:
 
-  gavel recall --worker worker-3                 the results that it gave
-  gavel recall --image debian                    a name, or sha256:HEX
-  gavel recall --digest sha256:HEX               an input, by its SHA-256
-  gavel recall --digest third_party/libz.a       the same, from a copy of it
-  gavel recall --package pkg:npm/left-pad@1.3.0  without @1.3.0: any version
+  gavel recall --worker worker-3                 # the results that it gave
+  gavel recall --image debian                    # a name, or sha256:HEX
+  gavel recall --digest sha256:HEX               # an input, by its SHA-256
+  gavel recall --digest third_party/libz.a       # the same, from a copy of it
+  gavel recall --package pkg:npm/left-pad@1.3.0  # without @1.3.0: any version
 
 It sees the steps that you or your team ordered, and those whose results you got
 from the cache. Without --key it also looks at Bazel without a proxy, if --farm

@@ -43,13 +43,13 @@ func VerifyCommand() *cobra.Command {
 		Long: `Checks which commands made FILE, from which files, and whether other machines
 got the same results.
 
-  gavel verify downloads                         a release, in a clone; offline
-  gavel verify app --release v1.0.0              one file of a release
-  gavel verify app --source .                    asks the farm
-  gavel verify app --source . --proof app.proof --cluster ID         offline
-  gavel verify 1a2b3c4d                          all outputs of one build
-  gavel verify 1a2b3c4d out/app                  your copy of one of them
-  gavel verify --strict summary.sigstore.json out/app --cluster ID   offline
+  gavel verify downloads             # a release, in a clone; offline
+  gavel verify app --release v1.0.0  # one file of a release
+  gavel verify app --source .        # asks the farm
+  gavel verify app --source . --proof app.proof --cluster ID  # offline
+  gavel verify 1a2b3c4d              # all outputs of one build
+  gavel verify 1a2b3c4d out/app      # your copy of one of them
+  gavel verify --strict summary.sigstore.json out/app --cluster ID  # offline
 
 With FILE alone, gavel finds the file by its digest and checks every step below
 it. It answers in six lines: the file; its commit, packages and image; its

@@ -28,8 +28,8 @@ func LabCommand() *cobra.Command {
 		Short: "try the market's rules on numbers of your own",
 		Long: `Tries the market's rules on numbers of your own. It needs no farm.
 
-  gavel lab mechanisms                     all rules
-  gavel lab compare --values 4,2           what bidders do under each rule
+  gavel lab mechanisms            # all rules
+  gavel lab compare --values 4,2  # what bidders do under each rule
   gavel lab simulate --mechanism uniform --reserve 2 --sybils 3
                                            does it pay to cheat?
   gavel lab odds --workers 20 --colluders 6 --validators 3
@@ -39,8 +39,8 @@ func LabCommand() *cobra.Command {
                                            which stake prevents forgery?
   gavel lab candle --blocks 101 --value 100 --rival 60
                                            how to bid in a candle auction
-  gavel lab clear case.json                one case, by the farm's own code
-  gavel lab attack --for 5m                what can a dishonest coalition gain?
+  gavel lab clear case.json       # one case, by the farm's own code
+  gavel lab attack --for 5m       # what can a dishonest coalition gain?
 
 Equilibria and simulations are floating-point numbers, for people. Odds, stakes
 and cleared cases are exact. All commands take --json, and those that can draw a

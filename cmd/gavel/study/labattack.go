@@ -43,13 +43,13 @@ func labAttackCommand() *cobra.Command {
 rules. The coalition has workers and a requester, and plays against honest ones
 on made-up farms. Every command goes through the farm's own state machine.
 
-  gavel lab attack                         all lanes and sizes, in 5 minutes
+  gavel lab attack                   # all lanes and sizes, in 5 minutes
   gavel lab attack --lane spot --colluders 3 --for 1m
-  gavel lab attack --rules 1 --json        under the rules of the first farms
+  gavel lab attack --rules 1 --json  # under the rules of the first farms
   gavel lab attack --lane spot --colluders 3 --seed 1 \
-      --play 'submit output=marked'        one strategy, told step by step
-  gavel lab attack --deviations            what one operator gains by overstated
-                                           time, silence or claimed timeouts
+      --play 'submit output=marked'  # one strategy, told step by step
+  gavel lab attack --deviations      # what one operator gains by overstated
+                                     # time, silence or claimed timeouts
 
 A search tries random commands, and then changes what pays. It prints for each
 lane and each size of the coalition:

@@ -38,7 +38,7 @@ log and its blobs. Builds go on meanwhile. This needs the admin's key, or that o
 a coordinator.
 
   gavel backup monday.tar --farm farm
-  gavel backup monday.tar --check        reads the whole file, and says what it has
+  gavel backup monday.tar --check  # reads the whole file, and says what it has
 
 The file is secret. It has all inputs and outputs, and the cluster's key. If --farm
 is a directory, it also has the keys of the requester and of the workers there.

@@ -136,7 +136,7 @@ admin's key.
 
   gavel cluster recover --dir farm --key admin --reason "two disks lost"
   gavel coordinator --config farm/coordinator.json
-  gavel cluster accept ID             on each worker, and for each user
+  gavel cluster accept ID  # on each worker, and for each user
 
 What only the lost coordinators knew is lost. If several are left, take the one
 for which --dry-run shows the highest entry. Builds that were running end at

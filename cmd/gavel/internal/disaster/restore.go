@@ -37,8 +37,8 @@ func RestoreCommand() *cobra.Command {
 key, checks the whole file, and starts nothing.
 
   gavel restore monday.tar --dir farm --listen 192.0.2.9:7300 --key admin
-  gavel coordinator --config farm/coordinator.json     or gavel up --dir farm
-  gavel cluster accept ID                              on each worker, for each user
+  gavel coordinator --config farm/coordinator.json  # or gavel up --dir farm
+  gavel cluster accept ID                           # each worker, each user
 
 All that the farm did after the backup is lost, so a restore is a recovery, as by
 gavel cluster recover. The farm keeps its id. It has one coordinator, with new

@@ -37,10 +37,10 @@ func VouchCommand() *cobra.Command {
 a majority of the coordinators must sign. Each signs on its own machine and prints
 a line for the next. The line has no secret.
 
-  gavel keys new admin-2                             on the admin's machine
-  gavel keys vouch admin-2.pub --farm farm           on a coordinator's
-  gavel keys vouch admin-2.pub LINE --key admin-2    on the admin's; it asks no farm
-  gavel keys vouch admin-2.pub LINE --farm farm      on the next coordinator's
+  gavel keys new admin-2                           # on the admin's machine
+  gavel keys vouch admin-2.pub --farm farm         # on a coordinator's
+  gavel keys vouch admin-2.pub LINE --key admin-2  # on the admin's; offline
+  gavel keys vouch admin-2.pub LINE --farm farm    # on the next coordinator's
 
 The coordinator that finds enough signatures sends the change. Whoever has the new
 key owns the farm, so take NEW.pub only from the admin.`,

@@ -42,11 +42,11 @@ func Command() *cobra.Command {
 or variable that differs. A changed output of another action is traced back to
 its own cause.
 
-  gavel explain                       your newest invocation or build
-  gavel explain 7d1c09e2              an invocation of Bazel, or a build
-  gavel explain 7d1c09e2 //app:main   the actions of one target, or of an output
-  gavel explain //app:main            the same in your newest invocation
-  gavel explain test/gcc              a job of your last gavel run
+  gavel explain                      # your newest invocation or build
+  gavel explain 7d1c09e2             # an invocation of Bazel, or a build
+  gavel explain 7d1c09e2 //app:main  # the actions of a target or output
+  gavel explain //app:main           # the same in your newest invocation
+  gavel explain test/gcc             # a job of your last gavel run
   gavel explain https://farm.example:7501/bazel/7d1c09e2-…
 
 An id may be cut to its first 8 characters. LINK is the address of the page of

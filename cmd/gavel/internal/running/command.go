@@ -52,6 +52,9 @@ is one gavel submit --git --cache. Jobs run side by side. At the end their
 outputs and reports are written into the project. gavel init --write makes a
 first file.
 
+  gavel run            # all jobs
+  gavel run build/gcc  # one job, and the jobs that it needs
+
   [defaults]
   image = "debian"
 

@@ -47,6 +47,8 @@ says. The files come from git's objects, so the work tree does not matter. Each
 job is built cold, and at least two other machines build it again. In the build,
 git describe gives TAG. A job's image must be pinned by its digest.
 
+  git tag v1.0.0 && gavel release  # writes the folder release/v1.0.0
+
   [release]             gavel init --write writes this table
   jobs = ["build"]      these jobs' outputs are published
   farm = "CLUSTER"      the farm's id, as gavel cluster status shows it
