@@ -2,22 +2,29 @@ package builds
 
 import (
 	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"gavel/api"
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/raftfsm/build"
 )
 
 func CancelCommand() *cobra.Command {
-	return connect.Command(&cobra.Command{
-		Use:   "cancel BUILD",
-		Short: "cancel a build that waits or runs",
-		Long: `Cancels a build that waits or runs. Its worker stops the command.
+	var all bool
+	c := connect.Command(&cobra.Command{
+		Use:   "cancel BUILD…",
+		Short: "cancel builds that wait or run",
+		Long: `Cancels builds that wait or run. Their workers stop the commands.
 
   gavel cancel 5f2c91aa --farm farm
+  gavel cancel --all --farm farm
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
 A worker that has won the build is paid as if it had finished now, and you also
@@ -25,18 +32,117 @@ pay the validators' fees. Once the worker has finished, the build is checked and
 cannot be cancelled.
 
 If you submitted the build with --key, give the same --key here. The admin's
-key cancels anybody's build.`,
-		Args: cli.Wants("BUILD"),
-	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
-		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
-			if _, err := f.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
-				return cli.NotDone("the build was not cancelled", err)
+key cancels anybody's build by its id. --all cancels only the builds of your own
+account, also those of other terminals and CI jobs that use this account.
+
+A build that cannot be cancelled does not stop the others, and the exit status
+is the worst of them. With --all, a build whose worker has finished is no error.`,
+		Args: func(c *cobra.Command, args []string) error {
+			switch {
+			case all && len(args) > 0:
+				return cli.Usage("give builds or --all, not both")
+			case !all && len(args) == 0:
+				return cli.Usage("BUILD is missing: give one or more ids, or --all for all of your builds")
 			}
-			call.Term.Say("cancelled %x", id)
-			if !call.JSON {
-				return nil
-			}
-			return printBuild(ctx, f, call.Term, id, true)
-		})
-	})
+			return nil
+		},
+	}, connect.Requester, "print what status --json prints, for each cancelled build", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
+		c := canceller{farm: f, term: call.Term, asJSON: call.JSON}
+		if all {
+			return c.all(ctx)
+		}
+		return cancelEach(ctx, call.Args, c.named)
+	}))
+	c.Flags().BoolVar(&all, "all", false, "cancel every build of your account that waits or runs")
+	return c
+}
+
+// canceller cancels builds, and prints each build that it has cancelled.
+type canceller struct {
+	farm   *client.Farm
+	term   *cli.Terminal
+	asJSON bool
+}
+
+// all cancels the account's builds. The newest go first, so that a freed worker does not start one that still waits.
+func (c canceller) all(ctx context.Context) error {
+	ids, err := c.farm.UnderWay(ctx)
+	if err != nil {
+		return err
+	}
+	if len(ids) == 0 {
+		c.term.Say("no build of your account waits or runs")
+	}
+	var names []string
+	for _, id := range ids {
+		names = append(names, hex.EncodeToString(id[:]))
+	}
+	return cancelEach(ctx, names, c.unlessFinished)
+}
+
+// named cancels the build whose id is name or begins with name.
+func (c canceller) named(ctx context.Context, name string) error {
+	id, err := c.farm.Build(ctx, name)
+	if err != nil {
+		return err
+	}
+	return c.cancel(ctx, id)
+}
+
+// unlessFinished is like named, but a build whose builder has finished is no error, because that build ends by itself.
+func (c canceller) unlessFinished(ctx context.Context, name string) error {
+	id, err := c.farm.Build(ctx, name)
+	if err != nil {
+		return err
+	}
+	err = c.cancel(ctx, id)
+	if no, refused := errors.AsType[*api.RefusedError](err); !refused || no.Code != build.CodeWrongState {
+		return err
+	}
+	b, asked := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	if asked != nil || b.Verdict == "" && b.CommittedMillis == 0 {
+		return err
+	}
+	c.term.Say("not cancelled %x: it has ended, or is being checked", id)
+	return nil
+}
+
+func (c canceller) cancel(ctx context.Context, id [32]byte) error {
+	if _, err := c.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
+		return cli.NotDone("the build was not cancelled", err)
+	}
+	c.term.Say("cancelled %x", id)
+	if !c.asJSON {
+		return nil
+	}
+	return printBuild(ctx, c.farm, c.term, id, true)
+}
+
+// cancelEach calls cancel for each name, and returns all errors with the worst exit status. Only an interrupt or a farm
+// that does not answer stops it.
+func cancelEach(ctx context.Context, names []string, cancel func(ctx context.Context, name string) error) error {
+	if len(names) == 1 {
+		return cancel(ctx, names[0])
+	}
+	code := client.ExitDone
+	var failures []error
+	for i, name := range names {
+		err := cancel(ctx, name)
+		if err == nil {
+			continue
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", client.ShortID(name), err))
+		code = Worst(code, cli.StatusOf(err))
+		if ctx.Err() != nil {
+			code = client.ExitInterrupted
+		}
+		if left := len(names) - i - 1; left > 0 && (code == client.ExitInterrupted || code == client.ExitNoFarm) {
+			failures = append(failures, fmt.Errorf("%d of the %d builds were not tried", left, len(names)))
+			break
+		}
+	}
+	if code == client.ExitDone {
+		return nil
+	}
+	return &cli.Exit{Code: code, Err: errors.Join(failures...)}
 }

@@ -44,7 +44,7 @@ var askedFlags = map[string]asked{
 // askedArguments are the commands whose arguments the farm knows.
 var askedArguments = map[string]asked{
 	"status": {names: buildNames, most: 1}, "download": {names: buildNames, most: 1}, "logs": {names: buildNames, most: 1},
-	"cancel": {names: buildNames, most: 1}, "wait": {names: buildNames}, "diff": {names: buildNames, most: 2, files: true},
+	"cancel": {names: buildNames}, "wait": {names: buildNames}, "diff": {names: buildNames, most: 2, files: true},
 	"explain":    {names: buildNames, most: 1},
 	"image show": {names: imageNames, most: 1}, "image rm": {names: imageNames, most: 1},
 	"pool show": {names: poolNames, most: 1}, "pool verify": {names: poolNames, most: 1},

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+)
+
+// UnderWay returns the ids of all builds of this account that have no verdict yet, newest first. It leaves out challenges.
+func (f *Farm) UnderWay(ctx context.Context) ([][32]byte, error) { return f.underWay(ctx, f.Farm()) }
+
+func (f *Farm) underWay(ctx context.Context, farm gavelv1.FarmClient) ([][32]byte, error) {
+	var ids [][32]byte
+	seen := map[[32]byte]bool{}
+	for skip := uint32(0); ; skip += maxListedBuilds / 2 { // pages overlap, because settled builds may leave the list meanwhile
+		list, err := farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds, Skip: skip})
+		if err != nil {
+			return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
+		}
+		for _, b := range list.Builds {
+			if len(b.Id) != 32 || !f.owns(b) || b.Verdict != "" || b.Contest != nil {
+				continue
+			}
+			if id := [32]byte(b.Id); !seen[id] {
+				seen[id] = true
+				ids = append(ids, id)
+			}
+		}
+		if len(list.Builds) < maxListedBuilds {
+			return ids, nil
+		}
+	}
+}
