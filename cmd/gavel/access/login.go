@@ -176,7 +176,9 @@ func LogoutCommand() *cobra.Command {
 		Use:   "logout",
 		Short: "forget the farm and the key of gavel login",
 		Long: `Forgets the farm and the key that gavel login remembered. A key in a file of its
-own stays there. The account stays too: gavel keys revoke takes a key out of use.`,
+own stays there. The account stays too: gavel keys revoke takes a key out of use.
+
+  gavel logout`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			there, err := access.Forget()

@@ -7,8 +7,6 @@ const submitHelp = submitFirstScreen + "\n\n" + submitManual
 const submitFirstScreen = `Runs COMMAND on the farm, in a copy of DIR, and has other machines verify the
 result. Send no secrets: unless the pool is private, strangers build it.
 
-  gavel submit [--output PATH]… DIR -- COMMAND…
-
   gavel submit --output app . -- make  # build app
   gavel submit . -- make check         # a test: no --output
   gavel submit --image debian --git --output dist . -- ./build.sh
@@ -41,7 +39,7 @@ More examples:
   gavel submit --output app src -- go build -trimpath -o app .
   gavel submit --lock web/package-lock.json --output dist . -- make dist
   gavel submit --image debian:12 --output out --memory 4GiB . -- ./build.sh
-  gavel submit --report junit.xml . -- pytest --junitxml=junit.xml
+  gavel submit --report junit.xml . -- make check
   gavel submit --warm /tmp/.cache/go-build . -- go test ./...
   gavel submit --vary --output app.tar . -- ./release.sh
 

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/helptext"
 )
 
 // everyday are the commands of gavel --help, in the order in which a newcomer needs them. A long manual
@@ -66,7 +67,7 @@ For example:
   gavel up --dir farm &            # start a farm; wait for "ready"
   gavel init --write && gavel run  # build the project in this directory
   gavel down                       # stop the farm
-gavel COMMAND --help explains one command, and gavel help all lists them all.
+gavel COMMAND -h explains a command, --help in full. gavel help all lists all.
 `
 
 // about stands above the list of all commands.
@@ -87,7 +88,7 @@ Exit status:
   130  interrupted
 Builds have two more: see gavel submit --help.`
 
-// shortenHelp makes gavel --help one screen, and gives the rest to gavel help all.
+// shortenHelp makes gavel --help one screen, and gives the rest to gavel help all. It makes -h one screen in every command.
 func shortenHelp(root *cobra.Command) {
 	screen := "Gavel builds on one machine, and has others check the result.\n\n"
 	for _, e := range everyday {
@@ -97,11 +98,15 @@ func shortenHelp(root *cobra.Command) {
 	}
 	whole := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		if c != root {
+		out := c.OutOrStdout()
+		switch {
+		case c == root:
+			fmt.Fprint(out, cli.Fit(screen+examples, cli.Columns(out)))
+		case askedWithShortFlag(c, args):
+			fmt.Fprint(out, cli.Fit(helptext.Screen(c), cli.Columns(out)))
+		default:
 			whole(c, args)
-			return
 		}
-		fmt.Fprint(c.OutOrStdout(), cli.Fit(screen+examples, cli.Columns(c.OutOrStdout())))
 	})
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
@@ -117,12 +122,26 @@ func shortenHelp(root *cobra.Command) {
 	}
 }
 
+// askedWithShortFlag reports whether the command line has -h and not --help. Both set the same flag, so only the
+// arguments tell them apart.
+func askedWithShortFlag(c *cobra.Command, args []string) bool {
+	for _, arg := range args {
+		if arg == "--" {
+			break
+		}
+		if name, _, _ := strings.Cut(arg, "="); name == "--help" {
+			return false
+		}
+	}
+	return c.Flags().Changed("help")
+}
+
 // afterFirstExample puts flags into a manual, between its first indented lines and the paragraph that follows them.
 func afterFirstExample(manual, flags string) string {
 	paragraphs := strings.Split(manual, "\n\n")
 	for i := 1; flags != "" && i < len(paragraphs); i++ {
 		if strings.HasPrefix(paragraphs[i-1], " ") && !strings.HasPrefix(paragraphs[i], " ") {
-			paragraphs[i-1] += "\n\nEveryday flags:" + flags + "\n\nThe whole manual follows, and then all flags."
+			paragraphs[i-1] += "\n\n" + helptext.EverydayFlags + flags + "\n\nThe whole manual follows, and then all flags."
 			break
 		}
 	}

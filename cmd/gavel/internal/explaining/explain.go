@@ -47,7 +47,7 @@ its own cause.
   gavel explain 7d1c09e2 //app:main  # the actions of a target or output
   gavel explain //app:main           # the same in your newest invocation
   gavel explain test/gcc             # a job of your last gavel run
-  gavel explain https://farm.example:7501/bazel/7d1c09e2-…
+  gavel explain https://farm.example:7501/bazel/7d1c09e2
 
 An id may be cut to its first 8 characters. LINK is the address of the page of
 an invocation, an action or a build. BUILD/N is action N of a shift.

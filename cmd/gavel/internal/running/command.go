@@ -55,6 +55,8 @@ first file.
   gavel run            # all jobs
   gavel run build/gcc  # one job, and the jobs that it needs
 
+This gavel.toml builds with two compilers, and tests one of the programs:
+
   [defaults]
   image = "debian"
 
