@@ -37,7 +37,7 @@ func TestFarmFromEndToEnd(t *testing.T) {
 	}
 	f.Stop()
 	began := time.Now()
-	if code, _, stderr := farmtest.Call(t.Context(), "status", r.Build, "--farm", f.Dir); code != client.ExitNoFarm || !strings.Contains(stderr, "gavel up --dir") || time.Since(began) > time.Minute {
+	if code, _, stderr := farmtest.Call(t.Context(), "status", r.Build, "--farm", f.Dir); code != client.ExitNoFarm || !strings.Contains(stderr, "gavel up --farm") || time.Since(began) > time.Minute {
 		t.Errorf("a farm that is not running: %d after %v: %s", code, time.Since(began), stderr)
 	}
 	if code, _, stderr := farmtest.Call(t.Context(), "up", "--dir", f.Dir, "--workers", "9"); code != client.ExitUsage || !strings.Contains(stderr, "--workers=8") {

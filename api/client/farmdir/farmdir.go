@@ -46,7 +46,7 @@ func (d Dir) Start() string {
 	if _, err := os.Stat(config); err == nil {
 		return "gavel coordinator --config " + shellquote.Join(config)
 	}
-	return "gavel up --dir " + shellquote.Join(string(d))
+	return "gavel up --farm " + shellquote.Join(string(d))
 }
 
 // The files that a running farm holds locked.
@@ -122,7 +122,7 @@ func (d Dir) Read() (*File, error) {
 	}
 	f := new(File)
 	if _, err := typed.JSON(raw, f, typed.Options{MoreKeys: true}); err != nil {
-		return nil, refusal.Because(fmt.Errorf("reading %s: %w. `gavel up --dir %s` writes this file again", d.File(), err, shellquote.Join(string(d))))
+		return nil, refusal.Because(fmt.Errorf("reading %s: %w. `gavel up --farm %s` writes this file again", d.File(), err, shellquote.Join(string(d))))
 	}
 	return f, nil
 }

@@ -46,7 +46,7 @@ func Addresses(text string) (all []string) {
 
 // NoneNamed is the error if nothing names a farm.
 func NoneNamed() error {
-	return refusal.Malformed("no farm is named: set --farm or GAVEL_FARM to the farm's directory (as in `gavel up --dir`) or to its address, such as farm.example:7300. `gavel login` saves an address for later commands")
+	return refusal.Malformed("no farm is named, and ./farm holds none: set --farm or GAVEL_FARM to the farm's directory or to its address, such as farm.example:7300. `gavel up` starts a farm in ./farm, and `gavel login` saves an address for later commands")
 }
 
 // Find returns the directory of the farm that --farm, $GAVEL_FARM or the current directory

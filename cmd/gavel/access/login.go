@@ -53,25 +53,25 @@ Both are kept in gavel/login.json in your configuration directory (~/.config),
 which only you can read. gavel logout forgets them.` + webHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			switch {
-			case !web && (noLogs || farm != ""):
-				return cli.Usage("--farm and --no-logs need --web. To log in to a farm: gavel login ADDRESS")
+			case !web && noLogs:
+				return cli.Usage("--no-logs needs --web. To log in to a farm: gavel login ADDRESS")
 			case web && cluster != "":
 				return cli.Usage("--web takes no --cluster: run gavel login ADDRESS --cluster ID first, then gavel login --web")
-			case web && (len(args) == 0 || farm != ""):
+			case farm != "", web && len(args) == 0:
 				return cli.Wants()(c, args)
 			}
 			return cli.Wants("ADDRESS")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				farm = args[0]
+			}
 			if web {
-				if len(args) > 0 {
-					farm = args[0]
-				}
 				return loginWeb(ctx, cli.NewTerminal(c), farm, key, !noLogs)
 			}
-			at := &access.Place{Addresses: farmdir.Addresses(args[0]), Named: true}
+			at := &access.Place{Addresses: farmdir.Addresses(farm), Named: true}
 			if at.Addresses == nil {
-				return cli.Usage("%q is not a farm's address: give HOST:PORT, such as farm.example:7300", args[0])
+				return cli.Usage("%q is not a farm's address: give HOST:PORT, such as farm.example:7300", farm)
 			}
 			if cluster != "" {
 				var err error

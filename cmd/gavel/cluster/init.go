@@ -13,6 +13,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/internal/workertimeout"
 )
 
@@ -68,7 +69,7 @@ coordinator if its disk is lost.`,
 
 func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f := c.Flags()
-	f.StringVar((*string)(&m.Dir), "dir", "farm", "this coordinator's own `DIR`, for its keys, configuration and data")
+	farmflag.AddDirectory(c, (*string)(&m.Dir), farmflag.Default, "this coordinator's own `DIR`, for its keys, configuration and data")
 	f.StringVar(&m.Listen, "listen", "0.0.0.0:7300", "the `HOST:PORT` at which other machines reach it; 0.0.0.0 listens on all addresses and tells them that of the default route")
 	f.StringVar(&m.Advertise, "advertise", "", "the `HOST` that others are told in place of that of --listen, with the same ports: a name in DNS, or the address of a NAT")
 	f.StringVar(&m.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")

@@ -104,7 +104,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 		return cli.NotDone("the coordinator has not joined", err)
 	}
 	if before {
-		term.Say("%s has joined before, and its configuration stays as it is. To change the store, edit %s. Another coordinator needs another --dir", name, n.ConfigFile())
+		term.Say("%s has joined before, and its configuration stays as it is. To change the store, edit %s. Another coordinator needs another --farm", name, n.ConfigFile())
 	} else {
 		if err := n.settle(ctx, f, info); err != nil {
 			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", name, refusal.Plain(err))
@@ -121,7 +121,7 @@ func (n *newcomer) prepare(ctx context.Context) (before bool, err error) {
 		return false, err
 	}
 	if g, err := coordinator.LoadGenesis(n.Dir.Genesis()); err == nil && g.Digest() != n.invited.Cluster {
-		return false, cli.Refused(fmt.Errorf("%s belongs to another farm: nothing was done. Name another directory with --dir", n.Dir))
+		return false, cli.Refused(fmt.Errorf("%s belongs to another farm: nothing was done. Name another directory with --farm", n.Dir))
 	}
 	old, err := coordinator.LoadConfig(n.ConfigFile())
 	n.config, before = &old, err == nil

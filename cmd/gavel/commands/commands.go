@@ -23,6 +23,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/disaster"
 	"gavel/cmd/gavel/internal/explaining"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/internal/running"
 	"gavel/cmd/gavel/internal/storing"
 	"gavel/cmd/gavel/market"
@@ -97,6 +98,7 @@ func Root() *cobra.Command {
 	complete(root)
 	root.SetFlagErrorFunc(cli.MistypedFlag)
 	cli.Understand(root)
+	farmflag.Explain(root)
 	return root
 }
 

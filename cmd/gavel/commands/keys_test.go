@@ -46,7 +46,9 @@ func TestKeysWithAPassphrase(t *testing.T) {
 // keyless are the commands that take --farm and need no key.
 var keyless = []string{
 	"credential-helper store", "credential-helper erase", // they read only the farm's addresses
-	"down",        // it signals a process
+	"down",                                                                            // it signals a process
+	"up", "demo", "cluster init", "cluster join", "cluster prepare", "cluster accept", // they write a farm's directory
+	"restore", "cluster recover", // they sign with the admin's key, and speak to no farm
 	"ci login",    // it makes its key
 	"keys export", // it reads the farm's id from the genesis, or from what gavel login remembered
 }

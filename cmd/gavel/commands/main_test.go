@@ -75,7 +75,7 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{submit("--output", "a", "--memory", "lots", project, "--", "make"), client.ExitUsage, "--memory"},
 		{submit("--output", "a", "--timeout", "25h", project, "--", "make"), client.ExitUsage, "24h"},
 		{submit("--output", "a", "--env", "X", project, "--", "make"), client.ExitUsage, "NAME=VALUE"},
-		{submit("--output", "a", project, "--", "make"), client.ExitNoFarm, "gavel up --dir nowhere"},
+		{submit("--output", "a", project, "--", "make"), client.ExitNoFarm, "gavel up --farm nowhere"},
 		{[]string{"status", id}, client.ExitUsage, "GAVEL_FARM"},
 		{[]string{"logs", "--farm", "nowhere"}, client.ExitUsage, "BUILD is missing"},
 		{[]string{"status", "--farm", "nowhere", id}, client.ExitNoFarm, "gavel up"},
@@ -87,7 +87,7 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"account", "--farm", "nowhere"}, client.ExitNoFarm, "gavel up"},
 		{[]string{"account", "mint", "alice", "lots", "--farm", "nowhere"}, client.ExitUsage, "not an amount"},
 		{[]string{"cluster", "status", "--farm", "nowhere"}, client.ExitNoFarm, "gavel up"},
-		{[]string{"up"}, client.ExitUsage, "--dir"},
+		{[]string{"up", "--farm", "127.0.0.1:1"}, client.ExitUsage, "--listen"},
 		{[]string{"up", "--dir", "d", "--coordinators", "10"}, client.ExitUsage, "1 to 9"},
 		{[]string{"up", "--dir", "d", "--workers", "0"}, client.ExitUsage, "1 to 64"},
 		{[]string{"up", "--dir", "d", "--sandbox", "chroot"}, client.ExitUsage, "native, docker, oci"},
@@ -202,6 +202,9 @@ func TestSecondSignalEnds(t *testing.T) {
 	}
 	self, err := os.Executable()
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(filepath.Dir(pipe), "genesis"), nil, 0o644); err != nil { // as in the copy of a log
 		t.Fatal(err)
 	}
 	c := exec.Command(self, "audit", "--dir", filepath.Dir(pipe), "--since", pipe)

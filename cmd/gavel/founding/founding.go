@@ -193,7 +193,7 @@ func CheckNew(dir farmdir.Dir) error {
 	ours := []string{"keys", "genesis.bin", farmdir.LockName, farmdir.NodesLockName}
 	for _, e := range entries {
 		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !temporary(e.Name()) {
-			return refusal.Because(fmt.Errorf("%s is not empty (it contains %q) and is not a farm directory: nothing was done. Name a new or empty directory with --dir", dir, e.Name()))
+			return refusal.Because(fmt.Errorf("%s is not empty (it contains %q) and is not a farm directory: nothing was done. Name a new or empty directory with --farm", dir, e.Name()))
 		}
 	}
 	return nil

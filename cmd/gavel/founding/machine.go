@@ -238,7 +238,7 @@ func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, 
 func (m *Machine) refuseAny(paths ...string) error {
 	for _, path := range paths {
 		if there(path) {
-			return refusal.Because(fmt.Errorf("%s exists already: nothing was done. Name a new or empty directory with --dir", path))
+			return refusal.Because(fmt.Errorf("%s exists already: nothing was done. Name a new or empty directory with --farm", path))
 		}
 	}
 	return nil

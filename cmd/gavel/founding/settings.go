@@ -249,7 +249,7 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 		{"colluding", s.params().GammaPPM / ppmPerPercent, want.params().GammaPPM / ppmPerPercent},
 	} {
 		if given(f.name) && f.was != f.want {
-			return refusal.Because(fmt.Errorf("the farm in %s was made with --%s=%v, which cannot change to %v: nothing was done. Leave the flag out, or make another farm with --dir", dir, f.name, f.was, f.want))
+			return refusal.Because(fmt.Errorf("the farm in %s was made with --%s=%v, which cannot change to %v: nothing was done. Leave the flag out, or make another farm with --farm", dir, f.name, f.was, f.want))
 		}
 	}
 	if err := s.keepsTreasurer(dir, want.Treasurer); err != nil {

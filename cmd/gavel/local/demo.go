@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/doctor"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm/build"
@@ -103,7 +104,7 @@ Exit status:
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.json, "json", false, "print one line of JSON on standard output; the story goes to standard error")
-	flags.StringVar(&f.dir, "dir", "", "make the farm in `D`, which must be new or empty, and keep it (default: a temporary directory)")
+	farmflag.AddDirectory(c, &f.dir, "", "make the farm in `D`, which must be new or empty, and keep it (default: a temporary directory)")
 	flags.BoolVar(&f.keep, "keep", false, "keep all files, and say where they are")
 	flags.StringVar(&f.sandbox, "sandbox", worker.SandboxNative, "native, docker or process")
 	flags.StringVar(&f.image, "image", "", "with --sandbox docker: the `DIGEST` (sha256:…) of the image to build in")

@@ -50,7 +50,7 @@ func newDemoPlace(f *demoFlags) (*demoPlace, error) {
 	}
 	p.farm, p.named = farmdir.Dir(f.dir), true
 	if _, err := os.Stat(p.farm.Settings()); err == nil {
-		err = cli.Refused(fmt.Errorf("%s has a farm already: nothing was started. Name a new or empty directory with --dir, or start that farm with `gavel up --dir %s`", f.dir, shellquote.Join(f.dir)))
+		err = cli.Refused(fmt.Errorf("%s has a farm already: nothing was started. Name a new or empty directory with --farm, or start that farm with `gavel up --farm %s`", f.dir, shellquote.Join(f.dir)))
 		return nil, errors.Join(err, os.RemoveAll(scratch))
 	}
 	return p, nil
@@ -66,7 +66,7 @@ func (p *demoPlace) leave(s *screen, failure error) error {
 	}
 	if p.named && failure == nil {
 		s.line("")
-		s.line(fmt.Sprintf("  The farm is in %s: gavel up --dir %s starts it again", p.farm, shellquote.Join(string(p.farm))))
+		s.line(fmt.Sprintf("  The farm is in %s: gavel up --farm %s starts it again", p.farm, shellquote.Join(string(p.farm))))
 	}
 	if err := os.RemoveAll(p.scratch); err != nil {
 		return fmt.Errorf("removing the demonstration's files: %w", err)

@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/doctor"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/daemon/systemd"
 	"gavel/internal/protocol/poolsize"
@@ -31,7 +32,7 @@ func UpCommand() *cobra.Command {
 	var finished cli.Credits
 	s := founding.Settings{}
 	c := &cobra.Command{
-		Use:   "up --dir D",
+		Use:   "up",
 		Short: "start a farm on this machine",
 		Long: `Starts a farm on this machine and runs until Ctrl-C, SIGTERM or gavel down.
 When it prints "ready HOST:PORT", the farm takes builds. The line before it, on
@@ -125,10 +126,10 @@ says which it is. It looks again at each start.
                     parrot    validates with the right digest, without the files`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if dir == "" {
-				return cli.Usage("the farm's directory is missing: give --dir D. It must be new or empty, or hold an existing farm")
+			farm, err := farmflag.Directory(c, dir)
+			if err != nil {
+				return err
 			}
-			var err error
 			if s.Misbehave, err = parseMisbehave(misbehave); err != nil {
 				return err
 			}
@@ -144,11 +145,11 @@ says which it is. It looks again at each start.
 				price := worker.Amount(finished.Value)
 				s.FinishedPrice = &price
 			}
-			return up(ctx, c, farmdir.Dir(dir), &s, restart)
+			return up(ctx, c, farm, &s, restart)
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&dir, "dir", "", "the farm's directory `D`")
+	farmflag.AddDirectory(c, &dir, "", "the farm's directory `D`, which is new or empty, or holds a farm (default: $GAVEL_FARM, else ./farm)")
 	f.IntVar(&s.Coordinators, "coordinators", 3, "how many coordinators; an odd number, 1 to 9")
 	f.IntVar(&s.Workers, "workers", 8, "how many workers, each of an operator of its own: at least 6, or 3 with --private, to verify builds as usual")
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
@@ -229,6 +230,9 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	if s := farm.settings; s.HasTreasurer && !s.Private && !farm.made {
 		say(firstCredits, shellquote.Join(string(dir)), s.Workers)
+	}
+	if !farmflag.Given(c) {
+		say("the farm's directory is %s. It has private keys, so keep it out of version control", dir)
 	}
 	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))
 	fmt.Fprintf(c.OutOrStdout(), "ready %s\n", farm.endpoints()[0])

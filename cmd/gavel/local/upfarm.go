@@ -90,7 +90,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 		}
 	}
 	if err := os.MkdirAll(string(dir), 0o755); err != nil {
-		return nil, cli.Refused(fmt.Errorf("creating the farm directory: %w. Nothing was started. Name another directory with --dir", err))
+		return nil, cli.Refused(fmt.Errorf("creating the farm directory: %w. Nothing was started. Name another directory with --farm", err))
 	}
 	f := &upFarm{dir: dir, say: say}
 	defer func() {
@@ -174,7 +174,7 @@ func (f *upFarm) takeLocks() (err error) {
 		return cli.Refused(fmt.Errorf("locking the farm's directory: %w. Nothing was started", err))
 	}
 	if err := unix.Flock(int(f.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop it with `gavel down --dir %[2]s`", f.dir, shellquote.Join(string(f.dir))))
+		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop it with `gavel down --farm %[2]s`", f.dir, shellquote.Join(string(f.dir))))
 	}
 	if f.nodesLock, err = os.OpenFile(filepath.Join(string(f.dir), farmdir.NodesLockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return fmt.Errorf("locking the farm's nodes: %w", err)

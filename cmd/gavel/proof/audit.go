@@ -9,7 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 
+	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
 	"gavel/api"
@@ -21,6 +24,7 @@ import (
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/history"
 	"gavel/verify/audit"
+	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
 
@@ -145,7 +149,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 		if farm != "" || r.Dir != "" && r.URL != "" {
 			return cli.Usage("more than one log was given: give only one of --farm, --url and --dir")
 		}
-		return nil
+		return checkCopy(r.Dir)
 	}
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -154,6 +158,9 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 	dir := at.Dir
 	if dir == "" {
 		return servedLog(ctx, r, farm, key)
+	}
+	if holdsLog(string(dir)) && !farmdir.IsFarm(string(dir)) {
+		return cli.Usage("%s is the copy of a log, and not a farm's directory: give --dir %s", dir, shellquote.Join(string(dir)))
 	}
 	r.Recoveries = append(r.Recoveries, recoveryids.Accepted(string(dir))...)
 	if err := format.Check(string(dir)); err != nil {
@@ -168,6 +175,28 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) error 
 		r.Genesis = dir.Genesis()
 	}
 	return FindLog(ctx, dir, key, r)
+}
+
+// checkCopy refuses a directory of --dir that has no log at all. The audit itself reports a damaged or missing copy.
+func checkCopy(dir string) error {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() || holdsLog(dir) {
+		return nil
+	}
+	if farmdir.IsFarm(dir) {
+		return cli.Usage("%s is a farm's directory, but --dir takes the copy of a log: give --farm %s", dir, shellquote.Join(dir))
+	}
+	if err := format.Check(dir); err != nil { // a newer format may have other files
+		return err
+	}
+	return cli.Usage("%s holds no copy of a log: --dir takes a directory that gavel audit export wrote, and --farm names a farm", dir)
+}
+
+// holdsLog reports whether a directory may have a log's genesis or checkpoint.
+func holdsLog(dir string) bool {
+	return slices.ContainsFunc([]string{evidence.GenesisPath, tlog.CheckpointPath}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+	})
 }
 
 // servedLog finds the log of a farm that was named by its address. The audit trusts the genesis of

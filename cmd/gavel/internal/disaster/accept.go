@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/internal/base/recoveryids"
 )
 
@@ -37,10 +38,10 @@ GAVEL_RECOVERY=ID does the same for one process, such as a CI job.`,
 			}
 			where := cmp.Or(dir, recoveryids.UserDir())
 			if where == "" {
-				return cli.Refused(errors.New("this user has no home directory: give --dir, or set " + recoveryids.Variable))
+				return cli.Refused(errors.New("this user has no home directory: give --farm DIR, or set " + recoveryids.Variable))
 			}
 			if dir != "" && !isDir(dir) {
-				return cli.Usage("--dir %s is not a directory: give the directory of a worker or a farm", dir)
+				return cli.Usage("%s is not a directory: give the directory of a worker or a farm", dir)
 			}
 			if err := recoveryids.Accept(where, id); err != nil {
 				return err
@@ -49,6 +50,6 @@ GAVEL_RECOVERY=ID does the same for one process, such as a CI job.`,
 			return nil
 		}),
 	}
-	c.Flags().StringVar(&dir, "dir", "", "accept it only for the worker or the farm with this `DIR`")
+	farmflag.AddDirectory(c, &dir, "", "accept it only for the worker or the farm with this `DIR`")
 	return c
 }

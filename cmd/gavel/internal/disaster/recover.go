@@ -23,6 +23,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/internal/survivor"
 	"gavel/coordinator"
 	"gavel/internal/base/recoveryids"
@@ -40,7 +41,7 @@ type common struct {
 
 func (o *common) flags(c *cobra.Command, dirUsage string) {
 	f := c.Flags()
-	f.StringVar((*string)(&o.dir), "dir", "farm", dirUsage)
+	farmflag.AddDirectory(c, (*string)(&o.dir), farmflag.Default, dirUsage)
 	f.StringVar(&o.key, "key", "", "the admin's key, a `FILE` or a key in a KMS (default: keys/admin in DIR, else $GAVEL_KEY)")
 	f.StringVar(&o.reason, "reason", "", "why you do it, a sentence for the log")
 	f.BoolVar(&o.asJSON, "json", false, "print JSON")
@@ -150,7 +151,7 @@ says which coordinator goes on.`,
 			if err := o.check(); err != nil {
 				return err
 			}
-			if config != "" && !c.Flags().Changed("dir") {
+			if config != "" && !farmflag.Given(c) {
 				o.dir = farmdir.Dir(filepath.Dir(config))
 			}
 			s, err := o.openSurvivor(ctx, config, strings.Join(args, ""))
@@ -200,7 +201,7 @@ func (o *common) openSurvivor(ctx context.Context, config, name string) (_ *surv
 		return nil, fmt.Errorf("%s is the configuration of %s, not of %s", config, c.Name, name)
 	}
 	if o.up != nil && !sameDir(c.Dir, o.dir.Node(c.Name)) {
-		return nil, fmt.Errorf("the farm was moved, and %s still names the old path %s: run gavel up --dir %s once, then stop the farm", config, c.Dir, o.dir)
+		return nil, fmt.Errorf("the farm was moved, and %s still names the old path %s: run gavel up --farm %s once, then stop the farm", config, c.Dir, o.dir)
 	}
 	return survivor.Open(ctx, &c)
 }

@@ -55,7 +55,7 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			case err != nil && !errors.Is(err, fs.ErrNotExist):
 				return cli.Refused(err)
 			case len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found":
-				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --dir", r.dir))
+				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --farm", r.dir))
 			}
 			report, err := r.restore(ctx, args[0])
 			if err != nil {

@@ -5,7 +5,6 @@
 package stopping
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/internal/base/retry"
 )
 
@@ -32,7 +32,7 @@ const (
 
 // Command makes gavel down.
 func Command() *cobra.Command {
-	var dir, farm string
+	var dir string
 	c := &cobra.Command{
 		Use:   "down",
 		Short: "stop a farm that gavel up started",
@@ -51,21 +51,17 @@ Exit status:
   4  the directory has no farm of gavel up`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if dir != "" && farm != "" {
-				return cli.Usage("--dir and --farm mean the same here: give only one")
+			if farmdir.Named(dir) == "" {
+				return cli.Usage("the farm's directory is missing, and ./farm holds no farm: gavel down --farm D")
 			}
-			if farmdir.Named(cmp.Or(dir, farm)) == "" {
-				return cli.Usage("the farm's directory is missing: gavel down --dir D")
-			}
-			d, err := farmdir.Find(cmp.Or(dir, farm))
+			d, err := farmflag.Directory(c, dir)
 			if err != nil {
 				return err
 			}
 			return down(ctx, cli.NewTerminal(c), d)
 		}),
 	}
-	c.Flags().StringVar(&dir, "dir", "", "the farm's directory `D`, as for gavel up (default: $GAVEL_FARM, else ./farm)")
-	c.Flags().StringVar(&farm, "farm", "", "the same as --dir `D`")
+	farmflag.AddDirectory(c, &dir, "", "the farm's directory `D`, as for gavel up (default: $GAVEL_FARM, else ./farm)")
 	return c
 }
 

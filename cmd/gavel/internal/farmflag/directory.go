@@ -1,0 +1,80 @@
+// Package farmflag makes --farm the one flag that names a farm. It gives that flag to the commands that work on a
+// farm's directory, and it names the right flag in the error of a mix-up. It never connects to a farm, and it never
+// changes the exit status of an error that it explains.
+package farmflag
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
+)
+
+// Default is the farm's directory if neither --farm nor $GAVEL_FARM names one. farmdir.Named looks there too.
+const Default = "farm"
+
+// AddDirectory adds --farm to a command that needs a farm's directory, and --dir as its other name.
+//
+// byDefault is the value without either flag. If it is not empty, the command does not follow $GAVEL_FARM, and says so.
+// Such a command makes or rewrites a coordinator, often while the variable names the farm that invites or was saved.
+func AddDirectory(c *cobra.Command, dir *string, byDefault, usage string) {
+	c.Flags().StringVar(dir, "farm", byDefault, usage)
+	c.Flags().StringVar(dir, "dir", byDefault, "the same as --farm `DIR`")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		changed := c.Flags().Changed
+		switch {
+		case changed("farm") && changed("dir"):
+			return cli.Usage("--dir and --farm mean the same here: give only one")
+		case changed("farm") && farmdir.Addresses(*dir) != nil:
+			return notADirectory(c, "--farm", *dir)
+		case byDefault != "" && !Given(c) && !changed("config"):
+			warnOfVariable(c, byDefault)
+		}
+		return nil
+	}
+}
+
+// Given reports whether a flag of AddDirectory was given.
+func Given(c *cobra.Command) bool { return c.Flags().Changed("farm") || c.Flags().Changed("dir") }
+
+// Directory returns the directory that the flag names, else that of $GAVEL_FARM, else ./farm. It need not exist.
+func Directory(c *cobra.Command, flag string) (farmdir.Dir, error) {
+	if flag != "" {
+		return farmdir.Dir(flag), nil
+	}
+	named := variable()
+	if farmdir.Addresses(named) != nil {
+		return "", notADirectory(c, farmdir.FarmVariable, named)
+	}
+	return farmdir.Dir(cmp.Or(named, Default)), nil
+}
+
+func variable() string { return strings.TrimSpace(os.Getenv(farmdir.FarmVariable)) }
+
+func notADirectory(c *cobra.Command, source, address string) error {
+	listen := ""
+	if c.Flags().Lookup("listen") != nil {
+		listen = ". --listen says at which address the farm serves"
+	}
+	return cli.Usage("%s names the address %s, but %s needs the farm's directory on this machine: give --farm DIR%s", source, address, c.CommandPath(), listen)
+}
+
+// warnOfVariable says so if $GAVEL_FARM names another directory than the one that the command uses.
+func warnOfVariable(c *cobra.Command, used string) {
+	named := variable()
+	if named == "" || farmdir.Addresses(named) != nil || samePath(named, used) {
+		return
+	}
+	cli.NewTerminal(c).Say("%s names %s, but %s uses ./%s unless you give --farm", farmdir.FarmVariable, named, c.CommandPath(), used)
+}
+
+func samePath(a, b string) bool {
+	first, errFirst := filepath.Abs(a)
+	second, errSecond := filepath.Abs(b)
+	return errFirst == nil && errSecond == nil && first == second
+}

@@ -1,0 +1,142 @@
+package farmflag
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kballard/go-shellquote"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"gavel/api/client"
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/shortid"
+)
+
+// guessed are the flags with which people try to name a farm.
+var guessed = []string{"dir", "directory", "data-dir", "farm-dir", "url", "address", "addr", "endpoint", "server", "host", "remote", "coordinator", "cluster"}
+
+// otherWays say how the commands that have a farm, but no --farm, are told of it.
+var otherWays = map[string]string{
+	"gavel coordinator":           "A coordinator reads its farm from its configuration: give --config FARM/coordinator.json",
+	"gavel worker":                "A worker reads its farm from its configuration: give --config FILE, or the farm's address with --endpoint",
+	"gavel worker join":           "The invitation names the farm, and --dir names the worker's own directory",
+	"gavel credential-helper get": "Bazel's request names the farm",
+	"gavel witness":               "A witness knows a farm by its genesis: give --genesis FARM/genesis.bin",
+}
+
+// Explain makes the errors of root, and of all commands below it, name the right flag if a farm was named in a wrong way.
+// Call it after root has its function for the errors of flags.
+func Explain(root *cobra.Command) {
+	mistyped := root.FlagErrorFunc()
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if advice := rightFlag(c, err); advice != "" {
+			return cli.Usage("%v. %s", err, advice)
+		}
+		return mistyped(c, err)
+	})
+	explainBelow(root)
+}
+
+func explainBelow(c *cobra.Command) {
+	if c.Args != nil {
+		c.Args = explained(c.Args)
+	}
+	if c.RunE != nil {
+		c.RunE = explained(c.RunE)
+	}
+	for _, below := range c.Commands() {
+		explainBelow(below)
+	}
+}
+
+// rightFlag returns the advice for an unknown flag that was meant to name a farm, or "".
+func rightFlag(c *cobra.Command, err error) string {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok || c.HasSubCommands() && c.Flags().NArg() > 0 { // the command may be mistyped too, and that comes first
+		return ""
+	}
+	switch name := unknown.GetSpecifiedName(); {
+	case name == "farm" && otherWays[c.CommandPath()] != "":
+		return otherWays[c.CommandPath()]
+	case name == "farm" && c.HasSubCommands():
+		return fmt.Sprintf("--farm belongs to a command: `%s --help` lists them", c.CommandPath())
+	case name == "farm":
+		return c.CommandPath() + " uses no farm: leave --farm out"
+	case c.Flag("farm") == nil || !slices.Contains(guessed, name):
+		return ""
+	case strings.HasPrefix(name, "dir") && c.Flags().ShorthandLookup("o") != nil:
+		return "--farm names the farm, and -o says where to write"
+	}
+	return "--farm names the farm"
+}
+
+// explained returns a step of a command whose error has the advice of misplaced.
+func explained(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		err := step(c, args)
+		if err == nil || c.Flag("farm") == nil {
+			return err
+		}
+		exit, ok := errors.AsType[*cli.Exit](err)
+		if !ok {
+			exit = cli.Usage("%w", err) // cobra has refused the arguments
+		}
+		quiet, _ := c.Flags().GetBool("quiet") // false without the flag
+		if exit.Code == client.ExitInterrupted || quiet && exit.Err == nil {
+			return err
+		}
+		advice := misplaced(c, args, exit.Code)
+		switch {
+		case advice == "":
+			return err
+		case exit.Err == nil:
+			return &cli.Exit{Code: exit.Code, Err: errors.New(advice)}
+		}
+		return &cli.Exit{Code: exit.Code, Err: fmt.Errorf("%w. %s", exit.Err, advice), Manual: exit.Manual}
+	}
+}
+
+// misplaced returns the advice for a command that has ended with this status, if its line names a farm in a wrong place.
+func misplaced(c *cobra.Command, args []string, status int) string {
+	var others []string
+	if dash := c.ArgsLenAtDash(); dash >= 0 {
+		args, others = args[:dash], args[dash:]
+	}
+	farm := c.Flag("farm")
+	if !farm.Changed && slices.ContainsFunc(others, isFarmFlag) {
+		return "Your --farm stands after --, so gavel did not read it as its own flag. To name the farm, write --farm before --"
+	}
+	if status != client.ExitUsage && status != client.ExitNoFarm {
+		return ""
+	}
+	if _, isID := shortid.Whole(farm.Value.String()); isID && !farmdir.IsFarm(farm.Value.String()) {
+		return "--farm takes a farm's directory or address, and not its id"
+	}
+	if farm.Changed {
+		return ""
+	}
+	for _, name := range []string{"cluster", "genesis", "url"} {
+		if f := c.Flag(name); f != nil && namesFarm(f.Value.String()) {
+			return fmt.Sprintf("To name the farm, write --farm %s in place of --%s", shellquote.Join(f.Value.String()), name)
+		}
+	}
+	// The argument of gavel login is a farm.
+	if i := slices.IndexFunc(args, namesFarm); i >= 0 && c.Name() != "login" {
+		return "To name the farm, write --farm " + shellquote.Join(args[i])
+	}
+	return ""
+}
+
+func isFarmFlag(word string) bool { return word == "--farm" || strings.HasPrefix(word, "--farm=") }
+
+// namesFarm reports whether a word is a farm's directory, or addresses. An image such as debian:12 is no address.
+func namesFarm(word string) bool {
+	if addresses := farmdir.Addresses(word); addresses != nil {
+		return strings.Contains(addresses[0], ".") || strings.HasPrefix(addresses[0], "localhost:")
+	}
+	return word != "" && farmdir.IsFarm(word)
+}
