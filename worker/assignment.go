@@ -383,6 +383,7 @@ func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) e
 // abandon gives the assignment back, so that the farm need not wait for it to expire.
 func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
+	w.giveReason(ctx, l, why)
 	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 

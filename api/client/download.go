@@ -16,6 +16,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/gaveup"
 	"gavel/raftfsm/build"
 )
 
@@ -47,7 +48,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
 		return fmt.Errorf("build %x is %s, so there is nothing to download yet. To see its progress, run `gavel status`", id[:6], b.State)
 	case !b.Delivered:
-		return fmt.Errorf("build %x ended with the verdict %s and delivered nothing: %s", id[:6], b.Verdict, b.Reason)
+		return fmt.Errorf("build %x ended with the verdict %s and delivered nothing: %s", id[:6], b.Verdict, gaveup.Reason(b))
 	}
 	if err := assured.Contradicted(b); err != nil {
 		return fmt.Errorf("build %x cannot be downloaded: %w. Submit the build again", id[:6], err)

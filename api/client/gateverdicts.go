@@ -17,6 +17,7 @@ import (
 	"gavel/internal/base/shared"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/gaveup"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 )
@@ -137,7 +138,7 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 			return b, err
 		}
 		if tries == assured.MaxResubmissions {
-			return nil, fmt.Errorf("build %x ended with the verdict %s: %s", id[:6], b.Verdict, b.Reason)
+			return nil, fmt.Errorf("build %x ended with the verdict %s: %s", id[:6], b.Verdict, gaveup.Reason(b.Build))
 		}
 	}
 }

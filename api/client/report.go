@@ -20,6 +20,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/gaveup"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
@@ -211,7 +212,7 @@ type Output struct {
 // NewReport makes a report from the farm's record of a build. It fetches nothing, so the report lists no outputs; see Gather.
 func NewReport(b *gavelv1.Build) *Report {
 	r := &Report{
-		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: b.Reason, Status: b.Status, Winner: b.Winner,
+		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: gaveup.Reason(b), Status: b.Status, Winner: b.Winner,
 		Undrawn:    len(b.Attempts) > 0 && b.Attempts[0].Undrawn && b.Attempts[0].Worker == b.Winner,
 		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endedBy(b),
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),

@@ -23,7 +23,7 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 	defer leave()
 	v := s.ViewFor(caller, b)
 	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waiting(st, b, caller) })
-	return v, nil
+	return s.withReasons(ctx, caller, b, v), nil
 }
 
 // ViewFor returns a caller's view of a build. The argument b must be a copy that is not shared with the farm state.
@@ -59,7 +59,7 @@ func (s *Server) FollowBuild(ctx context.Context, account, id build.ID, send fun
 
 func (s *Server) watch(ctx context.Context, caller build.ID, b *build.Build, send func(*gavelv1.Build) error) error {
 	if b.State == build.Settled {
-		return send(s.ViewFor(caller, b))
+		return send(s.withReasons(ctx, caller, b, s.ViewFor(caller, b)))
 	}
 	concerned := s.FSM.Follow(b.ID)
 	defer concerned.Close()
@@ -74,7 +74,7 @@ func (s *Server) watch(ctx context.Context, caller build.ID, b *build.Build, sen
 			now = s.ViewFor(caller, b) // the build is in the archive
 		}
 		if now != nil {
-			if err := send(now); err != nil {
+			if err := send(s.withReasons(ctx, caller, b, now)); err != nil {
 				return err
 			}
 			if now.State == build.Settled.String() {

@@ -33,5 +33,5 @@ func (s *Server) Show(ctx context.Context, b *build.Build) (*gavelv1.Build, erro
 	if err != nil {
 		return nil, err
 	}
-	return s.ViewFor(caller, b), nil
+	return s.withReasons(ctx, caller, b, s.ViewFor(caller, b)), nil
 }

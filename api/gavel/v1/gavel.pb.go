@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -2637,6 +2637,7 @@ type Attempt struct {
 	Undrawn         bool                   `protobuf:"varint,80,opt,name=undrawn,proto3" json:"undrawn,omitempty"`                                     // the terms named this builder, because it had given direct answers
 	WorkedMillis    int64                  `protobuf:"varint,150,opt,name=worked_millis,json=workedMillis,proto3" json:"worked_millis,omitempty"`      // how long it says that its run took; after the verdict
 	PaidMillis      int64                  `protobuf:"varint,151,opt,name=paid_millis,json=paidMillis,proto3" json:"paid_millis,omitempty"`            // in a rate pool: the time by which it is paid; after the verdict
+	GaveUp          string                 `protobuf:"bytes,500,opt,name=gave_up,json=gaveUp,proto3" json:"gave_up,omitempty"`                         // why, in its worker's own words; only for the requester and the admin, and not in lists
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2865,6 +2866,13 @@ func (x *Attempt) GetPaidMillis() int64 {
 		return x.PaidMillis
 	}
 	return 0
+}
+
+func (x *Attempt) GetGaveUp() string {
+	if x != nil {
+		return x.GaveUp
+	}
+	return ""
 }
 
 type Transfer struct {
@@ -5844,6 +5852,102 @@ func (x *AppendLogResponse) GetChunks() uint64 {
 	return 0
 }
 
+type GiveReasonRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Build         []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
+	Lease         []byte                 `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // the coordinator makes it one line of at most 400 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveReasonRequest) Reset() {
+	*x = GiveReasonRequest{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveReasonRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveReasonRequest) ProtoMessage() {}
+
+func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
+func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *GiveReasonRequest) GetBuild() []byte {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+func (x *GiveReasonRequest) GetLease() []byte {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+func (x *GiveReasonRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+type GiveReasonResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveReasonResponse) Reset() {
+	*x = GiveReasonResponse{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveReasonResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveReasonResponse) ProtoMessage() {}
+
+func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
+func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+}
+
 type ReadLogRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Build         []byte                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
@@ -5855,7 +5959,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5867,7 +5971,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5880,7 +5984,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -5916,7 +6020,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5928,7 +6032,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5941,7 +6045,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -5985,7 +6089,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5997,7 +6101,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6010,7 +6114,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -6057,7 +6161,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6069,7 +6173,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6082,7 +6186,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -6106,7 +6210,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6118,7 +6222,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6131,7 +6235,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -6185,7 +6289,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6197,7 +6301,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6210,7 +6314,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -6231,7 +6335,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6243,7 +6347,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6256,7 +6360,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -6288,7 +6392,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6300,7 +6404,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6313,7 +6417,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 type AttestationsResponse struct {
@@ -6336,7 +6440,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6348,7 +6452,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6361,7 +6465,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -6447,7 +6551,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6459,7 +6563,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6472,7 +6576,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Attestation) GetName() string {
@@ -6532,7 +6636,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +6648,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +6661,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Image) GetNames() []string {
@@ -6654,7 +6758,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6666,7 +6770,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6679,7 +6783,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -6710,7 +6814,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6722,7 +6826,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6735,7 +6839,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -6789,7 +6893,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +6905,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +6918,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -6833,7 +6937,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6845,7 +6949,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6858,7 +6962,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -6877,7 +6981,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +6993,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +7006,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -6921,7 +7025,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6933,7 +7037,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6946,7 +7050,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -6969,7 +7073,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6981,7 +7085,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6994,7 +7098,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -7023,7 +7127,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7035,7 +7139,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7048,7 +7152,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -7074,7 +7178,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7086,7 +7190,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7099,7 +7203,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -7120,7 +7224,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7132,7 +7236,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7145,7 +7249,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -7178,7 +7282,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7190,7 +7294,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7203,7 +7307,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -7223,7 +7327,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7235,7 +7339,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7248,7 +7352,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -7277,7 +7381,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7289,7 +7393,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7302,7 +7406,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -7346,7 +7450,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7358,7 +7462,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7371,7 +7475,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -7417,7 +7521,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7533,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7546,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 type VouchRequest struct {
@@ -7458,7 +7562,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7470,7 +7574,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7483,7 +7587,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -7532,7 +7636,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7544,7 +7648,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7557,7 +7661,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -7590,7 +7694,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7602,7 +7706,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7615,7 +7719,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -7636,7 +7740,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7648,7 +7752,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7949,7 +8053,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
 	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\x12\x1a\n" +
 	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01B\b\n" +
-	"\x06_score\"\xa5\x06\n" +
+	"\x06_score\"\xbf\x06\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -7983,7 +8087,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\aundrawn\x18P \x01(\bR\aundrawn\x12$\n" +
 	"\rworked_millis\x18\x96\x01 \x01(\x03R\fworkedMillis\x12 \n" +
 	"\vpaid_millis\x18\x97\x01 \x01(\x03R\n" +
-	"paidMillis\"p\n" +
+	"paidMillis\x12\x18\n" +
+	"\agave_up\x18\xf4\x03 \x01(\tR\x06gaveUp\"p\n" +
 	"\bTransfer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +
@@ -8269,7 +8374,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\"+\n" +
 	"\x11AppendLogResponse\x12\x16\n" +
-	"\x06chunks\x18\x01 \x01(\x04R\x06chunks\"R\n" +
+	"\x06chunks\x18\x01 \x01(\x04R\x06chunks\"S\n" +
+	"\x11GiveReasonRequest\x12\x14\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
+	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x14\n" +
+	"\x12GiveReasonResponse\"R\n" +
 	"\x0eReadLogRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
@@ -8402,8 +8512,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"*\n" +
 	"\x10ArchivedResponse\x12\x16\n" +
-	"\x06record\x18\x01 \x01(\fR\x06record2\xfc\n" +
-	"\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record2\xc5\v\n" +
 	"\x04Farm\x125\n" +
 	"\x04Info\x12\x15.gavel.v1.InfoRequest\x1a\x16.gavel.v1.InfoResponse\x120\n" +
 	"\x04Send\x12\x15.gavel.v1.SendRequest\x1a\x11.gavel.v1.Receipt\x126\n" +
@@ -8420,7 +8529,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tAppendLog\x12\x1a.gavel.v1.AppendLogRequest\x1a\x1b.gavel.v1.AppendLogResponse(\x01\x129\n" +
 	"\aReadLog\x12\x18.gavel.v1.ReadLogRequest\x1a\x12.gavel.v1.LogChunk0\x01\x12>\n" +
 	"\aDeliver\x12\x18.gavel.v1.DeliverRequest\x1a\x19.gavel.v1.DeliverResponse\x12M\n" +
-	"\fDeliverEarly\x12\x1d.gavel.v1.DeliverEarlyRequest\x1a\x1e.gavel.v1.DeliverEarlyResponse\x125\n" +
+	"\fDeliverEarly\x12\x1d.gavel.v1.DeliverEarlyRequest\x1a\x1e.gavel.v1.DeliverEarlyResponse\x12G\n" +
+	"\n" +
+	"GiveReason\x12\x1b.gavel.v1.GiveReasonRequest\x1a\x1c.gavel.v1.GiveReasonResponse\x125\n" +
 	"\x04Self\x12\x15.gavel.v1.SelfRequest\x1a\x16.gavel.v1.SelfResponse\x125\n" +
 	"\x04Keys\x12\x15.gavel.v1.KeysRequest\x1a\x16.gavel.v1.KeysResponse\x12I\n" +
 	"\fAttestations\x12\x19.gavel.v1.GetBuildRequest\x1a\x1e.gavel.v1.AttestationsResponse\x126\n" +
@@ -8453,7 +8564,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -8516,50 +8627,52 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*Upload)(nil),                // 58: gavel.v1.Upload
 	(*AppendLogRequest)(nil),      // 59: gavel.v1.AppendLogRequest
 	(*AppendLogResponse)(nil),     // 60: gavel.v1.AppendLogResponse
-	(*ReadLogRequest)(nil),        // 61: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 62: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 63: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 64: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 65: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 66: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 67: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 68: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 69: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 70: gavel.v1.Attestation
-	(*Image)(nil),                 // 71: gavel.v1.Image
-	(*ImageLayer)(nil),            // 72: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 73: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 74: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 75: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 76: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 77: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 78: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 79: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 80: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 81: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 82: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 83: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 84: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 85: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 86: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 87: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 88: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 89: gavel.v1.ArchivedResponse
-	nil,                           // 90: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 91: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 92: gavel.v1.RowChecks.Row
-	nil,                           // 93: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 94: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 95: gavel.v1.ValidatorDraw
+	(*GiveReasonRequest)(nil),     // 61: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 62: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 63: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 64: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 65: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 66: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 67: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 68: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 69: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 70: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 71: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 72: gavel.v1.Attestation
+	(*Image)(nil),                 // 73: gavel.v1.Image
+	(*ImageLayer)(nil),            // 74: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 75: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 76: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 77: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 78: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 79: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 80: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 81: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 82: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 83: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 84: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 85: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 86: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 87: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 88: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 89: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 90: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 91: gavel.v1.ArchivedResponse
+	nil,                           // 92: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 93: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 94: gavel.v1.RowChecks.Row
+	nil,                           // 95: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 96: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 97: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	90, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	92, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	91, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	93, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	27, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	28, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	26, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -8570,16 +8683,16 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	95, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	97, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
 	56, // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	92, // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	94, // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
 	19, // 20: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
 	33, // 21: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
 	38, // 22: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
 	39, // 23: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
 	43, // 24: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	93, // 25: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	94, // 26: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	95, // 25: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	96, // 26: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
 	46, // 27: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
 	48, // 28: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
 	52, // 29: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
@@ -8596,12 +8709,12 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	56, // 40: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
 	11, // 41: gavel.v1.Auction.size:type_name -> gavel.v1.Size
 	11, // 42: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	70, // 43: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	72, // 44: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	72, // 45: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	71, // 46: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	71, // 47: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	84, // 48: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	72, // 43: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	74, // 44: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	74, // 45: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	73, // 46: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	73, // 47: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	86, // 48: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
 	0,  // 49: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
 	47, // 50: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
 	8,  // 51: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
@@ -8615,59 +8728,61 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	12, // 59: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
 	49, // 60: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
 	59, // 61: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	61, // 62: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	63, // 63: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	65, // 64: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	34, // 65: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 66: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 67: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	73, // 68: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	74, // 69: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	76, // 70: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	78, // 71: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	80, // 72: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	82, // 73: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	85, // 74: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	87, // 75: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	67, // 76: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 77: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 78: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 79: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 80: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 81: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 82: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 83: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 84: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 85: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 86: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 87: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 88: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 89: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 90: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	50, // 91: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	60, // 92: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	62, // 93: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	64, // 94: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	66, // 95: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	35, // 96: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 97: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	69, // 98: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	71, // 99: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	75, // 100: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	77, // 101: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	79, // 102: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	81, // 103: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	83, // 104: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	86, // 105: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	88, // 106: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	68, // 107: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 108: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	89, // 109: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 110: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 111: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 112: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	82, // [82:113] is the sub-list for method output_type
-	51, // [51:82] is the sub-list for method input_type
+	63, // 62: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	65, // 63: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	67, // 64: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	61, // 65: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	34, // 66: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 67: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 68: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	75, // 69: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	76, // 70: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	78, // 71: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	80, // 72: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	82, // 73: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	84, // 74: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	87, // 75: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	89, // 76: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	69, // 77: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	42, // 78: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 79: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 80: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 81: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 82: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 83: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 84: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 85: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 86: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 87: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 88: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 89: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	45, // 90: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 91: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	50, // 92: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	60, // 93: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	64, // 94: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	66, // 95: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	68, // 96: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	62, // 97: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	35, // 98: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 99: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	71, // 100: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	73, // 101: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	77, // 102: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	79, // 103: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	81, // 104: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	83, // 105: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	85, // 106: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	88, // 107: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	90, // 108: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	70, // 109: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	43, // 110: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	91, // 111: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 112: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 113: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 114: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	83, // [83:115] is the sub-list for method output_type
+	51, // [51:83] is the sub-list for method input_type
 	51, // [51:51] is the sub-list for extension type_name
 	51, // [51:51] is the sub-list for extension extendee
 	0,  // [0:51] is the sub-list for field type_name
@@ -8687,7 +8802,7 @@ func file_gavel_v1_gavel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   94,
+			NumMessages:   96,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -38,6 +38,7 @@ const (
 	Farm_ReadLog_FullMethodName       = "/gavel.v1.Farm/ReadLog"
 	Farm_Deliver_FullMethodName       = "/gavel.v1.Farm/Deliver"
 	Farm_DeliverEarly_FullMethodName  = "/gavel.v1.Farm/DeliverEarly"
+	Farm_GiveReason_FullMethodName    = "/gavel.v1.Farm/GiveReason"
 	Farm_Self_FullMethodName          = "/gavel.v1.Farm/Self"
 	Farm_Keys_FullMethodName          = "/gavel.v1.Farm/Keys"
 	Farm_Attestations_FullMethodName  = "/gavel.v1.Farm/Attestations"
@@ -86,6 +87,8 @@ type FarmClient interface {
 	// DeliverEarly gives a build's requester what its builder has committed to, before the
 	// verdict. Private pools allow it where the farm is set up so.
 	DeliverEarly(ctx context.Context, in *DeliverEarlyRequest, opts ...grpc.CallOption) (*DeliverEarlyResponse, error)
+	// GiveReason says why the caller is about to give an assignment up. The requester reads it in Attempt.gave_up.
+	GiveReason(ctx context.Context, in *GiveReasonRequest, opts ...grpc.CallOption) (*GiveReasonResponse, error)
 	// Self tells whose account the key speaks for that the call's token is signed with.
 	Self(ctx context.Context, in *SelfRequest, opts ...grpc.CallOption) (*SelfResponse, error)
 	// Keys tells what became of accounts' keys.
@@ -283,6 +286,16 @@ func (c *farmClient) DeliverEarly(ctx context.Context, in *DeliverEarlyRequest, 
 	return out, nil
 }
 
+func (c *farmClient) GiveReason(ctx context.Context, in *GiveReasonRequest, opts ...grpc.CallOption) (*GiveReasonResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GiveReasonResponse)
+	err := c.cc.Invoke(ctx, Farm_GiveReason_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *farmClient) Self(ctx context.Context, in *SelfRequest, opts ...grpc.CallOption) (*SelfResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SelfResponse)
@@ -401,6 +414,8 @@ type FarmServer interface {
 	// DeliverEarly gives a build's requester what its builder has committed to, before the
 	// verdict. Private pools allow it where the farm is set up so.
 	DeliverEarly(context.Context, *DeliverEarlyRequest) (*DeliverEarlyResponse, error)
+	// GiveReason says why the caller is about to give an assignment up. The requester reads it in Attempt.gave_up.
+	GiveReason(context.Context, *GiveReasonRequest) (*GiveReasonResponse, error)
 	// Self tells whose account the key speaks for that the call's token is signed with.
 	Self(context.Context, *SelfRequest) (*SelfResponse, error)
 	// Keys tells what became of accounts' keys.
@@ -469,6 +484,9 @@ func (UnimplementedFarmServer) Deliver(context.Context, *DeliverRequest) (*Deliv
 }
 func (UnimplementedFarmServer) DeliverEarly(context.Context, *DeliverEarlyRequest) (*DeliverEarlyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeliverEarly not implemented")
+}
+func (UnimplementedFarmServer) GiveReason(context.Context, *GiveReasonRequest) (*GiveReasonResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GiveReason not implemented")
 }
 func (UnimplementedFarmServer) Self(context.Context, *SelfRequest) (*SelfResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Self not implemented")
@@ -735,6 +753,24 @@ func _Farm_DeliverEarly_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Farm_GiveReason_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GiveReasonRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FarmServer).GiveReason(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Farm_GiveReason_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FarmServer).GiveReason(ctx, req.(*GiveReasonRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Farm_Self_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SelfRequest)
 	if err := dec(in); err != nil {
@@ -925,6 +961,10 @@ var Farm_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeliverEarly",
 			Handler:    _Farm_DeliverEarly_Handler,
+		},
+		{
+			MethodName: "GiveReason",
+			Handler:    _Farm_GiveReason_Handler,
 		},
 		{
 			MethodName: "Self",

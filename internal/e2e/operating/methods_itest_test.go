@@ -46,7 +46,7 @@ var served = map[string]string{
 
 	"Farm.Work": anyKey, // the caller's own assignments
 
-	"Farm.AppendLog": "builder", "Farm.Deliver": "builder", "Farm.DeliverEarly": "builder",
+	"Farm.AppendLog": "builder", "Farm.Deliver": "builder", "Farm.DeliverEarly": "builder", "Farm.GiveReason": "builder",
 	"Farm.ReadLog": "owner", "Farm.Attestations": "owner coordinator", "Farm.Rename": accounts,
 	"Farm.PutImage": uploaders, "Farm.RemoveImage": uploaders, "Farm.CollectImages": uploaders, "Farm.Images": anyKey,
 	"Registries.Resolve": uploaders, "Registries.Allowed": uploaders, "Registries.Allow": "admin",

@@ -15,6 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/gaveup"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -194,7 +195,7 @@ func failure(b *gavelv1.Build) string {
 	if b.Reason == "" {
 		return "the build ended as " + b.Verdict
 	}
-	return b.Reason
+	return gaveup.Reason(b)
 }
 
 // ending says how a command failed, or returns "".

@@ -23,6 +23,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shared"
 	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/gaveup"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -208,15 +209,18 @@ func (f *farm) watchWithRetries(id build.ID, enough func(*gavelv1.Build) bool) (
 func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	if b.Delivered {
 		if err := assured.Of(b).Meets(o); err != nil {
+			if said := gaveup.Sentences(b); said != "" {
+				err = fmt.Errorf("%w. %s", err, said)
+			}
 			return status.Errorf(codes.FailedPrecondition, "build %x: %s built it, and %v", b.Id, b.Winner, err)
 		}
 		return nil
 	}
 	if b.Interrupted {
-		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent (they stopped responding), so a retry may succeed", b.Id, b.Verdict, b.Reason)
+		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent (they stopped responding), so a retry may succeed", b.Id, b.Verdict, gaveup.Reason(b))
 	}
 	if b.Reason == build.ReasonNoWorkers { // use a code that Bazel does not retry, because a retry would wait just as long
-		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, b.Reason)}}
+		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, gaveup.Reason(b))}}
 	}
 	code, hint := codes.FailedPrecondition, "" // Bazel does not retry after FailedPrecondition
 	switch b.Verdict {
@@ -230,7 +234,7 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	case build.Cancelled.String():
 		code = codes.Canceled
 	}
-	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, b.Reason, hint)
+	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, gaveup.Reason(b), hint)
 }
 
 // read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its manifest, side

@@ -1,0 +1,91 @@
+// Package gaveup has the text in which a worker says why it gave an assignment up. That text is a stranger's word,
+// so no verdict, payment or retry depends on it. Worker, coordinator and client each make it one short line.
+package gaveup
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/raftfsm/build"
+)
+
+const (
+	// MaxBytes bounds one reason. It has room for the few wrapped errors of a sandbox.
+	MaxBytes = 400
+	// shownReasons bounds the different reasons in one message, because a large pool may have one for each worker.
+	shownReasons = 3
+	cut          = " … "
+)
+
+// Line returns a text as one printable line of at most MaxBytes. A longer text loses its middle, because the cause of a
+// wrapped error is at its end. The line cannot end the quotes around it, and has no command for GitHub Actions.
+func Line(text string) string {
+	text = strings.Map(func(r rune) rune {
+		switch {
+		case r == '"':
+			return '\''
+		case r == utf8.RuneError || !strconv.IsPrint(r):
+			return ' '
+		}
+		return r
+	}, text)
+	text = strings.ReplaceAll(text, "##[", "## [")
+	for range 2 { // one pass leaves a pair of three colons
+		text = strings.ReplaceAll(text, "::", ": :")
+	}
+	text = strings.Join(strings.Fields(text), " ")
+	if len(text) <= MaxBytes {
+		return text
+	}
+	half := (MaxBytes - len(cut)) / 2
+	part := func(s string) string { return strings.TrimSpace(strings.ToValidUTF8(s, "")) }
+	return part(text[:half]) + cut + part(text[len(text)-half:])
+}
+
+// Reason returns the farm's reason for a build's verdict, followed by Sentences.
+func Reason(b *gavelv1.Build) string {
+	said := Sentences(b)
+	if b.Reason == "" || said == "" {
+		return b.Reason + said
+	}
+	return b.Reason + ". " + said
+}
+
+// Sentences says why workers gave a build up. It is empty if none has said why, or if others have made up for them.
+func Sentences(b *gavelv1.Build) string {
+	if slices.Contains([]string{build.Agreed.String(), build.Judged.String(), build.Unsampled.String()}, b.Verdict) {
+		return ""
+	}
+	var reasons []string
+	workers := map[string][]string{}
+	for _, a := range b.Attempts {
+		reason := Line(a.GaveUp)
+		if reason == "" || slices.Contains(workers[reason], a.Worker) {
+			continue
+		}
+		if workers[reason] == nil {
+			reasons = append(reasons, reason)
+		}
+		workers[reason] = append(workers[reason], a.Worker)
+	}
+	var said []string
+	for _, reason := range reasons[:min(len(reasons), shownReasons)] {
+		said = append(said, fmt.Sprintf(`%s gave up: "%s"`, who(workers[reason]), reason))
+	}
+	if more := len(reasons) - len(said); more > 0 {
+		said = append(said, "The build's page has "+words.Count(more, "more reason"))
+	}
+	return strings.Join(said, ". ")
+}
+
+func who(workers []string) string {
+	if len(workers) == 1 {
+		return "Worker " + Line(workers[0])
+	}
+	return fmt.Sprintf("Worker %s and %s", Line(workers[0]), words.Count(len(workers)-1, "other"))
+}

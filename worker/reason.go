@@ -1,0 +1,96 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api/client/access"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/invitation"
+	"gavel/internal/protocol/gaveup"
+)
+
+// reasonTimeout is how long a reason may delay the next worker.
+const reasonTimeout = 3 * time.Second
+
+// reasonTaker is a Farm that tells a requester why a worker gave up.
+type reasonTaker interface {
+	GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) error
+}
+
+// GiveReason implements reasonTaker.
+func (f farmClient) GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) error {
+	_, err := f.Farm().GiveReason(ctx, in)
+	return err
+}
+
+// giveReason tells the farm why the worker gives an assignment up. It must come before the command that does so, because
+// that command may end the build. A failure loses only the reason.
+func (w *workshop) giveReason(ctx context.Context, l assignment, why error) {
+	to, ok := w.cluster.(reasonTaker)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reasonTimeout)
+	defer cancel()
+	text := publicReason(why, w.kept.workDir(l.id), os.Environ())
+	if err := to.GiveReason(ctx, &gavelv1.GiveReasonRequest{Build: l.build[:], Lease: l.id[:], Text: text}); err != nil {
+		w.log.Warn("the requester cannot read why this worker gives up", "build", full(l.build), "lease", short(l.id), "why", err)
+	}
+}
+
+var (
+	urlPattern     = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]*://[^\s"']*[^\s"':,;.)]`)
+	addressPattern = regexp.MustCompile(`\b\d{1,3}(\.\d{1,3}){3}(:\d+)?\b|\[[0-9a-fA-F:.]*:[0-9a-fA-F:.]*(%\w+)?\](:\d+)?|\b[a-zA-Z][\w.-]*:\d{2,5}\b`)
+	lookupPattern  = regexp.MustCompile(`\blookup [\w.-]+`)
+	// pathPattern matches an absolute path, with the character before it.
+	pathPattern = regexp.MustCompile(`(^|[^\w.-])/[^\s"']*[^\s"':,;)]`)
+	// commonPath matches the paths that say nothing about a machine's owner.
+	commonPath   = regexp.MustCompile(`^(/proc(/sys|/self)[\w/.-]*|/proc|/sys|/sys/fs/cgroup|/dev(/[a-z-]+)?|(/usr)?/s?bin/[\w.+-]+|/tmp|/build)$`)
+	secretName   = regexp.MustCompile(`(?i)token|secret|passw|key|credential|proxy|auth`)
+	secretSyntax = regexp.MustCompile(`(?i)\b(bearer |(?:token|secret|password)=)\S+`)
+)
+
+// publicReason returns an error's text for a requester, without this machine's paths, addresses and secrets. workDir
+// is the assignment's directory, and env the worker's environment. The worker's own log has the whole text.
+func publicReason(why error, workDir string, env []string) string {
+	text := strings.ReplaceAll(why.Error(), errUnfit.Error()+": ", "")
+	dirs := []string{filepath.Dir(filepath.Dir(workDir))}
+	for _, pair := range env {
+		switch name, value, _ := strings.Cut(pair, "="); {
+		case name == "HOME" || name == "TMPDIR":
+			dirs = append(dirs, value)
+		case secretName.MatchString(name) && len(value) >= 8: // a shorter value is more likely a switch
+			text = strings.ReplaceAll(text, value, "[secret]")
+		}
+	}
+	if failed, ok := errors.AsType[*fs.PathError](why); ok {
+		dirs = append(dirs, failed.Path)
+	}
+	slices.SortFunc(dirs, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
+	for _, dir := range dirs { // pathPattern would end at a blank or a quote in these
+		if filepath.IsAbs(dir) && strings.ContainsAny(dir, " \t\"'") {
+			text = strings.ReplaceAll(text, dir, "/private")
+		}
+	}
+	text = secretSyntax.ReplaceAllString(invitation.Hide(access.Hide(text)), "${1}[secret]")
+	text = urlPattern.ReplaceAllString(text, "[address]")
+	text = pathPattern.ReplaceAllStringFunc(text, func(found string) string {
+		before := pathPattern.FindStringSubmatch(found)[1]
+		if commonPath.MatchString(found[len(before):]) {
+			return found
+		}
+		return before + "[path]"
+	})
+	text = addressPattern.ReplaceAllString(text, "[address]")
+	text = lookupPattern.ReplaceAllString(text, "lookup [address]")
+	return gaveup.Line(strings.ReplaceAll(text, "\n", "; ")) // errors.Join writes a line for each error
+}
