@@ -319,6 +319,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	r.Tell(b)
 	if r.Failed() {
 		r.explainLog(ctx, f, b)
+		r.Reason = sentences(r.Reason, r.jvmAdvice(ctx, store, b))
 		r.Reason = sentences(r.Reason, emptySubmodules(ctx, store, b))
 	}
 	patience, cancel := context.WithTimeout(ctx, wait)

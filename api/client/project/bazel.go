@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"gavel/api/client/deps"
+	"gavel/api/client/internal/jvm"
 	"gavel/api/words"
 )
 
@@ -18,18 +19,21 @@ const (
 	// bazelDownloads is the repository cache, in the build's copy of the workspace.
 	bazelDownloads = ".downloads"
 	// Bazel's server runs beside the compilers, and has several threads for each processor.
-	bazelMemory, bazelPids = "4GiB", "4096"
+	bazelGiB, bazelPids = 4, "4096"
 )
 
 var workspaceFiles = []string{"WORKSPACE.bazel", "WORKSPACE", "MODULE.bazel"}
 
-// bazelScript takes the targets, further lines and the output directory. The empty flags undo a .bazelrc that names a farm. Bazel 7
+// bazelScript takes the targets, the JVM's flag, further lines and the output directory. The empty flags undo a .bazelrc that names a farm. Bazel 7
 // would take a download from the cache only with a record of its addresses. A build without an image does not see
 // Debian's /etc/bazel, and Debian's launcher finds no program for a .bazelversion.
+// Bazel removes JAVA_TOOL_OPTIONS from its own environment, and its actions get only the variables that flags name.
 const bazelScript = `targets="%s"
-bazel="bazel --batch --nohome_rc --output_user_root=/tmp/bazel --output_base=/tmp/bazel/base"
+ram=%s # the memory limit of the job
+bazel="bazel --batch --nohome_rc --host_jvm_args=$ram --output_user_root=/tmp/bazel --output_base=/tmp/bazel/base"
 flags="-c opt --incompatible_strict_action_env --remote_executor= --remote_cache= --bes_backend="
 flags="$flags --repository_cache=$PWD/` + bazelDownloads + ` --repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
+flags="$flags --action_env=JAVA_TOOL_OPTIONS=$ram --host_action_env=JAVA_TOOL_OPTIONS=$ram"
 if [ -d /usr/share/bazel/embedded_tools ]; then # Debian's Bazel
   export USE_BAZEL_VERSION=latest
   bazel="$bazel --install_base=/usr/share/bazel --trust_install_base"
@@ -37,7 +41,7 @@ fi
 %s$bazel build $flags $targets
 $bazel cquery $flags "set($targets)" --output=starlark --starlark:expr='"\n".join([f.path for f in target.files.to_list()])' >/tmp/files
 mkdir -p %s
-out=$PWD/%[3]s
+out=$PWD/%[4]s
 cd /tmp/bazel/base/execroot/*/
 grep . /tmp/files | sort -u | xargs -d '\n' cp -RL -t "$out"
 `
@@ -79,8 +83,8 @@ func lookBazel(t *tree, file string) *Project {
 	}
 	out, targets := t.freeDir("dist", "released", "bazel_outputs"), t.bazelTargets()
 	p := &Project{
-		Command: []string{"sh", "-ec", fmt.Sprintf(bazelScript, targets, overrides, out)}, Outputs: []string{out}, Fetch: w.fetch, Tools: []Tool{tool("bazel", version)},
-		Notes: []string{fmt.Sprintf("the job builds %s, and copies the files into %s. Its first line names the targets", targets, out)},
+		Command: []string{"sh", "-ec", fmt.Sprintf(bazelScript, targets, jvm.Flag(bazelGiB<<30), overrides, out)}, Outputs: []string{out}, Fetch: w.fetch, Tools: []Tool{tool("bazel", version)},
+		Notes: []string{fmt.Sprintf("the job builds %s, and copies the files into %s. Its first line names the targets", targets, out), maxRAMNote},
 	}
 	note := func(names []string, format string) {
 		slices.Sort(names)

@@ -6,6 +6,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"gavel/api/client/internal/jvm"
 )
 
 // What Maven and Gradle download lies in these directories of the project, because gavel does not
@@ -13,6 +15,13 @@ import (
 const (
 	mavenRepository = ".m2"
 	gradleHome      = ".gradle-home"
+)
+
+const (
+	javaKind = "Java"
+	// javaGiB is the memory of a job of Maven or Gradle. The job states it, so that it stands beside the JVM's flag.
+	javaGiB    = 2
+	maxRAMNote = "a JVM cannot see the job's memory limit, so -XX:MaxRAM repeats it: change both together"
 )
 
 // pom is what gavel needs of a pom.xml.
@@ -32,10 +41,20 @@ type pom struct {
 	} `xml:"properties"`
 }
 
+// lookJava tells the limit to all JVMs of the build, such as Gradle's daemon and forked tests. Each takes at most a
+// quarter of it as its heap, as in a container.
 func lookJava(t *tree, file string) *Project {
-	if file != "pom.xml" {
-		return lookGradle(t, file)
+	look := lookGradle
+	if file == "pom.xml" {
+		look = lookMaven
 	}
+	p := look(t, file)
+	p.Env = append(p.Env, jvm.Variable+"="+jvm.Flag(javaGiB<<30))
+	p.Notes = append(p.Notes, maxRAMNote+`. Each JVM prints "Picked up `+jvm.Variable+`"`)
+	return p
+}
+
+func lookMaven(t *tree, file string) *Project {
 	top := t.pom(file)
 	p := &Project{Command: []string{"mvn", "--batch-mode", "--offline", "-Dmaven.repo.local=" + mavenRepository}}
 	if top.Properties.Time == "" { // Maven would store the time of the build in each archive

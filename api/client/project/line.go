@@ -1,6 +1,7 @@
 package project
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -26,8 +27,11 @@ func (p *Project) Submit(dir, image string) []string {
 	for _, file := range p.Fetch {
 		args = append(args, "--fetch", file)
 	}
-	if p.Kind == bazelKind {
-		args = append(args, "--memory", bazelMemory, "--pids", bazelPids)
+	switch p.Kind {
+	case bazelKind:
+		args = append(args, "--memory", fmt.Sprint(bazelGiB, "GiB"), "--pids", bazelPids)
+	case javaKind:
+		args = append(args, "--memory", fmt.Sprint(javaGiB, "GiB"))
 	}
 	for _, out := range p.Outputs {
 		args = append(args, "--output", out)

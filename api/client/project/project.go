@@ -53,7 +53,7 @@ type kind struct {
 var kinds = []kind{
 	{"Go", []string{"go.mod", "go.work"}, lookGo},
 	{"Rust", []string{"Cargo.toml"}, lookRust},
-	{"Java", []string{"pom.xml", "build.gradle", "build.gradle.kts", "settings.gradle", "settings.gradle.kts"}, lookJava},
+	{javaKind, []string{"pom.xml", "build.gradle", "build.gradle.kts", "settings.gradle", "settings.gradle.kts"}, lookJava},
 	{"Node", []string{"package.json"}, lookNode},
 	{"Python", []string{"pyproject.toml", "setup.py", "setup.cfg", "requirements.txt"}, lookPython},
 	{"Meson", []string{"meson.build"}, lookMeson},
@@ -124,7 +124,7 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 		return nil, fmt.Errorf("gavel cannot tell how to build this directory: there is none of the files %s. Name the command yourself: gavel submit --output PATH DIR -- COMMAND", strings.Join(wanted, ", "))
 	}
 	p, err := best.complete(from, others, outputs)
-	if err == nil && p.Kind != "Java" { // its directories have equal names, but their archives do not
+	if err == nil && p.Kind != javaKind { // its directories have equal names, but their archives do not
 		p.Tree = p.Tree || nested(p.Outputs, (&tree{files: files}).text(from))
 	}
 	return p, err
