@@ -27,7 +27,7 @@ func InitCommand() *cobra.Command {
 		Long: `Founds a farm with this machine as its first coordinator. It makes the keys, the
 genesis and coordinator.json, and exits.
 
-  gavel cluster init --dir farm --listen 192.0.2.1:7300
+  gavel cluster init --farm farm --listen 192.0.2.1:7300
   gavel coordinator --config farm/coordinator.json
   gavel cluster invite --farm farm
 

@@ -42,7 +42,7 @@ func JoinCommand() *cobra.Command {
 		Long: `Makes this machine a coordinator of a farm. The farm's admin gets the whole line
 from gavel cluster invite.
 
-  gavel cluster join INVITATION --dir farm --listen 192.0.2.2:7300
+  gavel cluster join INVITATION --farm farm --listen 192.0.2.2:7300
   gavel coordinator --config farm/coordinator.json
   gavel cluster status --farm farm --wait
 

@@ -49,7 +49,7 @@ of a StatefulSet.
 
 It does the first of these that applies:
 
-  1. If --dir has a coordinator.json, it does nothing.
+  1. If --farm has a coordinator.json, it does nothing.
   2. If --invitations has a file named as --name, it joins. The file holds the
      line of gavel cluster invite.
   3. If --name is --founder and --invitations has no file at all, it founds a

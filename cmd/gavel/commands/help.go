@@ -14,10 +14,10 @@ import (
 // has its everyday flags after its first example, so that one screen is enough to begin.
 var everyday = []struct{ name, flags string }{
 	{"demo", `
-  --dir D         keep the farm in D
+  --farm D        keep the farm in D
   --json          print the result as JSON`},
 	{"up", `
-  --dir D         the farm's directory; the same command starts it again
+  --farm D        the farm's directory (default: $GAVEL_FARM, else ./farm)
   --private       your own machines, without bids and prices
   --direct        with --private: Bazel gets answers before their verdicts
   --workers 4     how many workers a new farm has
@@ -64,7 +64,7 @@ var everyday = []struct{ name, flags string }{
 
 const examples = `
 For example:
-  gavel up --dir farm &            # start a farm; wait for "ready"
+  gavel up &                       # start a farm in ./farm; wait for "ready"
   gavel init --write && gavel run  # build the project in this directory
   gavel down                       # stop the farm
 gavel COMMAND -h explains a command, --help in full. gavel help all lists all.

@@ -63,7 +63,7 @@ builds three projects on it. It shows every auction, draw and payment, and then
 checks the results. This takes about half a minute.
 
   gavel demo
-  gavel demo --dir farm  # keep the farm: gavel up --dir farm starts it again
+  gavel demo --farm farm  # keep the farm: gavel up --farm farm starts it again
   gavel demo --sandbox docker --image "$(testdata/images/debian.sh --go)"
 
 The three projects:
@@ -90,7 +90,7 @@ a C compiler and make.
 With --json the story goes to standard error, and standard output is one line:
   {"builds":[… as submit --json prints them …],"slashed":[NAME…],
    "ledger_ok":BOOL,"audit_ok":BOOL,"elapsed_ms":N,"lost_leader":NAME}
-It names files with attestations; they stay only with --dir or --keep.
+It names files with attestations; they stay only with --farm or --keep.
 
 Exit status:
   0  everything ended as described

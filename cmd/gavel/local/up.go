@@ -38,8 +38,8 @@ func UpCommand() *cobra.Command {
 When it prints "ready HOST:PORT", the farm takes builds. The line before it, on
 standard error, has the address at which a browser shows the farm.
 
-  gavel up --dir farm &
-  gavel submit --farm farm --output hello testdata/projects/hello -- sh build.sh
+  gavel up &
+  gavel submit --output hello testdata/projects/hello -- sh build.sh
 
 The directory D has everything: keys, state, blobs, logs (D/NAME/log), and
 farm.json, which tells other commands where the farm is. The same command starts

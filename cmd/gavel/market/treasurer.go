@@ -34,7 +34,7 @@ func TreasurerCommand() *cobra.Command {
 		Long: `A treasurer books the money that a bank receives, and has the bank pay accounts
 that ask for a payout. The farm keeps the books and holds no money.
 
-  gavel up --dir farm --treasurer new &
+  gavel up --farm farm --treasurer new &
   gavel treasurer folder bank init
   gavel treasurer run --folder bank --farm farm
 

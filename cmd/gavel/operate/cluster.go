@@ -78,13 +78,13 @@ func ClusterCommand() *cobra.Command {
 		Long: `Founds a farm of several machines, shows and changes its coordinators, renews
 the group key, or switches the farm to newer market rules.
 
-  gavel cluster init --dir farm
+  gavel cluster init --farm farm
   gavel cluster invite --farm farm        # needs the admin's key
   gavel cluster remove NAME --farm farm   # needs the admin's key
   gavel cluster status --farm farm
   gavel cluster handover --farm farm      # needs the admin's key
   gavel cluster rules newest --farm farm  # needs the admin's key
-  gavel cluster recover --dir farm        # after a majority is lost for good`,
+  gavel cluster recover --farm farm       # after a majority is lost for good`,
 		Args: cobra.NoArgs,
 		RunE: cli.Action(func(context.Context, *cobra.Command, []string) error {
 			return cli.Usage("the subcommand is missing: gavel cluster status, init, invite, join, remove, handover, rules, recover or accept")

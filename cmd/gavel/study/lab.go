@@ -30,7 +30,7 @@ func LabCommand() *cobra.Command {
 
   gavel lab mechanisms            # all rules
   gavel lab compare --values 4,2  # what bidders do under each rule
-  gavel lab simulate --mechanism uniform --reserve 2 --sybils 3
+  gavel lab simulate --mechanism vickrey --reserve 2 --sybils 3
                                            does it pay to cheat?
   gavel lab odds --workers 20 --colluders 6 --validators 3
                                            can drawn validators be trusted?

@@ -24,8 +24,8 @@ func AcceptCommand() *cobra.Command {
 		Long: `Accepts a recovery of a farm. Clients, workers and audits refuse a recovered farm
 until they have its id, because it may have lost builds, payments and revocations.
 
-  gavel cluster accept ID                     # for this user, on this machine
-  gavel cluster accept ID --dir gavel-worker  # for a worker, or for a farm
+  gavel cluster accept ID                      # for this user, on this machine
+  gavel cluster accept ID --farm gavel-worker  # for a worker, or for a farm
 
 Take the id from the farm's admin, never from a server. The newest id covers the
 earlier ones. Programs that run need no restart, and no farm is asked.

@@ -135,7 +135,7 @@ func RecoverCommand() *cobra.Command {
 coordinators that are left, and run this on the machine of one. It needs the
 admin's key.
 
-  gavel cluster recover --dir farm --key admin --reason "two disks lost"
+  gavel cluster recover --farm farm --key admin --reason "two disks lost"
   gavel coordinator --config farm/coordinator.json
   gavel cluster accept ID  # on each worker, and for each user
 

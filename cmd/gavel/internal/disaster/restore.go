@@ -36,8 +36,8 @@ func RestoreCommand() *cobra.Command {
 		Long: `Makes a farm of a file of gavel backup, in a new directory. It needs the admin's
 key, checks the whole file, and starts nothing.
 
-  gavel restore monday.tar --dir farm --listen 192.0.2.9:7300 --key admin
-  gavel coordinator --config farm/coordinator.json  # or gavel up --dir farm
+  gavel restore monday.tar --farm farm --listen 192.0.2.9:7300 --key admin
+  gavel coordinator --config farm/coordinator.json  # or gavel up --farm farm
   gavel cluster accept ID                           # each worker, each user
 
 All that the farm did after the backup is lost, so a restore is a recovery, as by

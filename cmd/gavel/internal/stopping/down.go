@@ -39,7 +39,7 @@ func Command() *cobra.Command {
 		Long: `Stops the gavel up that runs a farm on this machine, and waits until all its
 coordinators and workers have ended.
 
-  gavel down --dir farm
+  gavel down
 
 Nothing is deleted. gavel up starts the farm again, and unfinished builds then
 go on.
