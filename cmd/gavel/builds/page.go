@@ -10,6 +10,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
@@ -23,7 +24,7 @@ type page struct{ *client.Report }
 // print shows a report, as JSON or for a person.
 func (r page) print(term *cli.Terminal, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(term.Out).Encode(r.Report)
+		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r.Report)
 	}
 	return r.write(term)
 }

@@ -48,6 +48,7 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
+	logged       bool           // CarryOut writes the command's output in blocks
 	set          *pflag.FlagSet // the command's flag set; flags that have no field in this struct are read from here
 
 	Given func(flag string) bool
@@ -171,9 +172,17 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 // CarryOut submits an order to a farm, waits, and prints the report.
 func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) error {
 	term.Watch(farm)
+	brief := f.voice.Brief(term, f.JSON)
+	f.logged = f.voice.Logged(term)
 	var stream *console.Stream
-	if f.voice.Brief(term, f.JSON) {
-		stream, term.Quiet, farm.Detail = &console.Stream{Term: term}, true, term.Detail
+	switch {
+	case brief:
+		stream = &console.Stream{Term: term}
+	case f.logged:
+		stream = &console.Stream{Term: term, Title: titleOf(order.Action.Argv)}
+	}
+	if !f.voice.Steps(f.JSON) {
+		term.Quiet, farm.Detail = true, term.Detail
 	}
 	if f.receipt != "" {
 		if err := writable(f.receipt); err != nil { // check first, because the build costs credits
@@ -184,7 +193,7 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 	if report == nil {
 		return err
 	}
-	if stream != nil {
+	if brief {
 		page{report}.end(ctx, term, farm)
 	} else if err := (page{report}).print(term, f.JSON); err != nil {
 		return err
@@ -194,6 +203,9 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 	}
 	return nil
 }
+
+// titleOf returns the title of the blocks with a command's output. It leaves out the arguments, which may be secret.
+func titleOf(command []string) string { return "output of " + command[0] }
 
 // Build submits an order and returns its report. With --detach the report is nil. If stream is not nil, Build shows the
 // command's output there.
@@ -223,6 +235,9 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 		Changed: func(b *gavelv1.Build) { w.changed(b) },
 		Ended: func(report *client.Report) {
 			w.end(report)
+			if report.Reused && report.Failed() && stream != nil && stream.OnlyNew && stream.Title != "" {
+				follow(ctx, farm, term, w.id, "", stream).end(report) // a CI log needs all lines of a failure
+			}
 			if f.receipt != "" && w.id != first {
 				term.Say("the build was submitted again, but the saved receipt is for the first build, %s", client.ShortID(hex.EncodeToString(first[:])))
 			}
@@ -246,7 +261,11 @@ func (f *SubmitFlags) ExitStatus(r *client.Report) int { return r.ExitStatus(f.o
 func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *client.Farm, placed *client.Placed) {
 	remind(ctx, farm, term, placed.Pool)
 	id := hex.EncodeToString(placed.ID[:])
-	term.Detail("build %s", id)
+	if f.logged { // a CI job may be killed, and its log then still names the build
+		term.Say("build %s", id)
+	} else {
+		term.Detail("build %s", id)
+	}
 	if f.receipt != "" {
 		if err := KeepReceipt(f.receipt, placed.Receipt); err != nil {
 			term.Say("the build continues, but %v", err)

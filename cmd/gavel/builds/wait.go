@@ -85,8 +85,8 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 			defer cancel()
 		}
 		term := voice.Terminal(call.Command, call.JSON)
-		term.Quiet = voice.Brief(term, call.JSON)
-		return waitFor(ctx, f, term, ids, call.JSON, onUnverified == "warn")
+		term.Quiet = !voice.Steps(call.JSON)
+		return waitFor(ctx, f, term, &voice, ids, call.JSON, onUnverified == "warn")
 	})
 	voice.AddFlags(c)
 	c.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait at most, such as 30m (default: no limit)")
@@ -98,8 +98,8 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 var errWaited = errors.New("--timeout has expired")
 
 // waitFor follows several builds at the same time, and prints their reports in the order of
-// ids. A quiet terminal gets the commands' output and the endings instead.
-func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]byte, asJSON, warn bool) error {
+// ids. A terminal gets the endings in place of the reports.
+func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *console.Voice, ids [][32]byte, asJSON, warn bool) error {
 	type ended struct {
 		report *client.Report
 		err    error
@@ -107,6 +107,7 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 	all := make([]ended, len(ids))
 	var group sync.WaitGroup
 	term.Watch(f)
+	brief := voice.Brief(term, asJSON)
 	stop := func() {}
 	if term.Quiet && len(ids) > 1 {
 		stop = term.During(ctx, fmt.Sprintf("waiting for %d builds", len(ids)))
@@ -118,8 +119,11 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 				prefix = hex.EncodeToString(id[:client.MinBuildPrefix/2]) + ": "
 			}
 			var stream *console.Stream
-			if term.Quiet {
+			switch {
+			case brief:
 				stream = &console.Stream{Term: term, Prefix: prefix}
+			case voice.Logged(term):
+				stream = &console.Stream{Term: term, Prefix: prefix, Title: "output of build " + client.ShortID(hex.EncodeToString(id[:]))}
 			}
 			w := follow(ctx, f, term, id, prefix, stream)
 			all[i].report, all[i].err = f.Finish(ctx, id, w.changed)
@@ -138,7 +142,7 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, ids [][32]
 			failures = append(failures, gone.Err)
 			continue
 		}
-		if term.Quiet {
+		if brief {
 			page{e.report}.end(ctx, term, f)
 		} else if err := (page{e.report}).print(term, asJSON); err != nil {
 			return err

@@ -11,12 +11,13 @@ import (
 )
 
 // pulse shows what happens to a build and for how long, while there is no other message about
-// it. On a terminal it updates the last line every second, otherwise it prints a line every
-// minute.
+// it. On a terminal it updates the last line every second, otherwise it prints a line after
+// each minute without output of a build.
 type pulse struct {
 	term   *Terminal
 	prefix string
 	over   bool      // it may replace the last line of the terminal
+	heard  bool      // a quiet terminal gets its lines too
 	began  time.Time // when farm time was 0, by this machine's clock
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -31,6 +32,8 @@ type pulse struct {
 // line is replaced.
 func NewPulse(ctx context.Context, f *client.Farm, term *Terminal, prefix string) *pulse {
 	p := &pulse{term: term, prefix: prefix, over: term.Live && prefix == "", done: make(chan struct{})}
+	// Some CI services stop a job that prints nothing. A job of gavel run has no Out, because the run has a pulse for all.
+	p.heard = prefix == "" && term.Out != nil
 	if info, err := f.Info(ctx); err == nil { // without it, times count from when a state is first seen
 		p.began = time.Now().Add(-time.Duration(info.FarmMillis) * time.Millisecond)
 	}
@@ -40,7 +43,7 @@ func NewPulse(ctx context.Context, f *client.Farm, term *Terminal, prefix string
 
 // During shows for how long an operation without messages has lasted, until stop is called.
 func (t *Terminal) During(ctx context.Context, what string) (stop func()) {
-	p := &pulse{term: t, over: t.Live, done: make(chan struct{}), what: what, since: time.Now()}
+	p := &pulse{term: t, over: t.Live, heard: true, done: make(chan struct{}), what: what, since: time.Now()}
 	p.start(ctx)
 	return p.Stop
 }
@@ -109,9 +112,13 @@ func (p *pulse) beat() {
 		text += ": " + p.beside
 	}
 	p.mu.Unlock()
-	if p.over {
+	switch {
+	case p.over:
 		p.term.writeOver(text)
-	} else if text != "" {
+	case text == "" || p.term.Blocks().WroteWithin(saidEvery):
+	case p.heard:
+		p.term.Say("%s%s", p.prefix, text)
+	default:
 		p.term.Detail("%s%s", p.prefix, text)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cas/tree"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/internal/reapi/tokens"
 )
 
@@ -34,6 +35,9 @@ type Terminal struct {
 
 	mu   sync.Mutex // one line at a time
 	over string     // the last line of err, which the next text replaces; "" if there is none; guarded by mu
+
+	makeBlocks sync.Once
+	blocks     *cilog.Log // see Blocks
 }
 
 func NewTerminal(c *cobra.Command) *Terminal {
@@ -49,11 +53,21 @@ func IsTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// Blocks returns the log in which Err gets the output of builds, if Out is not a terminal.
+func (t *Terminal) Blocks() *cilog.Log {
+	t.makeBlocks.Do(func() {
+		t.blocks = cilog.New(func(text string) { t.write(t.Err, text) })
+	})
+	return t.blocks
+}
+
 // Say writes a line of progress.
 func (t *Terminal) Say(format string, args ...any) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.aside(func() { fmt.Fprintln(t.Err, Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Err))) })
+	line := Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Err))
+	if !IsTerminal(t.Err) {
+		line = cilog.Defuse(line)
+	}
+	t.Blocks().Between(func() { t.write(t.Err, line+"\n") })
 }
 
 // Detail writes a line about the usual course of a build, unless the terminal is quiet.
@@ -63,16 +77,18 @@ func (t *Terminal) Detail(format string, args ...any) {
 	}
 }
 
-// Print writes a line of the result.
+// Print writes a line of the result. Programs read it, so it is defused only in a CI job.
 func (t *Terminal) Print(format string, args ...any) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.aside(func() { fmt.Fprintln(t.Out, Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Out))) })
+	line := Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Out))
+	if cilog.InJob() {
+		line = cilog.Defuse(line)
+	}
+	t.Blocks().Between(func() { t.write(t.Out, line+"\n") })
 }
 
 // JSON writes the result as indented JSON.
 func (t *Terminal) JSON(result any) error {
-	e := json.NewEncoder(t.Out)
+	e := json.NewEncoder(cilog.JSON(t.Out))
 	e.SetIndent("", "  ")
 	return e.Encode(result)
 }
@@ -94,14 +110,16 @@ func (t *Terminal) writeOver(text string) {
 	}
 }
 
-// aside writes something above the line that can be replaced. The caller holds mu.
-func (t *Terminal) aside(write func()) {
+// write writes whole lines above the line that can be replaced.
+func (t *Terminal) write(to io.Writer, lines string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.over == "" {
-		write()
+		fmt.Fprint(to, lines)
 		return
 	}
 	fmt.Fprint(t.Err, clearLine)
-	write()
+	fmt.Fprint(to, lines)
 	fmt.Fprint(t.Err, t.over)
 }
 

@@ -21,6 +21,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/disaster"
 	"gavel/cmd/gavel/internal/explaining"
 	"gavel/cmd/gavel/internal/farmflag"
@@ -64,7 +65,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		e = cli.Usage("%v", err)
 	}
 	if e.Err != nil {
-		fmt.Fprintln(stderr, cli.Fit("gavel: "+cli.Visible(e.Err.Error()), cli.Columns(stderr)))
+		fmt.Fprintln(stderr, cli.Fit(cilog.Defuse("gavel: "+cli.Visible(e.Err.Error())), cli.Columns(stderr)))
 		if e.Code == client.ExitUsage && e.Manual {
 			fmt.Fprintln(stderr, cli.Fit(fmt.Sprintf("Nothing was done. `%s --help` explains the command.", command.CommandPath()), cli.Columns(stderr)))
 		}

@@ -1,4 +1,4 @@
-// Package console shows builds to a person at a terminal: the command's output, the lines that end it, and the
+// Package console shows builds in a terminal or a CI job's log: the command's output, the lines that end it, and the
 // flags that ask for more or less. It never decides an outcome or a trust: package overview does. Of the control
 // sequences in a build's output only colours reach the terminal, and no colour outlasts its line.
 package console

@@ -5,10 +5,12 @@ import (
 	"context"
 	"io"
 	"iter"
+	"os"
 	"strings"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 )
 
 // Log writes a build's log. A pipe gets the bytes as they are.
@@ -18,6 +20,7 @@ type Log struct {
 	filter     *filter            // nil for a pipe
 	write      func(string) error // gets what the filter returns
 	unfinished func(line string)  // gets the line that has no end yet; it may be nil
+	block      *cilog.Source      // nil unless the log is written in blocks
 
 	next             map[[32]byte]uint64 // for each assignment, the offset of the first part that was not read
 	builder          [32]byte            // the assignment of the last part
@@ -43,17 +46,36 @@ func newFilter(term *cli.Terminal) *filter { return &filter{colour: term.Paint(c
 // filtered is text from a filter. cli.Terminal escapes the colours in a string, but not in another type.
 type filtered string
 
-// Stream is the place of a build's output on a terminal that also shows a status line, and perhaps other builds.
+// Stream is the place of a build's output, beside gavel's own lines and perhaps other builds. A terminal gets each line
+// at once. If standard output is not a terminal, as in a CI job, standard error gets the lines in blocks.
 type Stream struct {
 	Term   *cli.Terminal
-	Prefix string // stands before each line
+	Prefix string // stands before each line on a terminal, and before gavel's remarks
+	// Title stands above each block. It is "" for a terminal.
+	Title string
 	// OnlyNew leaves out the output of a build that comes from the cache.
 	OnlyNew bool
 }
 
-// Log returns a log that writes whole lines, and breaks long ones between words. unfinished gets the rest, without
-// colours.
+// Log returns a log that writes whole lines. unfinished gets the rest, without colours. Print must be called once.
 func (s *Stream) Log(unfinished func(line string)) *Log {
+	if s.Title != "" {
+		return s.blockLog(unfinished)
+	}
+	return s.terminalLog(unfinished)
+}
+
+func (s *Stream) blockLog(unfinished func(line string)) *Log {
+	block := s.Term.Blocks().Add(Plain(strings.ReplaceAll(s.Title, "\n", " ")))
+	colour := os.Getenv("NO_COLOR") == "" && (s.Term.Live || cilog.ShowsColours())
+	return &Log{term: s.Term, prefix: s.Prefix, filter: &filter{colour: colour}, unfinished: unfinished, block: block, write: func(text string) error {
+		block.Write(text)
+		return nil
+	}}
+}
+
+// terminalLog returns a log that breaks long lines between words.
+func (s *Stream) terminalLog(unfinished func(line string)) *Log {
 	term, prefix := s.Term, s.Prefix
 	return &Log{term: term, prefix: prefix, filter: newFilter(term), unfinished: unfinished, write: func(text string) error {
 		var b strings.Builder
@@ -84,6 +106,9 @@ func expandTabs(line string) string {
 // Print writes the log. With follow it goes on until the log is complete. Unless tail is negative, it leaves out
 // all but so many of the lines that are there already.
 func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow bool, tail int) (err error) {
+	if l.block != nil {
+		defer l.block.Close()
+	}
 	if tail >= 0 {
 		if err = l.read(f.OpenLog(ctx, id, false), l.hold); err == nil {
 			err = l.show(client.LogPart{Text: lastLines(l.held, tail)}, follow)
@@ -102,7 +127,13 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 	return err
 }
 
-func (l *Log) remark(text string) { l.term.Say("%s-- %s --", filtered(l.prefix), text) }
+// remark says something about the log, after the text that was read before.
+func (l *Log) remark(text string) {
+	if l.block != nil {
+		l.block.Flush()
+	}
+	l.term.Say("%s-- %s --", filtered(l.prefix), text)
+}
 
 // Shown reports whether Print has written any text.
 func (l *Log) Shown() bool { return l.shown }

@@ -19,7 +19,7 @@ type Voice struct {
 
 // AddVerbose adds -v.
 func (v *Voice) AddVerbose(c *cobra.Command) {
-	c.Flags().BoolVarP(&v.Verbose, "verbose", "v", false, "show each step on the farm, as in a pipe, instead of the command's output")
+	c.Flags().BoolVarP(&v.Verbose, "verbose", "v", false, "show each step on the farm; a terminal then gets the whole report in place of the command's output")
 }
 
 // AddFlags adds -v and -q to a command that has its RunE.
@@ -55,6 +55,12 @@ func (v *Voice) Terminal(c *cobra.Command, data bool) *cli.Terminal {
 func (v *Voice) Brief(term *cli.Terminal, asJSON bool) bool {
 	return !v.Verbose && !asJSON && cli.IsTerminal(term.Out)
 }
+
+// Logged reports whether standard error gets the command's output in blocks, as in the log of a CI job.
+func (v *Voice) Logged(term *cli.Terminal) bool { return !v.Quiet && !cli.IsTerminal(term.Out) }
+
+// Steps reports whether the steps on the farm are shown.
+func (v *Voice) Steps(asJSON bool) bool { return v.Verbose || asJSON }
 
 // Show opens a page of the farm if --web asks for that. Without a browser it prints the link.
 func (v *Voice) Show(ctx context.Context, f *client.Farm, path string) {

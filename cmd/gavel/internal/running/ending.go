@@ -22,6 +22,9 @@ const failureRows = rows - 7
 
 // stream returns the place of a task's output, or nil if it is not shown.
 func (r *run) stream(t *task) *console.Stream {
+	if r.voice.Logged(r.term) {
+		return &console.Stream{Term: r.term, Prefix: t.Name + ": ", Title: "output of job " + t.Name, OnlyNew: true}
+	}
 	if !r.brief {
 		return nil
 	}
