@@ -3,13 +3,18 @@ package builds
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/cmd/gavel/internal/proving"
 )
 
@@ -18,8 +23,8 @@ func DownloadCommand() *cobra.Command {
 	c := connect.Command(&cobra.Command{
 		Use:   "download BUILD -o DIR | --inputs DIR",
 		Short: "fetch the outputs of a build, or its inputs",
-		Long: `Writes the outputs of a build into the directory DIR, which must be new or
-empty.
+		Long: `Writes the outputs of a build into the directory DIR. They replace files of the
+same names, and other files stay. gavel submit --download does both steps.
 
   gavel download 5f2c91aa --farm farm -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
@@ -40,9 +45,10 @@ has their commands and environment, so only you can read it.`,
 		Args: cli.Wants("BUILD"),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {
-			return cli.Usage("the target directory is missing: give -o DIR, a directory that is new or empty, or --inputs DIR")
+			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
 		}
-		if to != "" {
+		others, _ := os.ReadDir(to) // CheckTarget explains an error
+		if to != "" && len(others) == 0 {
 			if err := client.CheckTarget(to); err != nil {
 				return err
 			}
@@ -54,16 +60,20 @@ has their commands and environment, so only you can read it.`,
 					return err
 				}
 			}
-			if to != "" {
-				if err := f.Download(ctx, id, to); err != nil {
-					return err
-				}
+			var err error
+			if len(others) > 0 {
+				err = downloadBeside(ctx, f, id, to)
+			} else if to != "" {
+				err = f.Download(ctx, id, to)
+			}
+			if err != nil {
+				return err
 			}
 			dirs := []string{f.Dir.Attestations(hex.EncodeToString(id[:]))}
 			if inputs != "" {
 				dirs = append(dirs, filepath.Join(inputs, client.AttestationsDir))
 			}
-			err := proving.SaveGraph(ctx, f, dirs)
+			err = proving.SaveGraph(ctx, f, dirs)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			} else if err != nil {
@@ -78,4 +88,52 @@ has their commands and environment, so only you can read it.`,
 	c.Flags().StringVarP(&to, "output", "o", "", "write the outputs to `DIR`")
 	c.Flags().StringVar(&inputs, "inputs", "", "write the inputs and the attestations to `DIR`")
 	return c
+}
+
+// withStage calls use with a temporary directory for a download.
+func withStage(use func(stage string) error) error {
+	stage, err := os.MkdirTemp("", "gavel-download-")
+	if err != nil {
+		return fmt.Errorf("making a directory for the download: %w", err)
+	}
+	defer os.RemoveAll(stage)
+	return use(stage)
+}
+
+// downloadBeside is Farm.Download for a directory that has other files. It writes nothing unless the whole result has
+// arrived and still stands.
+func downloadBeside(ctx context.Context, f *client.Farm, id [32]byte, to string) error {
+	return withStage(func(stage string) error {
+		results, err := placing.Stage(ctx, f, id, stage)
+		if err != nil {
+			return fmt.Errorf("nothing was written to %s: %w", to, err)
+		}
+		if err := placing.Add(to, results); err != nil {
+			return err
+		}
+		var paths []string
+		for _, m := range results {
+			if m.Type != tree.Dir {
+				paths = append(paths, m.Path)
+			}
+		}
+		if len(paths) == 0 {
+			f.Tell("the build has no output files")
+		} else {
+			f.Tell("wrote %s to %s", words.Paths(paths), to)
+		}
+		return nil
+	})
+}
+
+// placeResult writes a build's reports into the directory that was uploaded, and its outputs if the build has passed.
+func placeResult(ctx context.Context, f *client.Farm, order *client.Order, report *client.Report, passed bool) error {
+	declared := placing.Declared{Outputs: order.Action.Outputs, Reports: order.Reports}
+	return withStage(func(stage string) error {
+		result, err := declared.Fetch(ctx, f, report, passed, stage)
+		if err != nil {
+			return err
+		}
+		return declared.Place(order.Dir, result)
+	})
 }

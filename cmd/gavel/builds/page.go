@@ -1,6 +1,7 @@
 package builds
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -29,10 +30,11 @@ func (r page) print(term *cli.Terminal, asJSON bool) error {
 	return r.write(term)
 }
 
-// end prints the last lines of a build whose output a terminal has shown.
-func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm) {
+// end prints the last lines of a build whose output a terminal has shown. whereabouts, unless empty, follows the outputs.
+func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm, whereabouts string) {
 	r.writeWarnings(term)
 	e := console.EndingOf(r.Report)
+	e.Fetch = cmp.Or(whereabouts, e.Fetch)
 	e.Link, _ = console.Link(ctx, f, console.BuildPage(r.Build)) // the result stands without a link
 	e.Print(term)
 }

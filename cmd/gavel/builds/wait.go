@@ -143,7 +143,7 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *con
 			continue
 		}
 		if brief {
-			page{e.report}.end(ctx, term, f)
+			page{e.report}.end(ctx, term, f, "")
 		} else if err := (page{e.report}).print(term, asJSON); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ type Ending struct {
 	Outcome overview.Outcome
 	// What follows the outcome, in its line.
 	What, Trust, Time, Outputs string
-	// Fetch is a command that follows Outputs if there is room.
+	// Fetch says how to get the outputs, or where they are. It follows Outputs if there is room.
 	Fetch string
 	Link  string
 	// Error is the last line. If the rows that are left are too few, it stands above the ending, and Gist is last.

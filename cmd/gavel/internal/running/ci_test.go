@@ -7,19 +7,22 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/internal/testkit/files"
 )
 
 // gavel init declares a directory for CMake, Meson and Python, and its files got no proof.
 func TestFilesInDirectoriesGetProofs(t *testing.T) {
 	content := map[string]string{"app": "1", "dist/a.whl": "2", "dist/deep/b": "3", "dist/empty": ""}
-	if proved, left := provedFiles(results(t, content), []string{"app", "dist"}); len(proved) != 3 || left != 0 {
+	if proved, left := provedFiles(results(content), []string{"app", "dist"}); len(proved) != 3 || left != 0 {
 		t.Errorf("proved are %v, and %d are left", proved, left)
 	}
 	for i := range maxProofsInDirs {
 		content[fmt.Sprint("dist/", i)] = "x"
 	}
-	if proved, left := provedFiles(results(t, content), []string{"app", "dist"}); len(proved) != 1 || left != maxProofsInDirs+2 {
+	if proved, left := provedFiles(results(content), []string{"app", "dist"}); len(proved) != 1 || left != maxProofsInDirs+2 {
 		t.Errorf("of many files %d are proved, and %d are left", len(proved), left)
 	}
 }
@@ -46,4 +49,12 @@ func TestATreeThatIsNotTheCommitIsNamed(t *testing.T) {
 	if got := differs(); !strings.HasSuffix(got, ": main.c, new.c") {
 		t.Errorf("after an edit: %q", got)
 	}
+}
+
+// results returns the outputs of a job that has made these files.
+func results(content map[string]string) (all []upload.Made) {
+	for p, text := range content {
+		all = append(all, upload.Made{Entry: tree.Entry{Path: p, Type: tree.File, Digest: cas.Of([]byte(text))}})
+	}
+	return all
 }

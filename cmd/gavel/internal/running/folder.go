@@ -13,6 +13,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas/tree"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/fetch"
@@ -57,7 +58,7 @@ func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed
 		}
 	}
 	for _, p := range layout {
-		errs = append(errs, put(root, p.Made))
+		errs = append(errs, placing.Put(root, p.Made))
 	}
 	r.nameLinks()
 	r.nameRenamed(layout)

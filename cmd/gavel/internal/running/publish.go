@@ -21,6 +21,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveryids"
@@ -52,7 +53,7 @@ func (rel *release) checkFolder() error {
 	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, verifying.IgnoreNames...)
 	for _, j := range rel.commit.Jobs {
 		for _, p := range j.Outputs() {
-			if !rel.commit.Flat && within(path.Join(j.Dir, p), own) {
+			if !rel.commit.Flat && placing.Within(path.Join(j.Dir, p), own) {
 				return cli.Refused(rel.commit.Locate(j.Wrong("has the output %s, but gavel release writes a file of that name: rename the output", p)))
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/internal/assurance"
 	"gavel/internal/release/jobfile"
 )
@@ -157,11 +158,8 @@ func (r *run) finish(ctx context.Context) error {
 	problems := []error{r.unproved}
 	result := Result{}
 	for _, t := range r.tasks {
-		if r.release == nil && t.state == passed && len(t.outputs) > 0 {
-			problems = append(problems, place(t.order.Dir, t.Outputs(), t.outputs))
-		}
-		if r.release == nil && t.report != nil && len(t.Reports()) > 0 {
-			problems = append(problems, place(t.order.Dir, t.Reports(), t.reports))
+		if r.release == nil && t.report != nil {
+			problems = append(problems, t.declared().Place(t.order.Dir, placing.Result{Outputs: t.outputs, Reports: t.reports}))
 		}
 		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report}
 		if t.err != nil {

@@ -11,9 +11,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/upload"
 	"gavel/api/refusal"
-	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/release/jobfile"
@@ -87,49 +85,6 @@ func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
 		if got := s.locate(tasks[0].Job, cli.Refused(refusal.OfOption(c[0], errors.New(c[1])))).Error(); got != c[2] {
 			t.Errorf("%s, want %s", got, c[2])
 		}
-	}
-}
-
-func results(t *testing.T, content map[string]string) (all []upload.Made) {
-	t.Helper()
-	dir := t.TempDir()
-	files.Write(t, dir, content)
-	entries, err := tree.Scan(t.Context(), dir, tree.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		all = append(all, upload.Made{Entry: e, Local: filepath.Join(dir, e.Path)})
-	}
-	return all
-}
-
-func TestPlaceRemovesOnlyItsOwnFiles(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	dir, declared := t.TempDir(), []string{"d"}
-	if err := place(dir, declared, results(t, map[string]string{"d/app": "1", "d/old/stale": "1", "d/edited": "1"})); err != nil {
-		t.Fatal(err)
-	}
-	files.Write(t, dir, map[string]string{"d/edited": "mine", "d/notes": "mine"})
-	if err := place(dir, declared, results(t, map[string]string{"d/app": "2", "d/old": "a file now"})); err != nil {
-		t.Fatal(err)
-	}
-	for p, want := range map[string]string{"d/app": "2", "d/old": "a file now", "d/edited": "mine", "d/notes": "mine"} {
-		if got, err := os.ReadFile(filepath.Join(dir, p)); string(got) != want {
-			t.Errorf("%s has %q: %v", p, got, err)
-		}
-	}
-}
-
-func TestPlaceStaysInTheProject(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	dir, outside := t.TempDir(), t.TempDir()
-	if err := os.Symlink(outside, filepath.Join(dir, "d")); err != nil {
-		t.Fatal(err)
-	}
-	err := place(dir, []string{"d"}, results(t, map[string]string{"d/app": "1"}))
-	if written, _ := os.ReadDir(outside); err == nil || len(written) > 0 {
-		t.Errorf("%v, and it wrote %v", err, written)
 	}
 }
 

@@ -2,7 +2,6 @@ package running
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -17,10 +16,10 @@ import (
 	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
-	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/joblogin"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
@@ -174,7 +173,7 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 		t.code = t.exitStatus(t.warn)
 		r.explainClock(t)
 		t.build = buildOf(ctx, t.farm, t.report)
-		t.err = t.download(ctx, t.farm, dir)
+		t.err = t.download(ctx, dir)
 	}
 	t.took = time.Since(began)
 	if t.err != nil {
@@ -202,44 +201,19 @@ func (t *task) nextOrder() (*client.Order, error) {
 	return &order, nil
 }
 
-// notCompared is the directory of a download that has the reports.
-const notCompared = "not-compared"
-
-// download fetches the reports of a task, and its outputs if it has succeeded.
-func (t *task) download(ctx context.Context, farm *client.Farm, dir string) error {
-	succeeded := t.code == client.ExitDone
-	if succeeded && (!t.report.Delivered || t.report.Failed()) { // on-unverified = "warn" accepts that, but other jobs cannot use it
-		succeeded, t.code = false, client.ExitUnverified
-	}
-	if !t.report.Delivered || len(t.report.NotCompared) == 0 && (!succeeded || len(t.Outputs()) == 0) {
-		return nil
-	}
-	id, err := hex.DecodeString(t.report.Build)
-	if err == nil {
-		err = farm.Download(ctx, [32]byte(id), dir)
-	}
-	var entries []tree.Entry
-	if err == nil {
-		entries, err = tree.Scan(ctx, dir, tree.Options{})
-	}
-	if err != nil {
-		return fmt.Errorf("downloading the result: %w", err)
-	}
-	for _, e := range entries {
-		m := upload.Made{Entry: e, Local: filepath.Join(dir, filepath.FromSlash(e.Path))}
-		if p, ok := strings.CutPrefix(e.Path, notCompared+"/"); ok && within(p, t.Reports()) {
-			m.Path = p
-			t.reports = append(t.reports, m)
-		} else if succeeded && within(e.Path, t.Outputs()) {
-			t.outputs = append(t.outputs, m)
-		}
-	}
-	return nil
+// declared returns the paths of a task's results.
+func (t *task) declared() placing.Declared {
+	return placing.Declared{Outputs: t.Outputs(), Reports: t.Reports()}
 }
 
-// within reports whether p is one of the paths, or inside one.
-func within(p string, paths []string) bool {
-	return slices.ContainsFunc(paths, func(top string) bool { return strings.HasPrefix(p+"/", top+"/") })
+// download fetches the reports of a task, and its outputs if it has succeeded.
+func (t *task) download(ctx context.Context, dir string) error {
+	if t.code == client.ExitDone && !placing.Usable(t.report) {
+		t.code = client.ExitUnverified
+	}
+	result, err := t.declared().Fetch(ctx, t.farm, t.report, t.code == client.ExitDone, dir)
+	t.outputs, t.reports = result.Outputs, result.Reports
+	return err
 }
 
 // note shows a message of the client, once in a run.

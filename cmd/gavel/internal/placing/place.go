@@ -1,4 +1,6 @@
-package running
+// Package placing writes the results of builds into a directory that has other files, such as a project. It never writes
+// outside that directory, and never removes a file that it did not write. Each file appears whole or not at all.
+package placing
 
 import (
 	"crypto/rand"
@@ -20,9 +22,9 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// place writes results into dir. Of the files that an earlier call with the same declared paths wrote, it removes those
+// replace writes results into dir. Of the files that an earlier call with the same declared paths wrote, it removes those
 // that are no longer results and that nobody has changed. All other files stay.
-func place(dir string, declared []string, results []upload.Made) error {
+func replace(dir string, declared []string, results []upload.Made) error {
 	root, err := os.OpenRoot(dir) // no link leads a result out of the project
 	if err != nil {
 		return err
@@ -44,18 +46,35 @@ func place(dir string, declared []string, results []upload.Made) error {
 			if err := root.Remove(p); err != nil {
 				return err
 			}
-			for p = path.Dir(p); within(p, declared) && root.Remove(p) == nil; { // only an empty directory goes
+			for p = path.Dir(p); Within(p, declared) && root.Remove(p) == nil; { // only an empty directory goes
 				p = path.Dir(p)
 			}
 		}
 	}
-	for _, m := range results {
-		if err := put(root, m); err != nil {
-			return fmt.Errorf("writing %s: %w", filepath.Join(dir, m.Path), err)
-		}
+	if err := putAll(root, results); err != nil {
+		return err
 	}
 	if raw, err := json.Marshal(now); err == nil && record != "" && os.MkdirAll(filepath.Dir(record), 0o700) == nil {
 		_ = durable.File{Temp: ".record-*", Sync: durable.SyncNothing}.Write(record, raw) // as above
+	}
+	return nil
+}
+
+// Add writes results into dir. It replaces files of the same names, and removes none.
+func Add(dir string, results []upload.Made) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return putAll(root, results)
+}
+
+func putAll(root *os.Root, results []upload.Made) error {
+	for _, m := range results {
+		if err := Put(root, m); err != nil {
+			return fmt.Errorf("writing %s: %w", filepath.Join(root.Name(), m.Path), err)
+		}
 	}
 	return nil
 }
@@ -99,8 +118,8 @@ func found(root *os.Root, p string) string {
 	return fingerprint(tree.Entry{Type: tree.File, Digest: cas.OfSum([32]byte(sum.Sum(nil)), info.Size()), Executable: info.Mode()&0o100 != 0})
 }
 
-// put writes one result beside its place and renames it. A file that is right already keeps its time.
-func put(root *os.Root, m upload.Made) error {
+// Put writes one result beside its place and renames it. A file that is right already keeps its time.
+func Put(root *os.Root, m upload.Made) error {
 	if m.Type == tree.Dir {
 		return root.MkdirAll(m.Path, 0o777)
 	}

@@ -1,0 +1,81 @@
+package placing
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"gavel/api/client/upload"
+	"gavel/cas/tree"
+	"gavel/internal/testkit/files"
+)
+
+func results(t *testing.T, content map[string]string) (all []upload.Made) {
+	t.Helper()
+	dir := t.TempDir()
+	files.Write(t, dir, content)
+	entries, err := tree.Scan(t.Context(), dir, tree.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		all = append(all, upload.Made{Entry: e, Local: filepath.Join(dir, e.Path)})
+	}
+	return all
+}
+
+func TestPlaceRemovesOnlyItsOwnFiles(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir, declared := t.TempDir(), []string{"d"}
+	if err := replace(dir, declared, results(t, map[string]string{"d/app": "1", "d/old/stale": "1", "d/edited": "1"})); err != nil {
+		t.Fatal(err)
+	}
+	files.Write(t, dir, map[string]string{"d/edited": "mine", "d/notes": "mine"})
+	if err := replace(dir, declared, results(t, map[string]string{"d/app": "2", "d/old": "a file now"})); err != nil {
+		t.Fatal(err)
+	}
+	for p, want := range map[string]string{"d/app": "2", "d/old": "a file now", "d/edited": "mine", "d/notes": "mine"} {
+		if got, err := os.ReadFile(filepath.Join(dir, p)); string(got) != want {
+			t.Errorf("%s has %q: %v", p, got, err)
+		}
+	}
+}
+
+func TestPlaceStaysInTheProject(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir, outside := t.TempDir(), t.TempDir()
+	if err := os.Symlink(outside, filepath.Join(dir, "d")); err != nil {
+		t.Fatal(err)
+	}
+	err := replace(dir, []string{"d"}, results(t, map[string]string{"d/app": "1"}))
+	if written, _ := os.ReadDir(outside); err == nil || len(written) > 0 {
+		t.Errorf("%v, and it wrote %v", err, written)
+	}
+}
+
+func TestAddReplacesOnlyFilesOfTheSameName(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"app": "old", "main.c": "mine", "d/notes": "mine"})
+	if err := Add(dir, results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
+		t.Fatal(err)
+	}
+	for p, want := range map[string]string{"app": "new", "d/lib": "new", "main.c": "mine", "d/notes": "mine"} {
+		if got, err := os.ReadFile(filepath.Join(dir, p)); string(got) != want {
+			t.Errorf("%s has %q: %v", p, got, err)
+		}
+	}
+}
+
+func TestAFailedBuildLeavesTheOutputsAndReplacesTheReports(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir, d := t.TempDir(), Declared{Outputs: []string{"app"}, Reports: []string{"junit.xml"}}
+	passed := Result{Outputs: results(t, map[string]string{"app": "1"}), Reports: results(t, map[string]string{"junit.xml": "passed"})}
+	for _, r := range []Result{passed, {}} {
+		if err := d.Place(dir, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || left[0].Name() != "app" {
+		t.Errorf("the directory has %v: %v", left, err)
+	}
+}

@@ -1,0 +1,90 @@
+package placing
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/cas/tree"
+)
+
+// notCompared is the directory of a download that has the reports.
+const notCompared = "not-compared"
+
+// Stage downloads a build's result into a new directory, and returns its entries.
+func Stage(ctx context.Context, farm *client.Farm, id [32]byte, stage string) ([]upload.Made, error) {
+	silent := *farm
+	silent.Detail = func(string, ...any) {} // the details would name the stage
+	if err := silent.Download(ctx, id, stage); err != nil {
+		return nil, err
+	}
+	entries, err := tree.Scan(ctx, stage, tree.Options{})
+	if err != nil {
+		return nil, err
+	}
+	var all []upload.Made
+	for _, e := range entries {
+		all = append(all, upload.Made{Entry: e, Local: filepath.Join(stage, filepath.FromSlash(e.Path))})
+	}
+	return all, nil
+}
+
+// Declared has the paths of a build's outputs and reports, relative to the directory that was uploaded.
+type Declared struct{ Outputs, Reports []string }
+
+// Result has the files of a build that wait in a stage. Their paths are relative to the directory that was uploaded.
+type Result struct{ Outputs, Reports []upload.Made }
+
+// Fetch downloads a build's reports into a new directory, and its outputs if the build has passed.
+func (d Declared) Fetch(ctx context.Context, farm *client.Farm, report *client.Report, passed bool, stage string) (Result, error) {
+	var r Result
+	wantsOutputs := passed && len(d.Outputs) > 0
+	if !report.Delivered || len(report.NotCompared) == 0 && !wantsOutputs {
+		return r, nil
+	}
+	id, err := hex.DecodeString(report.Build)
+	if err != nil {
+		return r, err
+	}
+	all, err := Stage(ctx, farm, [32]byte(id), stage)
+	if err != nil {
+		return r, fmt.Errorf("downloading the result: %w", err)
+	}
+	for _, m := range all {
+		p, isReport := strings.CutPrefix(m.Path, notCompared+"/")
+		switch {
+		case isReport && Within(p, d.Reports):
+			m.Path = p
+			r.Reports = append(r.Reports, m)
+		case passed && Within(m.Path, d.Outputs):
+			r.Outputs = append(r.Outputs, m)
+		}
+	}
+	return r, nil
+}
+
+// Place writes a result into dir. Earlier outputs stay if the result has none. Earlier reports are always replaced.
+func (d Declared) Place(dir string, r Result) error {
+	var problems []error
+	if len(r.Outputs) > 0 {
+		problems = append(problems, replace(dir, d.Outputs, r.Outputs))
+	}
+	if len(d.Reports) > 0 {
+		problems = append(problems, replace(dir, d.Reports, r.Reports))
+	}
+	return errors.Join(problems...)
+}
+
+// Usable reports whether a build has outputs that a later step can use. --on-unverified warn gives status 0 also without them.
+func Usable(report *client.Report) bool { return report.Delivered && !report.Failed() }
+
+// Within reports whether p is one of the paths, or inside one.
+func Within(p string, paths []string) bool {
+	return slices.ContainsFunc(paths, func(top string) bool { return strings.HasPrefix(p+"/", top+"/") })
+}
