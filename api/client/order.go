@@ -94,14 +94,19 @@ type Order struct {
 	MaxPrice, Budget, ValueAtRisk, Priority *escrow.Credits
 	// WorthPerMinute is what the requester would pay to get the result one minute sooner. It needs a pool with auctions.
 	WorthPerMinute *escrow.Credits
+
+	// Journal, if set, gets the id of each build of the order, and may name an earlier build in place of a new one.
+	Journal Journal
 }
 
 // Placed is an order that the farm has accepted.
 type Placed struct {
 	ID      [32]byte         // the build's id
 	Pool    *gavelv1.Pool    // the build's pool
-	Receipt *gavelv1.Receipt // the farm's signed receipt for the build
+	Receipt *gavelv1.Receipt // the farm's signed receipt; nil if the order's Journal has named the build
 	Reused  bool             // the farm answered with an earlier build of this account, at no cost
+
+	digest [32]byte // of the order, for its Journal
 }
 
 // NewOrder returns an order to run command on the files in dir. outputs are the paths, relative to dir, that make up
@@ -196,8 +201,8 @@ func cleanPaths(flag string, list []string) ([]string, error) {
 	return slices.Compact(out), nil
 }
 
-// Submit uploads the inputs, submits the build and returns the build's id. Each call submits a new build, even for the
-// same order. If too few workers are online for the build, Submit waits up to two minutes for absent ones to return.
+// Submit uploads the inputs, submits the build and returns the build's id. Without a Journal, each call submits a new
+// build, even for the same order. If too few workers are online for the build, Submit waits up to two minutes for absent ones to return.
 func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	placed, err := f.Place(ctx, o)
 	if err != nil {
@@ -232,7 +237,10 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	}
 	terms.ActionDigest, terms.ActionBytes = o.Action.Digest.Sum(), uint64(o.Action.Digest.Size)
 	terms.InputBytes = uint64(inputBytes) + d.imageBytes
-	send := func() (*gavelv1.Receipt, error) { return f.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *d.terms}) }
+	if resumed, err := f.resume(ctx, d); resumed != nil || err != nil {
+		return resumed, err
+	}
+	send := func() (*gavelv1.Receipt, error) { return f.send(ctx, d) }
 	receipt, err := f.submit(ctx, d.terms, d.pool, send)
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.afford(ctx, d) {
 		receipt, err = f.submit(ctx, d.terms, d.pool, send)
@@ -245,7 +253,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
 	}
-	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt}
+	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest()}
 	f.keepWithheld(o, placed.ID)
 	if d.terms.Cached {
 		b, _ := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error, Reused is false

@@ -48,7 +48,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if w.Placed != nil {
 			w.Placed(placed)
 		}
-		r, why, err := f.finish(ctx, placed.ID, t, w.Changed)
+		r, why, err := f.finish(ctx, placed.ID, t, placed.noting(order.Journal, w.Changed))
 		if err != nil {
 			return nil, err
 		}

@@ -140,8 +140,12 @@ func checkDownload(t *testing.T, f *farmtest.Farm, r *client.Report) {
 	if content, readErr := os.ReadFile(hello); err != nil || readErr != nil || string(content) != "hello\n" || info.Mode()&0o100 == 0 {
 		t.Errorf("out/hello: %q %v %v %v", content, info, err, readErr)
 	}
-	if code, _, _ := farmtest.Call(t.Context(), "download", r.Build, "--farm", f.Dir, "-o", to); code != client.ExitUsage {
-		t.Errorf("a download over a download: exit status %d", code)
+	if err := os.WriteFile(hello, []byte("edited"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	f.Cli(client.ExitDone, "download", r.Build, "-o", to)
+	if content, err := os.ReadFile(hello); string(content) != "hello\n" {
+		t.Errorf("after a download over a download, out/hello has %q: %v", content, err)
 	}
 	forged := filepath.Join(t.TempDir(), "forged")
 	if err := os.WriteFile(forged, []byte("hellp\n"), 0o644); err != nil {

@@ -7,17 +7,21 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/api"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/runnotes"
+	"gavel/internal/release/jobfile"
 	"gavel/raftfsm/build"
 )
 
 func CancelCommand() *cobra.Command {
-	var all bool
+	var all, stopped bool
 	c := connect.Command(&cobra.Command{
 		Use:   "cancel BUILD…",
 		Short: "cancel builds that wait or run",
@@ -25,6 +29,7 @@ func CancelCommand() *cobra.Command {
 
   gavel cancel 5f2c91aa --farm farm
   gavel cancel --all --farm farm
+  gavel cancel --stopped --farm farm
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
 A worker that has won the build is paid as if it had finished now, and you also
@@ -35,25 +40,35 @@ If you submitted the build with --key, give the same --key here. The admin's
 key cancels anybody's build by its id. --all cancels only the builds of your own
 account, also those of other terminals and CI jobs that use this account.
 
+--stopped cancels the builds that gavel run or gavel release left in this
+checkout when it was stopped. It spares those of a run that still lives.
+
 A build that cannot be cancelled does not stop the others, and the exit status
-is the worst of them. With --all, a build whose worker has finished is no error.`,
+is the worst of them. With --all and --stopped, a build whose worker has finished
+is no error.`,
 		Args: func(c *cobra.Command, args []string) error {
 			switch {
+			case stopped && (all || len(args) > 0):
+				return cli.Usage("--stopped finds its builds itself: give neither builds nor --all")
 			case all && len(args) > 0:
 				return cli.Usage("give builds or --all, not both")
-			case !all && len(args) == 0:
+			case !all && !stopped && len(args) == 0:
 				return cli.Usage("BUILD is missing: give one or more ids, or --all for all of your builds")
 			}
 			return nil
 		},
 	}, connect.Requester, "print what status --json prints, for each cancelled build", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
 		c := canceller{farm: f, term: call.Term, asJSON: call.JSON}
-		if all {
+		switch {
+		case all:
 			return c.all(ctx)
+		case stopped:
+			return c.stopped(ctx)
 		}
 		return cancelEach(ctx, call.Args, c.named)
 	}))
 	c.Flags().BoolVar(&all, "all", false, "cancel every build of your account that waits or runs")
+	c.Flags().BoolVar(&stopped, "stopped", false, "cancel the builds that stopped runs have left in this checkout")
 	return c
 }
 
@@ -76,6 +91,26 @@ func (c canceller) all(ctx context.Context) error {
 	var names []string
 	for _, id := range ids {
 		names = append(names, hex.EncodeToString(id[:]))
+	}
+	return cancelEach(ctx, names, c.unlessFinished)
+}
+
+// stopped cancels the builds that stopped runs have noted. The notes stay, so the next run still finds the finished builds.
+func (c canceller) stopped(ctx context.Context) error {
+	top := "."
+	if file, err := jobfile.Find("."); err == nil {
+		top = jobfile.Top(file)
+	}
+	var names []string
+	for _, note := range runnotes.Open(ctx, top, c.farm.Cluster()).TakeAll() {
+		defer note.Leave() // until then no run can follow the build
+		b, err := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: note.Build[:]})
+		if status.Code(err) != codes.NotFound && b.GetVerdict() == "" {
+			names = append(names, hex.EncodeToString(note.Build[:]))
+		}
+	}
+	if len(names) == 0 {
+		c.term.Say("no stopped run of this checkout has a build that waits or runs")
 	}
 	return cancelEach(ctx, names, c.unlessFinished)
 }

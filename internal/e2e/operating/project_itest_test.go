@@ -45,12 +45,7 @@ outputs = "after"
 `
 
 func checkout(t *testing.T) string {
-	dir := t.TempDir()
-	files.Write(t, dir, map[string]string{"gavel.toml": projectFile, "greeting": "hello\n"})
-	files.GitIn(t, dir, "init")
-	files.GitIn(t, dir, "add", ".")
-	files.GitIn(t, dir, "commit", "-m", "first")
-	return dir
+	return projectWith(t, map[string]string{"gavel.toml": projectFile, "greeting": "hello\n"})
 }
 
 func has(t *testing.T, file, want string) {

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/commands"
 	"gavel/coordinator/publish"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
@@ -74,6 +76,10 @@ func (e *episode) playRelease() {
 	var jobs []*computation
 	for try := range tries {
 		e.act(e.lie != replay || try > 0)
+		stops := (e.submitted+try)%2 == 0
+		if stops && e.lie == noLie {
+			e.stopAnotherCommit(clone)
+		}
 		jobs = nil
 		for i := range jobsInRelease {
 			name := fmt.Sprint("job", i)
@@ -86,13 +92,48 @@ func (e *episode) playRelease() {
 			files.GitIn(e.t, clone, strings.Fields(command)...)
 		}
 		folder = filepath.Join(e.newDir(), tag)
+		noted := stops && e.stopRelease(tag)
 		said = e.gavel("release", tag, "--key", e.key, "-o", folder)
+		if noted && e.lie == noLie && !strings.Contains(said.text, "following build") {
+			e.find("%v: a release has not taken up the builds of a stopped one\n%s", e, said.text)
+		}
 		if e.lie == noLie || e.wasTold() || !said.passes || try > 0 && e.counts() {
 			break
 		}
 	}
 	e.order.SamplePPM = draw.PPM // a release has every job built again
 	e.question(e.lie == noLie).askOfRelease(folder, said, jobs)
+}
+
+// stopRelease starts a release, and stops it as Ctrl-C does when its first job has passed. The next release takes up its
+// builds, which is one more way to get a result. stopRelease reports whether it has stopped the release.
+func (e *episode) stopRelease(tag string) bool {
+	e.story = append(e.story, "a stopped release")
+	ctx, stop := e.usersContext()
+	defer stop()
+	stdout := stopAtPass(stop)
+	return commands.Run(ctx, []string{"release", tag, "--key", e.key, "-o", filepath.Join(e.newDir(), tag)}, stdout, io.Discard) == client.ExitInterrupted
+}
+
+// stopAtPass is the standard output of a run. It calls itself when a job has passed.
+type stopAtPass func()
+
+func (stop stopAtPass) Write(line []byte) (int, error) {
+	if strings.HasPrefix(string(line), "ok ") {
+		stop()
+	}
+	return len(line), nil
+}
+
+// stopAnotherCommit leaves builds of the same jobs with other sources, which no later release may take for its own.
+func (e *episode) stopAnotherCommit(clone string) {
+	for i := range jobsInRelease {
+		writeFile(fmt.Sprintf("job%d.c", i), fmt.Sprintf("job%d.c@%d.draft", i, e.submitted))
+	}
+	for _, command := range []string{"add -A", "commit -qm draft", "tag draft"} {
+		files.GitIn(e.t, clone, strings.Fields(command)...)
+	}
+	e.stopRelease("draft")
 }
 
 func (e *episode) jobFile(account build.ID) string {

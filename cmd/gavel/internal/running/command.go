@@ -86,6 +86,11 @@ and cache. gavel release --help explains the table [release].
 
 A terminal shows what the jobs print, a line for each job that ends, and then at
 most six lines: outcome, trust, time and cost, outputs, link, and the error.
+A pipe gets the output on standard error, in blocks that CI services fold.
+
+After Ctrl-C the builds go on. The next run in this checkout follows those that
+it still needs, and cancels those that it replaces. gavel cancel --stopped
+cancels all of them.
 
 Exit status: that of gavel submit for the worst job. It is 2 for a mistake in
 gavel.toml, and then nothing is submitted.`,
@@ -153,6 +158,8 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	r.openNotes(ctx)
+	defer r.closeNotes(ctx)
 	r.schedule(ctx)
 	if r.session != nil {
 		r.farm = r.session.Farm()

@@ -107,7 +107,7 @@ func (r *run) ending(problem error) console.Ending {
 	}
 	if r.interrupted() {
 		e.Outcome, e.What = overview.Ended, fmt.Sprintf("interrupted; %d of %s passed", count[passed], words.Count(len(r.tasks), "job"))
-		e.Gist = "interrupted. The builds that were submitted go on"
+		e.Gist = "interrupted. Its builds go on for the next run, or until gavel cancel --stopped"
 		e.Error = cmp.Or(e.Error, e.Gist)
 	}
 	if problem != nil {

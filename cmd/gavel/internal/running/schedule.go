@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gavel/api"
@@ -20,6 +21,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/joblogin"
 	"gavel/cmd/gavel/internal/placing"
+	"gavel/cmd/gavel/internal/runnotes"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
@@ -47,7 +49,8 @@ type task struct {
 	alone  bool // no other task ran beside it
 	state  string
 
-	farm             *client.Farm // its account ordered the build
+	farm             *client.Farm   // its account ordered the build
+	note             *runnotes.Note // names its newest build; nil until it has one
 	report           *client.Report
 	build            *gavelv1.Build // names the action; nil if the farm did not answer
 	err              error
@@ -65,9 +68,11 @@ type run struct {
 	unproved error             // why proofs are missing
 	stage    string            // the directory with the downloaded results
 	tasks    []*task
-	release  *release // nil for gavel run
-	brief    bool     // a terminal gets the jobs' output and an ending
-	noted    string   // the id under which the farm knows the run, or ""
+	release  *release        // nil for gavel run
+	brief    bool            // a terminal gets the jobs' output and an ending
+	noted    string          // the id under which the farm knows the run, or ""
+	notes    *runnotes.Notes // nil if the run keeps none
+	unnoted  atomic.Bool     // the user knows that a note could not be written
 	began    time.Time
 	said     sync.Map // the notes that were shown; jobs of one directory have the same
 }
@@ -159,9 +164,13 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 			t.farm.Detail = func(string, ...any) {}
 		}
 		order, err := t.nextOrder()
-		if err == nil {
-			t.report, err = new(builds.SubmitFlags).Build(ctx, term, t.farm, order, r.stream(t))
+		if err != nil {
+			return err
 		}
+		if r.notes != nil {
+			order.Journal = journal{r, t}
+		}
+		t.report, err = new(builds.SubmitFlags).Build(ctx, term, t.farm, order, r.stream(t))
 		return err
 	}
 	if r.session != nil {
