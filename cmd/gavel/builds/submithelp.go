@@ -26,12 +26,15 @@ Everyday flags:
 
 The whole manual follows, and then all flags.`
 
-const submitManual = `What COMMAND leaves at each --output is the result; gavel download fetches it.
-Without --output it is a test, and the exit status is the result.
+const submitManual = `What COMMAND leaves at each --output is the result. --download writes it into
+DIR, and gavel download fetches it later. With --download, the files at those
+paths are uploaded only if git tracks them. Without --output the build is a
+test, and the exit status is the result.
 
 A terminal shows what COMMAND prints, and then at most six lines: outcome,
-trust, time and cost, outputs, link, and the error. With -v, and in a pipe,
-gavel prints each step on the farm and the whole report instead.
+trust, time and cost, outputs, link, and the error. With -v it shows each step on
+the farm and the whole report instead. In a pipe, standard output gets the
+report, and standard error gets what COMMAND prints.
 
 More examples:
 
