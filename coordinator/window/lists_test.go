@@ -61,6 +61,12 @@ func TestPagesOfALongHistory(t *testing.T) {
 			t.Errorf("%s does not say %q:\n%s", c.path, c.says, page)
 		}
 	}
+	reader := h.cookie
+	h.cookie = ""
+	if !strings.Contains(h.read("/build/"+oldest, http.StatusOK), "gavel status "+oldest[:12]+" --web") {
+		t.Error("the page of a build does not tell its owner how to see the log")
+	}
+	h.cookie = reader
 	h.namesWhoWasPassedOver(t)
 	h.readsATranscriptOnce(t)
 	h.logIn(h.requesters[1])

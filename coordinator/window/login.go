@@ -1,6 +1,7 @@
 package window
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -91,13 +92,19 @@ func (w *Window) linked(v *visit) (secrets []string, l *login, err error) {
 }
 
 // askLogin says how to log in, or shows the button that uses a link. Opening a link does not use it,
-// because browsers and chat programs open links by themselves.
+// because browsers and chat programs open links by themselves. A browser that has the link's login already goes on to
+// the link's page.
 func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
 	data := map[string]any{"Address": w.Farm.Address}
 	if v.URL.Query().Has("link") {
-		_, l, err := w.linked(v)
+		secrets, l, err := w.linked(v)
 		if err != nil {
 			return err
+		}
+		if page := askedPage(v); page != "" && v.Reader.login.covers(l) {
+			w.logins.endAll(secrets)
+			http.Redirect(out, v.Request, page, http.StatusSeeOther)
+			return nil
 		}
 		if data["As"], err = w.readerOf(l); err != nil {
 			return err
@@ -124,7 +131,7 @@ func (w *Window) logIn(out http.ResponseWriter, v *visit) error {
 		return err
 	}
 	w.replaceCookie(out, v, secret, int(loginLife.Seconds()))
-	http.Redirect(out, v.Request, w.rememberedPage(out, v), http.StatusSeeOther)
+	http.Redirect(out, v.Request, cmp.Or(askedPage(v), w.rememberedPage(out, v)), http.StatusSeeOther)
 	return nil
 }
 
@@ -153,7 +160,15 @@ func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string
 // can set the cookie that names it.
 var bazelLink = regexp.MustCompile(`^/(bazel|build)/[\w/-]{1,100}(\?of=[\w-]{1,100})?$`)
 
-// rememberPage notes in a cookie which link of Bazel the reader could not open.
+// askedPage returns the page to which a link of --web leads, or "".
+func askedPage(v *visit) string {
+	if page := v.URL.Query().Get("page"); page == "/builds" || bazelLink.MatchString(page) {
+		return page
+	}
+	return ""
+}
+
+// rememberPage notes in a cookie which link of a build or of Bazel the reader could not open.
 func (w *Window) rememberPage(out http.ResponseWriter, v *visit) {
 	if page := v.URL.RequestURI(); bazelLink.MatchString(page) {
 		w.setCookie(out, v, w.cookieName()+"-page", page, int(linkLife.Seconds()))

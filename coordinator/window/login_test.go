@@ -113,6 +113,57 @@ func TestALoginWithTwoAccounts(t *testing.T) {
 	}
 }
 
+// The link of --web once led to the page that strangers see.
+func TestALinkLeadsToItsPage(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	h.Farm.LogURL = "https://farm.example"
+	ask := func(method, link, cookie string) *httptest.ResponseRecorder {
+		r, out := httptest.NewRequest(method, link, nil), httptest.NewRecorder()
+		r.Header.Set("Cookie", cookie)
+		h.ServeHTTP(out, r)
+		return out
+	}
+	link := func(account int, logKey []byte, page string) string {
+		answer, err := linkServer{w: h.Window}.Login(service.As(t.Context(), h.requesters[account].ID), &gavelv1.WindowLoginRequest{LogKey: logKey})
+		h.must(err)
+		return answer.Link + "&page=" + page
+	}
+	logIn := func(link, wantPage string) (cookie string) {
+		out := ask("POST", link, "")
+		if to := out.Header().Get("Location"); to != wantPage {
+			t.Errorf("%s leads to %q, want %q", link, to, wantPage)
+		}
+		cookie, _, _ = strings.Cut(out.Header().Get("Set-Cookie"), ";")
+		return cookie
+	}
+	const page = "/build/1a2b3c4d"
+	key := []byte(strings.Repeat("k", 32))
+	owner := logIn(link(0, key, page), page)
+	withoutLogs := logIn(link(0, nil, "/builds"), "/builds")
+	stranger := logIn(link(1, key, "//elsewhere.example"), "/")
+
+	again := link(0, key, page)
+	for _, cookie := range []string{"", withoutLogs, stranger} {
+		if out := ask("GET", again, cookie); out.Code != http.StatusOK || !strings.Contains(out.Body.String(), "Log in as") {
+			t.Errorf("a browser without this login gets status %d", out.Code)
+		}
+	}
+	if to := ask("GET", again, owner).Header().Get("Location"); to != page {
+		t.Errorf("a browser with this login goes to %q", to)
+	}
+	if out := ask("POST", again, ""); out.Code != http.StatusUnauthorized {
+		t.Errorf("the link works a second time: status %d", out.Code)
+	}
+
+	h.cookie = ""
+	h.Farm.FSM.Read(func(st *raftfsm.State) { st.Genesis().Pools[0].Lane = build.LaneHouse })
+	for path, advised := range map[string]bool{page: true, page + ";ls": false} {
+		if strings.Contains(h.read(path, http.StatusUnauthorized), "gavel status 1a2b3c4d") != advised {
+			t.Errorf("%s: want the command that opens the build: %v", path, advised)
+		}
+	}
+}
+
 func TestLoginsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s logins

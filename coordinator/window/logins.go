@@ -24,6 +24,16 @@ type login struct {
 	expiry *time.Timer
 }
 
+// covers reports whether a login, which may be nil, shows all that a link for one account would.
+func (l *login) covers(link *login) bool {
+	for each := l; each != nil; each = each.second {
+		if each.key == link.key && each.logKey != nil {
+			return link.second == nil
+		}
+	}
+	return false
+}
+
 // logins are kept in memory only, by the digests of their secrets. The zero value has none.
 type logins struct {
 	mu  sync.Mutex

@@ -12,6 +12,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"gavel/internal/base/shortid"
 )
 
 //go:embed pages parts static
@@ -77,6 +79,14 @@ var httpStatus = map[codes.Code]int{
 
 func wantsHTML(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
+// printedBuild returns the id in the link that gavel prints for a build, or "". It is safe in a command line.
+func printedBuild(v *visit) string {
+	if id, ok := strings.CutPrefix(v.URL.Path, "/build/"); ok && shortid.Valid(id) && v.URL.RawQuery == "" {
+		return id
+	}
+	return ""
+}
+
 // fail shows an error. The text of an unexpected one may name this machine's files, so only the node's
 // log gets it.
 func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
@@ -105,7 +115,7 @@ func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 	if code == http.StatusUnauthorized || v.PathValue("invocation") != "" {
 		w.rememberPage(out, v)
 	}
-	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v), "Address": w.Farm.Address}}) != nil {
+	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v), "Address": w.Farm.Address, "Build": printedBuild(v)}}) != nil {
 		http.Error(out, text, code)
 	}
 }

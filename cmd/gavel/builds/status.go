@@ -32,7 +32,11 @@ submit -v prints at its end.
 BUILD is the build's id, or at least its first 8 digits. Without BUILD, gavel
 lists your 20 newest builds. On the machine of a private farm, Bazel builds as
 the account local: add --key farm/keys/local to list its builds. With a
-worker's directory as --farm, it shows that worker's builds, without their files.`,
+worker's directory as --farm, it shows that worker's builds, without their files.
+
+--web logs the browser in as gavel login --web does, so the page has the error
+and the log. One coordinator gets your log key for that. A link that is printed
+into a pipe, or with CI set, logs nobody in.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return nil
@@ -70,8 +74,8 @@ func openPage(ctx context.Context, call *connect.Call) error {
 		}
 		path = console.BuildPage(hex.EncodeToString(id[:]))
 	}
-	link, err := console.Link(ctx, f, path)
-	if err == nil && !console.Browse(link) {
+	link, err := console.Open(ctx, f, call.Term, path, call.Term.Out)
+	if link != "" {
 		call.Term.Print("%s", link)
 	}
 	return err

@@ -67,9 +67,9 @@ func (v *Voice) Show(ctx context.Context, f *client.Farm, path string) {
 	if !v.Web {
 		return
 	}
-	if link, err := Link(ctx, f, path); err != nil {
+	if link, err := Open(ctx, f, v.asked, path, v.asked.Err); err != nil {
 		v.asked.Say("--web: %v", err)
-	} else if !Browse(link) {
+	} else if link != "" {
 		v.asked.Say("no browser could be started. The page is %s", link)
 	}
 }

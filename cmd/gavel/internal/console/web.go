@@ -4,19 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/client"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/cli"
 )
 
-// browserPatience is how long Browse waits for a failure. Some programs end only when their window is closed.
+// browserPatience is how long browse waits for a failure. Some programs end only when their window is closed.
 const browserPatience = time.Second
 
 // BuildPage returns the path of a build's page.
@@ -42,20 +45,83 @@ func linkTo(pages, path string) (string, error) {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: path}).String(), nil
 }
 
-// Browse opens a link with $BROWSER, or else with the desktop's browser. It reports whether one has started.
-func Browse(link string) bool {
+// Open shows one of the farm's pages in a browser, and offers it the login of the connection's account. If no browser
+// starts, Open returns a link, which the caller writes to out. That link logs in only if out is a person's terminal.
+func Open(ctx context.Context, f *client.Farm, term *cli.Terminal, path string, out io.Writer) (unopened string, err error) {
+	plain, err := Link(ctx, f, path)
+	if err != nil {
+		return "", err
+	}
+	return open(term, plain, isPrivate(out), func() (string, error) { return loginLink(ctx, f, term, path) }), nil
+}
+
+// open is Open with the link that everybody may read. It calls logIn only if the login has a place to go.
+func open(term *cli.Terminal, plain string, private bool, logIn func() (string, error)) (unopened string) {
+	program := browser()
+	if program == nil && !private {
+		return plain
+	}
+	link, err := logIn()
+	if err != nil {
+		term.Say("the page opens without a login: %v", err)
+		link = plain
+	}
+	switch {
+	case program != nil && browse(program, link):
+		return ""
+	case private:
+		return link
+	}
+	return plain
+}
+
+// isPrivate reports whether only the user reads out. Some CI services give a job a terminal, and publish what it shows.
+func isPrivate(out io.Writer) bool { return cli.IsTerminal(out) && os.Getenv("CI") == "" }
+
+// loginLink returns a one-time link that logs a browser in and leads it to path. It says what the coordinator got for it.
+func loginLink(ctx context.Context, f *client.Farm, term *cli.Terminal, path string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, client.ReachTimeout)
+	defer cancel()
+	l, err := f.WindowLink(ctx, true)
+	if err != nil {
+		return "", err
+	}
+	term.Say("the link works once, and logs you in as %s. %s got your log key, so it can read your logs until the login ends", l.Account, l.Coordinator)
+	if len(l.Certificate) > 0 {
+		term.Say("if your browser warns about the coordinator's certificate, accept it only if its SHA-256 fingerprint is %x", l.Certificate)
+	}
+	return leadingTo(l.Link, path)
+}
+
+// leadingTo returns a coordinator's login link with the page that follows the login. It keeps only the address and the secret.
+func leadingTo(login, path string) (string, error) {
+	link, err := linkTo(login, "/login")
+	if err != nil {
+		return "", err
+	}
+	u, _ := url.Parse(login) // linkTo has read it
+	page := strings.ReplaceAll(url.QueryEscape(path), "%2F", "/")
+	return link + "?link=" + url.QueryEscape(u.Query().Get("link")) + "&page=" + page, nil
+}
+
+// browser returns the command of $BROWSER, or else that of the desktop's browser. It returns nil if there is neither.
+func browser() []string {
 	argv, _ := shellquote.Split(os.Getenv("BROWSER")) // a value that cannot be read names no program
 	switch {
 	case len(argv) > 0:
+		return argv
 	case runtime.GOOS == "darwin":
-		argv = []string{"open"}
+		return []string{"open"}
 	case runtime.GOOS == "windows":
-		argv = []string{"rundll32", "url.dll,FileProtocolHandler"}
+		return []string{"rundll32", "url.dll,FileProtocolHandler"}
 	case os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != "":
-		argv = []string{"xdg-open"}
-	default:
-		return false
+		return []string{"xdg-open"}
 	}
+	return nil
+}
+
+// browse opens a link with a browser's command, and reports whether the browser has started. What it prints is dropped.
+func browse(argv []string, link string) bool {
 	c := exec.Command(argv[0], append(argv[1:], link)...)
 	c.SysProcAttr = apart()
 	if c.Start() != nil {
