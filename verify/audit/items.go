@@ -53,7 +53,7 @@ func recordKey(sig, pkix []byte) [32]byte {
 func (a *auditor) describe(x *leaf) string {
 	switch {
 	case x.of == nil:
-		return fmt.Sprintf("not a leaf of a farm's log: %v", x.err)
+		return fmt.Sprint(x.err) // it wraps evidence.ErrLeaf
 	case x.of.Epoch != nil:
 		return fmt.Sprintf("epoch %d", x.of.Epoch.Number)
 	case x.of.Build != nil:

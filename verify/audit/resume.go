@@ -21,7 +21,7 @@ import (
 const saveEvery = 30 * time.Second
 
 // earlierName is the name that violations use for the checkpoint in a saved state.
-const earlierName = "the checkpoint of the audit that this one continues"
+const earlierName = "the earlier audit's checkpoint"
 
 // resumingMemory loads and saves an audit's state through a Resumer. A saved state has two parts: the audit's progress, and the
 // signed checkpoint that the audit saw. A later audit uses the progress only if the rules and options are unchanged (see
@@ -64,6 +64,7 @@ func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, erro
 // start continues from the saved state, if there is a valid one for this log.
 func (m *resumingMemory) start(ctx context.Context, a *auditor, marks []uint64) error {
 	m.saved = time.Now()
+	marks = append(marks, a.checkpoint.Size) // for compare
 	if m.again {
 		a.startAtZero(append(marks, m.earlier.Size))
 		return nil
@@ -112,7 +113,8 @@ func (m *resumingMemory) read(a *auditor, raw []byte) (*resumeState, error) {
 }
 
 // compare reports a violation if the log does not extend the checkpoint of the earlier audit. If the leaves
-// were lost in a recovery that the user has accepted, compare only adds a warning.
+// were lost in a recovery that the user has accepted, compare only adds a warning. So it does for a damaged copy, which has
+// failed the audit already and says nothing about the log that the farm signed.
 func (m *resumingMemory) compare(a *auditor) {
 	if m.seen == nil {
 		return
@@ -121,7 +123,17 @@ func (m *resumingMemory) compare(a *auditor) {
 		a.report.warn("recovery %.8s lost the last %d of the %d leaves that an earlier audit saw", r.ID, m.earlier.Size-r.Leaf, m.earlier.Size)
 		return
 	}
+	if a.leavesAreDamaged() && m.earlier.Size <= a.checkpoint.Size {
+		a.report.warn("the leaves do not match the log's own checkpoint, so they were not compared with %s", earlierName)
+		return
+	}
 	a.checkExtends(earlierName, m.earlier)
+}
+
+// leavesAreDamaged reports whether the audit has failed, and the leaves are not those that the log's checkpoint signs.
+func (a *auditor) leavesAreDamaged() bool {
+	root, ok := a.rootAt(a.checkpoint.Size)
+	return !a.report.Clean() && (!ok || root != a.checkpoint.Root)
 }
 
 // keep saves the state every saveEvery, and when ctx ends. s is the segment just checked, or nil at the end of the replay. With

@@ -196,7 +196,7 @@ func TestAuditOfAGrownLog(t *testing.T) {
 	r = must(Run(t.Context(), tlog.DirSource(rewritten), o))
 	said := false
 	for i := range r.Deviations {
-		said = said || strings.Contains(r.Deviations[i].Field, "audit that this one continues root")
+		said = said || strings.Contains(r.Deviations[i].Field, earlierName+" root")
 	}
 	if !said || len(r.Deviations) > 4 {
 		t.Errorf("%+v", r.Deviations)
@@ -236,5 +236,27 @@ func TestTailThatIsNotPublished(t *testing.T) {
 	}
 	if r := audited(t, s, Options{List: func() ([]string, error) { return nil, nil }}); !r.Clean() || r.Unpublished != 0 {
 		t.Errorf("%+v", r)
+	}
+}
+
+// One changed byte in a copy once made the next audit say that the farm had rewritten its log.
+func TestADamagedCopyIsNoOtherLog(t *testing.T) {
+	dir := t.TempDir()
+	check(t, must(must(audittest.New(audittest.Options{Seed: 4})).Serve()).Write(dir))
+	request := Request{Dir: dir, State: filepath.Join(t.TempDir(), "state"), Out: io.Discard}
+	if r := must(request.Audit(t.Context())); !r.Clean() {
+		t.Fatal(r)
+	}
+	bundle := must(filepath.Glob(filepath.Join(dir, "tile", "entries", "000*")))[0]
+	if partial := must(filepath.Glob(filepath.Join(bundle, "*"))); len(partial) > 0 {
+		bundle = partial[0]
+	}
+	raw := must(os.ReadFile(bundle))
+	raw[2] ^= 1 // the first byte of the first leaf
+	check(t, os.WriteFile(bundle, raw, 0o644))
+	r := must(request.Audit(t.Context()))
+	text := r.String()
+	if r.Clean() || strings.Contains(text, "does not continue") || !strings.Contains(text, "were not compared") || strings.Count(text, evidence.ErrLeaf.Error()) != 1 {
+		t.Error(text)
 	}
 }
