@@ -159,7 +159,7 @@ func (r *Request) cluster() (*raftfsm.ID, error) {
 	case r.Cluster != "":
 		var ok bool
 		if id, ok = shortid.Whole(r.Cluster); !ok {
-			return nil, fmt.Errorf("%w: %q is not a cluster id: want 64 hex digits", ErrUnusable, r.Cluster)
+			return nil, fmt.Errorf("%w: %q is not a cluster id: want 64 hex digits, as gavel cluster status prints them", ErrUnusable, r.Cluster)
 		}
 		return &id, nil
 	}

@@ -20,6 +20,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/history"
@@ -143,7 +144,10 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 }
 
 // auditSource decides which log is audited. Without --url and --dir it is the log of a farm.
-func auditSource(ctx context.Context, r *audit.Request, farm, key string) error {
+func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err error) {
+	if r.Cluster, err = proving.WholeCluster(r.Cluster, farm); err != nil {
+		return err
+	}
 	r.Recoveries = append(r.Recoveries, recoveryids.Accepted()...)
 	if r.Dir != "" || r.URL != "" {
 		if farm != "" || r.Dir != "" && r.URL != "" {

@@ -143,6 +143,10 @@ Exit status:
 			return cli.Wants("BUNDLE", "FILE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			var err error
+			if s.request.Cluster, err = proving.WholeCluster(s.request.Cluster, s.invoice.farm); err != nil {
+				return err
+			}
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
 			s.request.Known = proving.KnownFarms()
 			s.request.ReadOnce()
@@ -168,7 +172,6 @@ Exit status:
 			if isProof(args[0]) {
 				return misplaced(args[0])
 			}
-			var err error
 			if s.request.Bundle, err = proving.WholePath(args[0]); err != nil {
 				return err
 			}

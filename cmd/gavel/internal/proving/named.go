@@ -1,6 +1,8 @@
 package proving
 
 import (
+	"encoding/hex"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/secure"
+	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/shortid"
 )
 
@@ -36,6 +39,34 @@ func KnownFarms() (ids [][32]byte) {
 		}
 	}
 	return ids
+}
+
+// WholeCluster completes the first digits of an id, as reports print them. A forger can make a farm whose id begins alike,
+// so the digits only choose among the farms that the user has named: KnownFarms, and the directory of --farm. It returns
+// any other text as it is.
+func WholeCluster(text, farmFlag string) (string, error) {
+	if _, whole := shortid.Whole(text); whole || !shortid.Valid(text) {
+		return text, nil
+	}
+	named := KnownFarms()
+	var o api.Options
+	if farmFlag != "" && farmdir.Dir(farmFlag).Trust(&o) == nil { // an address is no word of the user about the id
+		named = append(named, o.Cluster)
+	}
+	var found []string
+	for _, id := range named {
+		if whole := hex.EncodeToString(id[:]); strings.HasPrefix(whole, strings.ToLower(text)) && !slices.Contains(found, whole) {
+			found = append(found, whole)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return "", cli.Refused(fmt.Errorf("--cluster %s is only the start of an id, and a forged farm could have the same start. "+
+			"Give all 64 digits, which `gavel cluster status` prints, or name your farm's directory with --farm or GAVEL_FARM", text))
+	case 1:
+		return found[0], nil
+	}
+	return "", cli.Refused(shortid.Ambiguous("farms", text, found))
 }
 
 // FoundHere reports whether gavel takes ./farm, because neither --farm nor GAVEL_FARM names a farm.
