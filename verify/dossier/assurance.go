@@ -64,9 +64,9 @@ func (r *Report) demandComplete() {
 }
 
 // demandNamedFarm applies --strict to the farm. Call it after Hold, because a policy can name the farm.
-func (r *Report) demandNamedFarm() {
+func (r *Report) demandNamedFarm(t *Trust) {
 	if r.Verified() && !r.FarmNamed {
-		r.fail("--strict: %v", ErrFarmNotNamed)
+		r.fail("--strict: %v", t.NotNamed())
 	}
 }
 

@@ -165,7 +165,7 @@ func (r *Request) check() (*Report, error) {
 		r.hold(report, rules, files, t.AsOf)
 	}
 	if r.Strict {
-		report.demandNamedFarm()
+		report.demandNamedFarm(t)
 	}
 	return report, nil
 }

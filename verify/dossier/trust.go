@@ -47,6 +47,14 @@ func (t *Trust) Names(cluster ID) bool {
 	return t.Pinned || slices.Contains(t.Known, cluster)
 }
 
+// NotNamed returns the reason why a strict check fails if [Trust.Names] is false. It matches [ErrFarmNotNamed].
+func (t *Trust) NotNamed() error {
+	if len(t.Known) == 0 {
+		return ErrFarmNotNamed
+	}
+	return fmt.Errorf("this belongs to another farm than cluster %.6x, which your environment or login names. So %w", t.Known[0], ErrFarmNotNamed)
+}
+
 // pin compares the genesis with the cluster id that the user gave. It sets Pinned if they match, and returns a failed report if
 // they differ.
 func (t *Trust) pin(cluster string) (failed *Report) {

@@ -104,7 +104,7 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	case key != nil && !bytes.Equal(key, r.Key):
 		err = fmt.Errorf("the invoice is signed by %s, whose key does not match --key %s", cli.Visible(r.Issuer), s.request.Key)
 	case s.request.Strict && key == nil && !s.namesFarmOf(audited):
-		err = fmt.Errorf("--strict: %w", dossier.ErrFarmNotNamed)
+		err = fmt.Errorf("--strict: %w", (&dossier.Trust{Known: s.request.Known}).NotNamed())
 	case r.Later > 0 && s.request.Strict:
 		err = errors.New(laterLines(r.Later))
 	case r.Later > 0:

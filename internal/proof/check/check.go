@@ -133,7 +133,7 @@ func (q *inquiry) demandStrict() {
 		r.fail("--strict: %s", lacks)
 	}
 	if !r.Farm.Named && q.Policy == nil { // with a policy, q.hold reports this failure
-		r.fail("--strict: %v", dossier.ErrFarmNotNamed)
+		r.fail("--strict: %v", q.Trust.NotNamed())
 	}
 }
 

@@ -65,7 +65,7 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 		{"", "GAVEL_FARM=farm", ""},
 		{"", "GAVEL_FARM=127.0.0.1:1", unnamed},
 		{"", "GAVEL_CLUSTER=" + cluster, ""},
-		{"", "GAVEL_CLUSTER=" + other, unnamed},
+		{"", "GAVEL_CLUSTER=" + other, "belongs to another farm than cluster 111111111111"},
 	} {
 		for _, name := range []string{"GAVEL_FARM", "GAVEL_CLUSTER", "GAVEL_KEY"} {
 			t.Setenv(name, "")
