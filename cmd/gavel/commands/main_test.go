@@ -110,6 +110,7 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"up", "--dir", "d", "--log-format", "xml"}, client.ExitUsage, "text, json"},
 		{[]string{"up", "--dir", "d", "--metrics-listen", "0.0.0.0:9300"}, client.ExitUsage, "--metrics-remote"},
 		{[]string{"verify", "bundle"}, client.ExitUsage, "FILE is missing"},
+		{[]string{"rebuild", proof}, client.ExitUsage, "gavel download BUILD --inputs DIR"},
 		{[]string{"verify", file}, client.ExitUsage, "no farm is named"},
 		{[]string{"verify", file, "--alone"}, client.ExitUsage, "needs both BUNDLE and FILE"},
 		{[]string{"verify", file, file, "--proof", file}, client.ExitUsage, "takes the place of BUNDLE"},

@@ -229,6 +229,10 @@ Exit status:
 			return cli.Wants("BUNDLE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if f.release.Tag == "" && isProof(args[0]) {
+				return cli.Usage("%s is a proof, which has no inputs to build from. `gavel verify FILE --proof %[1]s -v` lists its builds. "+
+					"Repeat one with `gavel rebuild BUILD`, or keep its inputs with `gavel download BUILD --inputs DIR`. For a release, give its FOLDER", args[0])
+			}
 			if f.release.Tag != "" || verifying.IsFolder(args[0]) {
 				return rebuildRelease(ctx, c, f, args[0])
 			} else if f.release.Source != "" || len(f.release.Proofs) > 0 {
