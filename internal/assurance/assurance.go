@@ -157,10 +157,11 @@ func lacks(what error, format string, args ...any) error {
 	return fmt.Errorf("the result %w%s", what, fmt.Sprintf(format, args...))
 }
 
-// ReproducedBy returns the phrase "reproduced by N other machines", so that all reports use the same words.
+// ReproducedBy returns the phrase "reproduced by N other workers", so that all reports use the same words. It does not say
+// machines, because several workers may share one.
 func ReproducedBy(others int) string {
 	if others == 1 {
-		return "reproduced by 1 other machine"
+		return "reproduced by 1 other worker"
 	}
-	return fmt.Sprintf("reproduced by %d other machines", others)
+	return fmt.Sprintf("reproduced by %d other workers", others)
 }

@@ -197,7 +197,7 @@ func (p *program) confirmsOnlyItsOwn() {
 	refuses(p.f, "nothing was submitted, because these inputs are missing from the farm: prog/f0.cc", "confirm", p.built("tool"), "--key", p.ben.key) // only ann has uploaded it
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), fmt.Sprintf("each of its %d steps; %[1]d ran again", p.tool))
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), "; 0 ran again")
-	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy, "--strict"), "verified: ", "reproduced by 3 other machines")
+	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy, "--strict"), "verified: ", "reproduced by 3 other workers")
 
 	builds := listBuilds(t, farm)
 	builds = builds[:slices.IndexFunc(builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Id, newest) })]

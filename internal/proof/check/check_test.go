@@ -63,7 +63,7 @@ func TestAProgramIsFollowedToItsSources(t *testing.T) {
 	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Strict: true})
 	want := fmt.Sprintf(`verified: app (sha256:%x)
 from: 3 source files of commit 111111111111; the workers' own tools; 1 input from the build tool, not explained
-steps: 3, whose commands the account %s chose; the weakest is %s/0 (bazel-out/a.o), reproduced by 1 other machine
+steps: 3, whose commands the account %s chose; the weakest is %s/0 (bazel-out/a.o), reproduced by 1 other worker
 command: make bazel-out/app
 log: has 2 builds, signed by 3 coordinators; withdrawals are known up to %s
 farm: "audited" (SIMULATED on one machine), cluster %s, which you named

@@ -41,7 +41,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	}
 	for _, s := range steps {
 		if s.assurance.Meets(assurance.Strict()) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports the steps that fail Meets
-			r.fail("step %s was reproduced by only one other machine, but a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
+			r.fail("step %s was reproduced by only one other worker, but a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
 			break
 		}
 	}

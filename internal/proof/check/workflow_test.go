@@ -57,7 +57,7 @@ func TestAReleaseOfBazel(t *testing.T) {
 		"ran the workflow":          func(c *workflowCase) { c.job.Workflow = "team/app/test.yml@refs/tags/v1" },
 		"the tag v1 points at":      func(c *workflowCase) { c.job.Commit = strings.Repeat("2", 40) },
 		"release_ref":               func(c *workflowCase) { c.rules = strings.Replace(rules, "v*", "v2.*", 1) },
-		"only one other machine":    func(c *workflowCase) { c.script.Validators = 1 },
+		"only one other worker":     func(c *workflowCase) { c.script.Validators = 1 },
 		"differs from the commit":   func(c *workflowCase) { c.task.In["a.c"] = "backdoor" },
 		"is unexplained":            func(c *workflowCase) { c.task.In["extra.c"] = "backdoor" },
 		"tool_inputs":               func(c *workflowCase) { c.rules += `, "tool_inputs": ["external/*"]` },

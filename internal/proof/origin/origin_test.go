@@ -98,8 +98,8 @@ func TestEndings(t *testing.T) {
 		want Ending
 		says string
 	}{
-		{"good", Genuine, "2 other machines"},
-		{"good row", Genuine, "2 other machines"},
+		{"good", Genuine, "2 other workers"},
+		{"good row", Genuine, "2 other workers"},
 		{"honest", Genuine, "the farm rejected it"},
 		{"unsampled", Unconfirmed, "Genuine, but"},
 		{"", Unconfirmed, "no bytes"},

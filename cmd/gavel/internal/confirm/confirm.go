@@ -80,7 +80,7 @@ func (o *Outcome) judge(was *build.Manifest, run Run, validators int) {
 	}
 	o.Differs = !bytes.Equal(was.Bytes(), run.Result.Bytes()) && run.Assurance.Meets(order(1)) == nil
 	if o.Differs {
-		o.Failure = fmt.Sprintf("%d machines agree on another result: %s", 1+run.Assurance.Confirmations, difference(was, run.Result))
+		o.Failure = fmt.Sprintf("%d workers agree on another result: %s", 1+run.Assurance.Confirmations, difference(was, run.Result))
 	} else if err := run.Assurance.Meets(order(validators)); err != nil {
 		o.Failure = "it was built again, and " + err.Error()
 	}

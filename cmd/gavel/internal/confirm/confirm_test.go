@@ -36,7 +36,7 @@ func TestOnlyWeakStepsRunAndEachIsJudged(t *testing.T) {
 		says    string
 	}{
 		"same":     {run: confirm.Run{Assurance: reproduced(3), Result: result(1, 0)}},
-		"other":    {run: confirm.Run{Assurance: reproduced(3), Result: result(2, 0)}, differs: true, says: "4 machines agree on another result: out has sha256:02"},
+		"other":    {run: confirm.Run{Assurance: reproduced(3), Result: result(2, 0)}, differs: true, says: "4 workers agree on another result: out has sha256:02"},
 		"fails":    {run: confirm.Run{Assurance: reproduced(1), Result: result(1, 7)}, differs: true, says: "ends with exited 7"},
 		"too few":  {run: confirm.Run{Assurance: reproduced(2), Result: result(1, 0)}, says: "2 confirm it, 3 required"},
 		"unsteady": {run: confirm.Run{Assurance: assurance.Assurance{Verdict: assurance.NotReproducible}, Result: result(2, 0)}, says: "does not reproduce"},
