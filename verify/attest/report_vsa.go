@@ -7,6 +7,7 @@ import (
 
 	vsa "github.com/in-toto/attestation/go/predicates/vsa/v1"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -43,7 +44,7 @@ func (r *Report) claimSummary(s *Summary) {
 	kind := s.DomainKind.String()
 	switch s.Verdict {
 	case build.Agreed, build.Judged:
-		claim("the verdict was %v: %d parties (one for each %s name) got this result: %s", s.Verdict, len(domains), kind, strings.Join(domains, ", "))
+		claim("the verdict was %v: %s (one for each %s name) got this result: %s", s.Verdict, plural.Of(len(domains), "party", "parties"), kind, strings.Join(domains, ", "))
 	case build.Unsampled:
 		claim("nobody built it again, because the build was not drawn for verification (%v)", s.Verdict)
 	default:
@@ -58,7 +59,7 @@ func (r *Report) claimSummary(s *Summary) {
 			claim("%d of the %d workers that got this result share one machine: %s", len(g), len(s.Agreed), strings.Join(names, ", "))
 		}
 	}
-	claim("the build asked for %d validators. Only the transcript shows from how many operators or machines they were drawn", s.Validators)
+	claim("the build asked for %s. Only the transcript shows from how many operators or machines they were drawn", plural.Of(s.Validators, "validator", "validators"))
 	if s.Status != build.StatusExited || s.ExitCode != 0 {
 		claim("the command did not succeed: %v, exit code %d, signal %d", s.Status, s.ExitCode, s.Signal)
 	}
@@ -89,7 +90,7 @@ func (r *Report) doubtVerification() []string {
 	return append(guessed,
 		fmt.Sprintf("that the parties were drawn at random: the draw's signatures (%d) were not checked", len(r.Summary.Draws)),
 		fmt.Sprintf("that the verdict follows from the workers' commitments: the transcript %x was not checked", r.Summary.Transcript),
-		fmt.Sprintf("that the workers themselves confirm the result: their %d provenance statements were not checked", len(r.Summary.Inputs)),
+		fmt.Sprintf("that the workers themselves confirm the result: their %s not checked", plural.Of(len(r.Summary.Inputs), "provenance statement was", "provenance statements were")),
 		"that the parties are independent of each other: only the cluster says who owns them",
 	)
 }

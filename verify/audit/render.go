@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"gavel/internal/base/plural"
 )
 
 // String formats the report as text.
@@ -82,7 +84,7 @@ func (r *Report) String() string {
 
 // Part returns a sentence that says which leaves a resumed audit checked in this run.
 func (r *Report) Part() string {
-	return fmt.Sprintf("%d leaves were checked by an earlier audit; this audit replayed the next %d. The totals include both audits", r.Resumed, r.Leaves-r.Resumed-r.Newer.Leaves)
+	return fmt.Sprintf("%s checked by an earlier audit; this audit replayed the next %d. The totals include both audits", plural.Of(r.Resumed, "leaf was", "leaves were"), r.Leaves-r.Resumed-r.Newer.Leaves)
 }
 
 func epochs(n uint64) string { return counted(n, "epoch") }

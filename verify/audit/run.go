@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/wire"
@@ -241,7 +242,7 @@ func (a *auditor) checkCheckpoints() error {
 		a.reportUnknownSigners(tlog.CheckpointPath, a.note, opened)
 	} else {
 		trust := a.trustAt(a.checkpoint.Size)
-		a.report.deviateOutsideLeaves(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %d coordinators", trust.Quorum, len(trust.Cosigners)), err.Error())
+		a.report.deviateOutsideLeaves(tlog.CheckpointPath, fmt.Sprintf("signed by the log's key and %d of %s", trust.Quorum, plural.Of(len(trust.Cosigners), "coordinator", "coordinators")), err.Error())
 	}
 	for i, n := range a.o.Since {
 		if r, lost := a.lostIn(n.Text, a.since[i]); lost {
@@ -267,7 +268,7 @@ func (a *auditor) reportUnknownSigners(name string, note []byte, opened *tlog.Op
 	switch {
 	case known == all:
 	case a.o.List == nil:
-		a.report.warn("%s has %d signatures from outside the cluster, which were not checked", name, all-known)
+		a.report.warn("%s has %s not checked", name, plural.Of(all-known, "signature from outside the cluster, which was", "signatures from outside the cluster, which were"))
 	default:
 		a.report.deviateOutsideLeaves(name+" signatures", fmt.Sprintf("%d signatures, from the cluster and its coordinators only", known), fmt.Sprint(all))
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"gavel/internal/base/plural"
 )
 
 // bothText reports whether both sides are text that can be compared by lines.
@@ -63,7 +65,7 @@ func (s *session) texts(d *Difference, fs *findings, rawA, rawB []byte) error {
 			break
 		}
 		if s.judged > maxJudgedBytes {
-			fs.add(Finding{Cause: Unknown, Where: fmt.Sprintf("line %d", h.line), Note: fmt.Sprintf("%d more lines differ, and no cause was looked for in them", len(hunks)-i)})
+			fs.add(Finding{Cause: Unknown, Where: fmt.Sprintf("line %d", h.line), Note: fmt.Sprintf("%s, and no cause was looked for in them", plural.Of(len(hunks)-i, "more line differs", "more lines differ"))})
 			break
 		}
 		s.judgeLines(fs, h)

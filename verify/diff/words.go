@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"gavel/internal/base/plural"
 )
 
 func printableByte(c byte) bool { return c >= 0x20 && c < 0x7f || c == '\t' }
@@ -91,7 +93,7 @@ func moved(fs *findings, x, y []string) bool {
 // a cause; nil if all have one.
 func (s *session) strings(fs *findings, onlyA, onlyB []string) (lost *Finding, err error) {
 	if len(onlyA) != len(onlyB) || len(onlyA) > maxPairs {
-		f := Finding{Cause: Unknown, Where: "strings", Note: fmt.Sprintf("%d strings are on the first side only, %d on the second", len(onlyA), len(onlyB))}
+		f := Finding{Cause: Unknown, Where: "strings", Note: fmt.Sprintf("%s on the first side only, %d on the second", plural.Of(len(onlyA), "string is", "strings are"), len(onlyB))}
 		if len(onlyA) > 0 {
 			f.A = Quote(onlyA[0])
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
@@ -318,8 +319,8 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 		return nil
 	}
 	at := &Logged{Leaf: e.Index, Size: e.Size, Cosigners: opened.Cosigners, Witnesses: opened.Witnesses, CosignedUnix: latest(opened)}
-	q.report.proven("%s is leaf %d of %d of the log, under a checkpoint that %d of %d coordinators signed%s",
-		what, e.Index, e.Size, len(opened.Cosigners), len(q.members.At(e.Size)), witnessed(opened))
+	q.report.proven("%s is leaf %d of %d of the log, under a checkpoint that %d of %s signed%s",
+		what, e.Index, e.Size, len(opened.Cosigners), plural.Of(len(q.members.At(e.Size)), "coordinator", "coordinators"), witnessed(opened))
 	if v := q.members.Version(e.Size); v < uint64(len(q.members.Rosters())) {
 		q.report.notProven("that the present coordinators have %s in their log: roster %d signed its checkpoint, and the members have changed since", what, v)
 	} else if g := q.trust.Genesis; v == 0 && len(g.Coordinators) == 1 && !g.Simulated {
@@ -467,7 +468,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 		return
 	}
 	q.recomputed = true
-	q.report.proven("the summary agrees with the transcript: %v, %s, %d parties, counted by %s name", s.Verdict, s.Level(), q.report.Domains, q.report.DomainKind)
+	q.report.proven("the summary agrees with the transcript: %v, %s, %s, counted by %s name", s.Verdict, s.Level(), plural.Of(q.report.Domains, "party", "parties"), q.report.DomainKind)
 	if m == nil {
 		q.report.notProven("that the file is in the result that was agreed on: the manifest is missing, and only the cluster vouches for the summary's list of files")
 	} else {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/failure"
 	"gavel/verify/attest"
 	"gavel/verify/policy"
@@ -112,7 +113,7 @@ func (r *Report) list(packages []policy.Package) {
 	if n := len(packages); n == 1 {
 		r.claimed("one package was among the inputs: %s", packages[0].URL)
 	} else if n > 1 {
-		r.claimed("%d packages were among the inputs, from %s to %s (--json lists them)", n, packages[0].URL, packages[n-1].URL)
+		r.claimed("%s among the inputs, from %s to %s (--json lists them)", plural.Of(n, "package was", "packages were"), packages[0].URL, packages[n-1].URL)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -95,9 +96,9 @@ func (q *inquiry) statements() {
 	}
 	q.signed = signed
 	if len(signed) > 0 {
-		q.report.proven("%d of the %d workers that got this result signed a provenance for it", len(signed), len(all))
+		q.report.proven("%d of the %s this result signed a provenance for it", len(signed), plural.Of(len(all), "worker that got", "workers that got"))
 	}
 	if len(signed) < len(all) {
-		q.report.notProven("that the other %d workers signed a provenance: their statements are missing", len(all)-len(signed))
+		q.report.notProven("that the other %s a provenance: their statements are missing", plural.Of(len(all)-len(signed), "worker signed", "workers signed"))
 	}
 }

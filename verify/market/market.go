@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -106,7 +107,7 @@ func (c *checker) epoch(l *build.Clearing) {
 			return
 		}
 	}
-	c.add(what+": the order of equal prices", "", fmt.Sprintf("follows from the draw for all %d asks", len(l.Asks)))
+	c.add(what+": the order of equal prices", "", fmt.Sprintf("follows from the draw for %s", plural.Of(len(l.Asks), "ask", "asks")))
 	if !c.units(what, l) {
 		return
 	}
@@ -204,10 +205,10 @@ func (c *checker) candle(l *build.CandleClose) {
 		won, total = nil, 0
 	}
 	if !slices.Equal(won, l.Won) {
-		c.add(what+": its winners", fmt.Sprintf("%d bids won, but by the rules %d bids win, and not the same ones", len(l.Won), len(won)), "")
+		c.add(what+": its winners", fmt.Sprintf("%s, but by the rules %s, and not the same ones", plural.Of(len(l.Won), "bid won", "bids won"), plural.Of(len(won), "bid wins", "bids win")), "")
 		return
 	}
-	c.add(what+": its winners", "", fmt.Sprintf("%d of %d bids, %v credits in all: the best partition of those in time", len(won), len(l.Bids), total))
+	c.add(what+": its winners", "", fmt.Sprintf("%d of %s, %v credits in all: the best partition of those in time", len(won), plural.Of(len(l.Bids), "bid", "bids"), total))
 	var worker build.ID
 	if len(won) > 0 {
 		worker = build.DrawnWorker(seed, l.Free)
@@ -235,8 +236,8 @@ func (c *checker) lottery(d *build.TicketDraw) {
 		owners = append(owners, d.Holdings[at].Owner)
 	}
 	if !slices.Equal(owners, d.Owners) {
-		c.add(what+": its owners", fmt.Sprintf("%d slots were given out, but not to the owners that the draw determines", len(d.Owners)), "")
+		c.add(what+": its owners", fmt.Sprintf("%s given out, but not to the owners that the draw determines", plural.Of(len(d.Owners), "slot was", "slots were")), "")
 		return
 	}
-	c.add(what+": its owners", "", fmt.Sprintf("%d slots among %d holders, as drawn", len(owners), len(d.Holdings)))
+	c.add(what+": its owners", "", fmt.Sprintf("%s among %s, as drawn", plural.Of(len(owners), "slot", "slots"), plural.Of(len(d.Holdings), "holder", "holders")))
 }

@@ -3,6 +3,7 @@ package market
 import (
 	"fmt"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -28,7 +29,7 @@ func (c *checker) rates(l *build.Clearing) {
 	}
 	detail := fmt.Sprintf("%d, each as it was sealed", len(l.Asks)-older)
 	if older > 0 {
-		detail += fmt.Sprintf("; %d more were not sealed in the last %d epochs, and only gavel audit checks them", older, back)
+		detail += fmt.Sprintf("; %s not sealed in the last %d epochs, and only gavel audit checks them", plural.Of(older, "more was", "more were"), back)
 	}
 	c.add(what, "", detail)
 }

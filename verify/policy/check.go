@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/plural"
 )
 
 // Party is an operator or machine that produced the result that is being checked.
@@ -108,7 +109,7 @@ func (c *checker) count() {
 		}
 	}
 	if len(c.parties) == 0 {
-		c.violated("builders", "none of the %d workers that got this result has signed it with one of the %d keys that the policy allows", len(c.evidence.Agreed), len(c.policy.Builders))
+		c.violated("builders", "none of the %d workers that got this result has signed it with one of the %s the policy allows", len(c.evidence.Agreed), plural.Of(len(c.policy.Builders), "key that", "keys that"))
 	}
 }
 
@@ -169,7 +170,7 @@ func (c *checker) agreement() {
 	}
 	if p.MinOperators > 0 {
 		if operators := distinct(c.parties, func(p Party) string { return p.Operator }); len(operators) < p.MinOperators {
-			c.violated("min_operators", "the policy requires %d distinct operators with this result, but there are %d%s", p.MinOperators, len(operators), named(operators))
+			c.violated("min_operators", "the policy requires %s with this result, but there are %d%s", plural.Of(p.MinOperators, "distinct operator", "distinct operators"), len(operators), named(operators))
 		}
 	}
 	if p.DomainKind != "" && e.DomainKind != p.DomainKind {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
 	"gavel/verify/typed"
 )
@@ -81,6 +82,6 @@ func (c *checker) dependencies() {
 		}
 	}
 	if len(others) > 0 {
-		c.violated("dependencies", "the policy lists the allowed packages, but %d of the %d packages that were used are not in the list%s", len(others), len(e.Dependencies), named(others))
+		c.violated("dependencies", "the policy lists the allowed packages, but %d of the %s used are not in the list%s", len(others), plural.Of(len(e.Dependencies), "package that was", "packages that were"), named(others))
 	}
 }

@@ -3,6 +3,7 @@ package transcript
 import (
 	"fmt"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -94,7 +95,7 @@ func (j *judge) sortAttempts() {
 	}
 	j.leftOut()
 	if len(j.b.Attempts) > 0 {
-		j.proven("%d revealed results match their commitments, which were made before any result was known", j.openings())
+		j.proven("%s made before any result was known", plural.Of(j.openings(), "revealed result matches its commitment, which was", "revealed results match their commitments, which were"))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
@@ -145,7 +146,7 @@ func (j *judge) bids() {
 		expect(j, "Build.RevealsDone", false, b.RevealsDone)
 	}
 	if revealed > 0 {
-		j.proven("%d of %d bids were opened, and each matches its sealed commitment", revealed, len(b.Bids))
+		j.proven("%d of %s opened, and each matches its sealed commitment", revealed, plural.Of(len(b.Bids), "bid was", "bids were"))
 	}
 }
 
@@ -317,7 +318,7 @@ func (j *judge) clear() {
 		expect(j, bidField(i, "Defaulted"), defaulted[i], b.Bids[i].Defaulted)
 	}
 	if passed > 0 {
-		j.notChecked("that %d better bids were rightly skipped: their workers had no free slot or too little stake, or bid above the price ceiling", passed)
+		j.notChecked("that %s rightly skipped: their workers had no free slot or too little stake, or bid above the price ceiling", plural.Of(passed, "better bid was", "better bids were"))
 	}
 	j.winning()
 }

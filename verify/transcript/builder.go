@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -85,7 +86,7 @@ func (j *judge) drawnBuilder() {
 		expect(j, "Build.NextName", uint32(last+1), b.NextName)
 	}
 	if skipped := last + 1 - len(builders) + first; skipped > 0 {
-		j.notChecked("that the %d workers drawn before the builder were busy, offline or short of stake at their turn", skipped)
+		j.notChecked("that the %s busy, offline or short of stake at their turn", plural.Of(skipped, "worker drawn before the builder was", "workers drawn before the builder were"))
 	}
 	if j.attempts.winner == nil { // the build fails only if no worker is left to try
 		for _, c := range b.Eligible {
@@ -147,7 +148,7 @@ func (j *judge) allotted() {
 // earlier adds a note that previous auctions and draws were not checked, because the record no longer has their details.
 func (j *judge) earlier() {
 	if n := j.b.AuctionNumber; n > 0 {
-		j.notChecked("that the %d auctions or draws before the last one were right: the record has only their transfers, not their bids", n)
+		j.notChecked("that the %s right: the record has only their transfers, not their bids", plural.Of(n, "auction or draw before the last one was", "auctions or draws before the last one were"))
 	}
 }
 

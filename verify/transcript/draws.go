@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -46,7 +47,7 @@ func (j *judge) draws() {
 		j.sign(field+".Signature", p.Purpose, p.Subject, p.Round, p.Signature)
 	}
 	if n := len(b.Draws); n > 0 {
-		j.proven("the %d random draws were made for this build or its pool, and each outcome was recomputed from the draw's signature", n)
+		j.proven("the %s made for this build or its pool, and each outcome was recomputed from the draw's signature", plural.Of(n, "random draw was", "random draws were"))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -29,7 +30,7 @@ func (j *judge) readKinds() {
 			j.deviate("Build.Kinds.Of", "an empty list, unless the build has a stake and a worker has a kind", "a list")
 		}
 		j.between("Build.Kinds.Colluders", int64(k.Colluders), int64(j.colluders(int(b.Domains))), build.MaxWorkers)
-		j.notChecked("that the kinds of %d workers are right, and that %d independent parties of the pool are assumed to collude: only an audit of the log can check the admin's commands", len(j.kinds), k.Colluders)
+		j.notChecked("that the kinds of %s are right, and that %d independent parties of the pool are assumed to collude: only an audit of the log can check the admin's commands", plural.Of(len(j.kinds), "worker", "workers"), k.Colluders)
 	}
 	if asked := b.Terms.Kind; asked != "" {
 		if slices.ContainsFunc(k.Of, func(kind string) bool { return kind != asked }) || b.Stake > 0 && len(k.Of) != len(b.Eligible) {

@@ -3,6 +3,7 @@ package transcript
 import (
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -161,7 +162,7 @@ func (j *judge) suspended() {
 			j.deviate(a.field("Worker"), "a worker that is not suspended, unless it is the only panel member and breaks a tie", show(a.Worker))
 		}
 	}
-	j.notChecked("that %d eligible workers were suspended: only the records of earlier builds show that", len(b.Suspended))
+	j.notChecked("that %s suspended: only the records of earlier builds show that", plural.Of(len(b.Suspended), "eligible worker was", "eligible workers were"))
 }
 
 // suspendedLast returns a permutation with the suspended workers at its end.

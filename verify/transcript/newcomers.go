@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -24,7 +25,7 @@ func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 			j.deviate(fmt.Sprintf("Build.Names[%d]", len(drawn)+i), "a validator that joined during the build, from an independent party with no other role in the build", show(c.Worker))
 		}
 	}
-	j.notChecked("that %d validators that joined while the build ran were rightly drawn: only the farm's log shows which workers were online", len(b.Names)-len(drawn))
+	j.notChecked("that %s rightly drawn: only the farm's log shows which workers were online", plural.Of(len(b.Names)-len(drawn), "validator that joined while the build ran was", "validators that joined while the build ran were"))
 	return slices.Concat(drawn, b.Names[len(drawn):])
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -203,10 +204,10 @@ func (j *judge) seats() bool {
 		}
 	}
 	if skipped := last + 1 - len(j.attempts.seats); skipped > 0 {
-		j.notChecked("that the %d drawn workers that were skipped as validators were offline or short of stake at their turn", skipped)
+		j.notChecked("that the %s offline or short of stake at their turn", plural.Of(skipped, "drawn worker that was skipped as a validator was", "drawn workers that were skipped as validators were"))
 	}
 	if full {
-		j.proven("%d validators were seated in the drawn order, and any silent one was replaced by the next drawn worker", int(k)-vacant)
+		j.proven("%s seated in the drawn order, and any silent one was replaced by the next drawn worker", plural.Of(int(k)-vacant, "validator was", "validators were"))
 	}
 	return full
 }

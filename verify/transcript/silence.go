@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -61,7 +62,7 @@ func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	for i, a := range seats[len(seats)-added:] {
 		j.lateSeat(a, len(drawn)+i, drawn)
 	}
-	j.notChecked("that %d validators were rightly chosen when no drawn worker was left: only the farm's log shows which workers were online", added)
+	j.notChecked("that %s rightly chosen when no drawn worker was left: only the farm's log shows which workers were online", plural.Of(added, "validator was", "validators were"))
 	return slices.Concat(drawn, j.b.Names[len(drawn):])
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -45,7 +46,7 @@ func (j *judge) unstaked() {
 		last = max(last, int64(n))
 	}
 	if n := len(j.b.Unstaked); n > 0 {
-		j.notChecked("that the stake of %d drawn workers was locked by other builds, and that they have since paid any fine or slash", n)
+		j.notChecked("that the stake of %s was locked by other builds, and that they have since paid any fine or slash", plural.Of(n, "drawn worker", "drawn workers"))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
 	"gavel/verify/typed"
@@ -96,7 +97,7 @@ func expectListed(name string, outputs []string) ([]build.Expected, error) {
 	}
 	if len(out) == 0 {
 		const shown = 5
-		return nil, cli.Usage("--expect %s: the file lists none of the build's outputs (%s). It lists %d other files: %s", name, strings.Join(outputs, ", "), len(others), strings.Join(others[:min(shown, len(others))], ", "))
+		return nil, cli.Usage("--expect %s: the file lists none of the build's outputs (%s). It lists %s: %s", name, strings.Join(outputs, ", "), plural.Of(len(others), "other file", "other files"), strings.Join(others[:min(shown, len(others))], ", "))
 	}
 	return out, nil
 }

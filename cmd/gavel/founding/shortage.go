@@ -3,6 +3,7 @@ package founding
 import (
 	"fmt"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/auction"
 )
@@ -24,7 +25,7 @@ func (s *Settings) Shortage(workers int) string {
 	more = fmt.Sprintf(more, needed)
 	for k := poolsize.UsualValidators - 1; k > 0; k-- {
 		if s.suffices(workers, k) {
-			return fmt.Sprintf("with %d workers, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", workers, k, poolsize.UsualValidators, k, more)
+			return fmt.Sprintf("with %s, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", plural.Of(workers, "worker", "workers"), k, poolsize.UsualValidators, k, more)
 		}
 	}
 	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)

@@ -9,6 +9,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/plural"
 	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -308,7 +309,7 @@ func (e *epochReport) write(term *cli.Terminal, v *PoolView) {
 	case e.Sealed == 1:
 		term.Print("  %s; there is 1 sealed ask for the next", stands)
 	default:
-		term.Print("  %s; there are %d sealed asks for the next", stands, e.Sealed)
+		term.Print("  %s; the next has %s", stands, plural.Of(e.Sealed, "sealed ask", "sealed asks"))
 	}
 	if e.Last == nil {
 		return

@@ -107,7 +107,7 @@ func TestMissingAsksAreTold(t *testing.T) {
 	if got := v.Reminder(someone(20)); got != "" {
 		t.Errorf("with asks: %q", got)
 	}
-	wantIn(t, v.shown(), "  no epoch has begun; there are 2 sealed asks for the next\n")
+	wantIn(t, v.shown(), "  no epoch has begun; the next has 2 sealed asks\n")
 }
 
 // A pool that clears no epochs says of which lane it is.

@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/plural"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
@@ -102,7 +103,7 @@ func (f *further) checkSource(ctx context.Context, report *dossier.Report, recip
 	case err != nil:
 		return cli.Refused(err)
 	}
-	report.Proven = append(report.Proven, fmt.Sprintf("the inputs are the files of commit %s, as computed from %s (%d files)", commit, f.source, root.Files))
+	report.Proven = append(report.Proven, fmt.Sprintf("the inputs are the files of commit %s, as computed from %s (%s)", commit, f.source, plural.Of(root.Files, "file", "files")))
 	if len(commit) == 2*sha1.Size {
 		report.NotProven = append(report.NotProven, "that no other files have the same commit id: the id is a SHA-1 hash, for which collisions can be made. A repository with SHA-256 ids does not have this problem")
 	}

@@ -3,6 +3,7 @@ package verifying
 import (
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -53,7 +54,7 @@ func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...a
 	case q.commit.VaryClock && !c.Asked:
 		wrong("was ordered without varying the clock, but the commit has vary-clock = true")
 	case q.commit.VaryClock && c.Dated():
-		wrong("depends on the clock, according to %d validators. The commit has vary-clock = true, which forbids this", c.Dependent)
+		wrong("depends on the clock, according to %s. The commit has vary-clock = true, which forbids this", plural.Of(c.Dependent, "validator", "validators"))
 	case c.Doubt() != "" && !slices.Contains(about.Notes, c.Doubt()):
 		about.Notes = append(about.Notes, c.Doubt())
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gavel/api/client/deps/fetch"
+	"gavel/internal/base/plural"
 )
 
 // inside returns the path of something that the lock file names by its own directory, and whether
@@ -88,7 +89,7 @@ func several(list []*entry, one, more string) string {
 	case n == 1:
 		return names[0] + " " + one
 	case n > maxNamed:
-		return fmt.Sprintf("%s and %d other packages %s", strings.Join(names[:maxNamed], ", "), n-maxNamed, more)
+		return fmt.Sprintf("%s and %s %s", strings.Join(names[:maxNamed], ", "), plural.Of(n-maxNamed, "other package", "other packages"), more)
 	default:
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1] + " " + more
 	}

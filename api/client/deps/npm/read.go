@@ -14,6 +14,7 @@ import (
 
 	"gavel/api/client/deps/fetch"
 	"gavel/api/client/deps/internal/locktext"
+	"gavel/internal/base/plural"
 )
 
 // headers is a script that every node of the build loads. Where node is installed is known only there.
@@ -106,7 +107,7 @@ func (w *wanted) read(name string) error {
 		return err
 	}
 	if r.others > 0 {
-		r.note("%s: %d optional packages are not for linux on %s, so they are left out", r.name, r.others, r.processor())
+		r.note("%s: %s not for linux on %s, and so left out", r.name, plural.Of(r.others, "optional package is", "optional packages are"), r.processor())
 	}
 	r.unused()
 	return nil

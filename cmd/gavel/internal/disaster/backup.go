@@ -23,6 +23,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/plural"
 	"gavel/internal/node/backup"
 	"gavel/verify/keys"
 )
@@ -74,7 +75,7 @@ gavel restore needs the admin's key. Keep a copy of it elsewhere, or add it with
 
 func describe(term *cli.Terminal, file string, h *backup.Head) {
 	term.Print("%s is a whole backup of farm %s", file, h.Cluster)
-	term.Print("taken from %s at %s: entry %d, %d builds, %d leaves of the log", h.Coordinator, h.Taken.Format(time.RFC3339), h.Entry, h.Builds, h.Leaves)
+	term.Print("taken from %s at %s: entry %d, %s, %s of the log", h.Coordinator, h.Taken.Format(time.RFC3339), h.Entry, plural.Of(h.Builds, "build", "builds"), plural.Of(h.Leaves, "leaf", "leaves"))
 	term.Print("it has these private keys: %s", cmp.Or(strings.Join(h.Keys, ", "), "none"))
 	if !slices.Contains(h.Keys, farmdir.KeyAdmin) {
 		term.Print("it does not have the admin's key, which gavel restore needs: keep a copy of that elsewhere")

@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/internal/survivor"
 	"gavel/coordinator"
+	"gavel/internal/base/plural"
 	"gavel/internal/base/recoveryids"
 	"gavel/raftfsm/build"
 )
@@ -106,7 +107,7 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	} else {
 		term.Print("%s goes on alone, with a new group key. Former coordinators, whose keys count no more: %s", r.Coordinator, former)
 	}
-	term.Print("kept: the log up to entry %d, with the first %d builds", r.Entry, r.Builds)
+	term.Print("kept: the log up to entry %d, with the first %s", r.Entry, plural.Of(r.Builds, "build", "builds"))
 	term.Print("may be lost: all that the farm did after %s", r.Kept.Format(time.RFC3339))
 	term.Print("builds that were running, and end at nobody's cost: %d", len(r.Stranded))
 	if r.ID == "" {
