@@ -11,7 +11,7 @@ import (
 )
 
 // FarmUsage describes --farm.
-const FarmUsage = "which `FARM`: its directory, or its addresses, such as farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)"
+const FarmUsage = "which `FARM`: its directory, the --dir of gavel up or gavel cluster init, or its addresses, such as farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)"
 
 // FarmFlag adds --farm.
 func FarmFlag(c *cobra.Command, farm *string) {
