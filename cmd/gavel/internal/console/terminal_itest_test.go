@@ -104,7 +104,7 @@ func TestQuietTerminal(t *testing.T) {
 	}
 
 	t.Setenv("CI", "true")
-	check(t, client.ExitDone, `^http://[^\s?]+/build/`+id+`\n$`, "status", id, "--web")
+	check(t, client.ExitDone, `\nhttp://[^\s?]+/build/`+id+`\n$`, "status", id, "--web")
 	t.Setenv("CI", "")
 	if link := f.Cli(client.ExitDone, "status", id, "--web"); strings.Contains(link, "?") {
 		t.Errorf("a pipe gets the link %s", link)
@@ -112,7 +112,7 @@ func TestQuietTerminal(t *testing.T) {
 	check(t, client.ExitDone, `\nhttp://\S+/login\?link=\w+&page=/build/`+id+`\n$`, "status", id, "--web")
 	check(t, client.ExitDone, `\nno browser could be started. The page is\s+http`, submit("true", "--web", "-q")...)
 	t.Setenv("BROWSER", `sh -c 'echo "$0" >opened'`)
-	check(t, client.ExitDone, `^the link works once[^/]*$`, "status", id, "--web")
+	check(t, client.ExitDone, `^coordinator-1 got your log key[^/]*$`, "status", id, "--web")
 	farmtest.Eventually(t, func() bool {
 		opened, _ := os.ReadFile("opened") // the browser may not have written it yet
 		return strings.HasSuffix(string(opened), "/build/"+id+"\n")

@@ -86,7 +86,7 @@ func loginLink(ctx context.Context, f *client.Farm, term *cli.Terminal, path str
 	if err != nil {
 		return "", err
 	}
-	term.Say("the link works once, and logs you in as %s. %s got your log key, so it can read your logs until the login ends", l.Account, l.Coordinator)
+	term.Say("%s got your log key for a login as %s, so it can read your logs until that login ends", l.Coordinator, l.Account)
 	if len(l.Certificate) > 0 {
 		term.Say("if your browser warns about the coordinator's certificate, accept it only if its SHA-256 fingerprint is %x", l.Certificate)
 	}
