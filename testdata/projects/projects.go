@@ -5,7 +5,8 @@ package projects
 
 import "embed"
 
-// Files are the projects, each in a directory of its name.
+// Files are the projects, each in a directory of its name. The README builds
+// hello in place, and that program must not become a part of gavel.
 //
-//go:embed clock hello hello-c hello-go tiny-go
+//go:embed clock hello/README.md hello/build.sh hello-c hello-go tiny-go
 var Files embed.FS
