@@ -1,0 +1,72 @@
+# The README from top to bottom, and the examples of the help that use its two farms. story_test.go explains the commands.
+excuse README 'make demo' 'it builds gavel and runs gavel demo, as long.sh does'
+excuse README 'make test' 'it would run the tests again'
+excuse README 'make install' 'it changes this machine; make installed tries it'
+
+mkdir -p clone/testdata && cd clone
+cp -R "$REPOSITORY/testdata/projects" testdata && cp "$REPOSITORY/.gitignore" .
+rm -f testdata/projects/hello/hello
+git init -q && git add . && git commit -qm first
+examples README GAVEL_FARM hello/hello
+grep -qxF "$(testdata/projects/hello/hello)" "$REPOSITORY/README.md"
+gavel submit --output hello --download testdata/projects/hello -- sh build.sh # a second time
+test -x testdata/projects/hello/hello && test -z "$(git status --porcelain)"
+
+# The table of mechanisms.
+examples README 'gavel submit' '--worth-per-minute'
+
+mkdir ~/project && cd ~/project
+printf 'app:\n\techo app >app\n' >Makefile
+instead ahead ahead-2
+instead free free-2
+gavel keys new ~/alice && gavel account open alice --key ~/alice
+examples 'gavel lease' 'pool create' 'lease list'
+examples 'gavel lease' 'lease lend'
+examples 'gavel ticket' 'pool create' 'ticket list'
+instead farm.example:7300 "$(jq -r '.endpoints[0]' ~/market/farm.json)"
+examples 'gavel credential-helper' 'keys token'
+examples 'gavel credential-helper get'
+
+mkdir ~/workspace && cd ~/workspace
+cp -R "$REPOSITORY"/testdata/bazel/{WORKSPACE,.bazelignore,third_party} .
+echo "startup --output_user_root=$HOME/bazel" >.bazelrc
+finally() { cd ~/workspace && bazel shutdown && chmod -R u+w ~/bazel; }
+echo 'genrule(name = "app", srcs = ["in"], outs = ["app.txt"], cmd = "cat $< >$@")' >BUILD
+echo one >in
+ln -s ~/market farm && echo farm >>.bazelignore
+examples 'gavel proxy'
+test "$(cat bazel-bin/app.txt)" = one
+examples README 'gavel down'
+
+cd ~/project
+git init -q && git add . && git commit -qm first
+examples README GAVEL_FARM 'gavel verify'
+test -s release/v1.0.0/app
+
+cd ~/workspace && rm farm && echo two >in
+instead bazel-bin/app bazel-bin/app.txt
+examples README uuid 'gavel confirm'
+
+# The gate's manual expects a test, and a .bazelrc that names the farm.
+mkdir app && echo 'sh_test(name = "main", srcs = ["main.sh"])' >app/BUILD
+echo '#!/bin/sh' >app/main.sh && chmod +x app/main.sh
+echo "build --remote_executor=grpc://$(jq -r '.endpoints[0]' ~/farm/farm.json)" >>.bazelrc
+uuidgen() { cat /proc/sys/kernel/random/uuid; }
+examples 'gavel confirm' uuidgen --graph
+git init -q && echo 'bazel-*' >.gitignore && git add . && git commit -qm first
+examples 'gavel confirm'
+instead bazel-bin/lib/a.o bazel-bin/app.txt
+examples 'gavel prove' 'gavel prove'
+examples 'gavel prove' --provenance --statement
+
+export GAVEL_KEY=~/farm/keys/local
+invocation=$(uuidgen)
+echo true >>app/main.sh && bazel test --invocation_id="$invocation" //app:main
+instead 7d1c09e2 "${invocation:0:8}"
+examples 'gavel explain' 'gavel explain' 'the same in'
+instead farm.example:7501 "$(jq -r '.endpoints[0]' ~/farm/farm.json)"
+examples 'gavel explain' https
+unset GAVEL_KEY
+
+examples README 'gavel --help'
+examples README 'gavel down'
