@@ -7,12 +7,13 @@ const submitHelp = submitFirstScreen + "\n\n" + submitManual
 const submitFirstScreen = `Runs COMMAND on the farm, in a copy of DIR, and has other machines verify the
 result. Send no secrets: unless the pool is private, strangers build it.
 
-  gavel submit --output app . -- make  # build app
-  gavel submit . -- make check         # a test: no --output
+  gavel submit --output app --download . -- make  # build app, and fetch it
+  gavel submit . -- make check                    # a test: no --output
   gavel submit --image debian --git --output dist . -- ./build.sh
 
 Everyday flags:
   --output PATH   a file or directory that COMMAND makes; repeat it for more
+  --download      write the outputs into DIR when the build has passed
   --report PATH   a file that is kept and not compared, such as a JUnit report
   --image NAME    run in this image, and not with the worker's own tools
   --env K=V       set a variable
