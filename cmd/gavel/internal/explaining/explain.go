@@ -224,6 +224,7 @@ func ask(ctx context.Context, at *access.Place, key string, q query) (*gavelv1.E
 		if e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Action: q.invocation}); err == nil {
 			return e, nil
 		}
+		return nil, cli.Refused(fmt.Errorf("%s, and your last gavel run has no job %q", status.Convert(err).Message(), q.invocation))
 	}
 	return e, refused(err)
 }

@@ -59,6 +59,7 @@ commit
 examples 'gavel run' 'all jobs'
 examples 'gavel explain' test/gcc
 examples 'gavel run'
+{ gavel explain test/gcc 2>&1 || test $? = 2; } | grep 'your last gavel run has no job "test/gcc"'
 
 log=$(gavel cluster status --json | jq -r .log_url)
 instead https://farm.example/log "$log"
