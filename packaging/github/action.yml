@@ -81,29 +81,69 @@ runs:
       with:
         key: ${{ steps.sources.outputs.key }}
         path: ${{ runner.temp }}/gavel-built
+    - name: Log in
+      id: login
+      shell: bash
+      env:
+        GAVEL_FARM: ${{ inputs.farm }}
+        GAVEL_CLUSTER: ${{ inputs.cluster }}
+      run: |
+        rm -rf "$RUNNER_TEMP/gavel-proofs" "$RUNNER_TEMP/gavel-release" "$RUNNER_TEMP/gavel-release.tar"
+        export GAVEL_KEY="$(mktemp -d "$RUNNER_TEMP/gavel.XXXXXX")/key"
+        gavel ci login "$GAVEL_KEY"
+        echo "key=$GAVEL_KEY" >>"$GITHUB_OUTPUT"
+    # GitHub signals only the first process of a cancelled step, so gavel replaces the shell.
     - name: Run the jobs
       shell: bash
       env:
         GAVEL_FARM: ${{ inputs.farm }}
         GAVEL_CLUSTER: ${{ inputs.cluster }}
+        GAVEL_KEY: ${{ steps.login.outputs.key }}
         GAVEL_JOBS: ${{ inputs.jobs }}
         GAVEL_FILE: ${{ inputs.file }}
       run: |
-        rm -rf "$RUNNER_TEMP/gavel-proofs" "$RUNNER_TEMP/gavel-release" "$RUNNER_TEMP/gavel-release.tar"
-        export GAVEL_KEY="$(mktemp -d "$RUNNER_TEMP/gavel.XXXXXX")/key"
-        gavel ci login "$GAVEL_KEY"
-        trap 'gavel ci logout || true; rm -f "$GAVEL_KEY"' EXIT
         set -f
-        gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
+        exec gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary "$GITHUB_STEP_SUMMARY" --proofs "$RUNNER_TEMP/gavel-proofs" $GAVEL_JOBS
+    - name: Make the release of a tag
+      shell: bash
+      env:
+        GAVEL_FARM: ${{ inputs.farm }}
+        GAVEL_CLUSTER: ${{ inputs.cluster }}
+        GAVEL_KEY: ${{ steps.login.outputs.key }}
+      run: |
         if [ "${GITHUB_REF_TYPE:-}" = tag ] && grep -qsE '^\s*workflow\s*=' gavel.toml .ci/gavel.toml; then
           # One account must order all builds of a release, so the release gets a whole login.
           gavel ci logout || true
           rm "$GAVEL_KEY"
           gavel ci login "$GAVEL_KEY"
-          gavel release --summary "$GITHUB_STEP_SUMMARY" -o "$RUNNER_TEMP/gavel-release" -- "$GITHUB_REF_NAME"
+          exec gavel release --summary "$GITHUB_STEP_SUMMARY" -o "$RUNNER_TEMP/gavel-release" -- "$GITHUB_REF_NAME"
+        fi
+    # Only the login that submitted a build can cancel it.
+    - name: Cancel the builds of a stopped job
+      if: cancelled() && steps.login.outputs.key != ''
+      shell: bash
+      env:
+        GAVEL_FARM: ${{ inputs.farm }}
+        GAVEL_CLUSTER: ${{ inputs.cluster }}
+        GAVEL_KEY: ${{ steps.login.outputs.key }}
+      run: gavel cancel --stopped
+    - name: Log out
+      if: always() && steps.login.outputs.key != ''
+      shell: bash
+      env:
+        GAVEL_FARM: ${{ inputs.farm }}
+        GAVEL_CLUSTER: ${{ inputs.cluster }}
+        GAVEL_KEY: ${{ steps.login.outputs.key }}
+      run: |
+        gavel ci logout || true
+        rm -f "$GAVEL_KEY"
+    # An artifact loses modes, and has copies in place of links. The tar file keeps both.
+    - name: Pack the release
+      shell: bash
+      run: |
+        if [ -d "$RUNNER_TEMP/gavel-release" ]; then
           tar -cf "$RUNNER_TEMP/gavel-release.tar" -C "$RUNNER_TEMP" --owner=0 --group=0 gavel-release
         fi
-    # An artifact loses modes, and has copies in place of links. The tar file keeps both.
     - name: Keep the release as a tar file
       uses: actions/upload-artifact@v4
       with:

@@ -32,7 +32,8 @@
       - .gavel-built/
   script:
     - |
-      dir=$(mktemp -d)
+      dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID" # not in the checkout, and after_script sees it
+      (umask 077 && mkdir -p "$dir")
       if [ -n "${GAVEL_ARCHIVE:-}" ]; then
         curl -fsSL -o "$dir/archive" --url "$GAVEL_ARCHIVE"
         echo "${GAVEL_SHA256:?is missing}  $dir/archive" | sha256sum --check
@@ -53,9 +54,10 @@
         echo '*' >"$built/../.gitignore" # so that no job uploads it
         export PATH="$built:$PATH"
       fi
+    - ln -s "$(command -v gavel)" "$dir/gavel"
     - export GAVEL_KEY="$dir/key"
     - gavel ci login "$GAVEL_KEY"
-    - trap 'gavel ci logout || true; rm -rf "$dir"' EXIT
+    - trap 'gavel ci logout || true' EXIT
     - set -f
     - gavel run ${GAVEL_FILE:+--file "$GAVEL_FILE"} --summary gavel-summary.md --proofs gavel-proofs $GAVEL_JOBS
     - |
@@ -67,6 +69,18 @@
         fi
         gavel release --summary gavel-summary.md -o gavel-release -- "$CI_COMMIT_TAG"
       fi
+  # This is a new shell, often in a new container. Only the login that submitted a build can cancel it, also after its logout.
+  after_script:
+    - |
+      dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID"
+      for key in "$dir/release-key" "$dir/key"; do
+        if [ "$CI_JOB_STATUS" != success ] && [ -e "$key" ]; then
+          GAVEL_KEY="$key" "$dir/gavel" cancel --stopped || true
+          GAVEL_KEY="$key" "$dir/gavel" ci logout || true
+          break
+        fi
+      done
+      rm -rf "$dir"
   # Whoever may download the artifacts can read the jobs' commands and environment in them.
   artifacts:
     when: always

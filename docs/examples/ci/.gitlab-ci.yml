@@ -14,7 +14,8 @@ farm:
     - if: $GAVEL_KEY
   image: buildpack-deps:scm # has git and curl
   before_script:
-    - dir=$(mktemp -d)
+    - dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID" # not in the checkout, and after_script sees it
+    - (umask 077 && mkdir -p "$dir")
     - curl -fsSL -o "$dir/archive" "$GAVEL_ARCHIVE"
     - echo "$GAVEL_SHA256  $dir/archive" | sha256sum --check
     - tar -xzf "$dir/archive" -C "$dir" --strip-components=1
@@ -22,11 +23,17 @@ farm:
   # GitLab leaves the job's token in the URL of the remote origin. gavel submit uploads the URL without it.
   script:
     - build=$(gavel submit --detach --output hello . -- make)
+    - echo "$build" >"$dir/build"
     - gavel wait "$build"
     - gavel download "$build" -o out
     - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
     # The line in GAVEL_KEY names the farm that must have built the file. Elsewhere, give --cluster ID.
     - gavel verify --strict attestations/summary.sigstore.json out/hello
+  # A cancelled job cancels its build. This is a new shell, often in a new container.
+  after_script:
+    - dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID"
+    - if [ "$CI_JOB_STATUS" = canceled ] && [ -s "$dir/build" ]; then "$dir/bin/gavel" cancel "$(cat "$dir/build")" || true; fi
+    - rm -rf "$dir"
   # Whoever may download the artefacts can read the build's command and environment in them.
   artifacts:
     paths:

@@ -46,12 +46,15 @@ jobs:
         run: |
           gavel ci login "$RUNNER_TEMP/gavel-key"
           echo "GAVEL_KEY=$RUNNER_TEMP/gavel-key" >>"$GITHUB_ENV"
-      - name: Build on the farm
+      - name: Submit the build
         run: |
           build=$(gavel submit --detach --output hello . -- make)
-          gavel wait "$build"
-          gavel download "$build" -o out
-          cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
+          echo "BUILD=$build" >>"$GITHUB_ENV"
+      - name: Build on the farm
+        run: |
+          gavel wait "$BUILD"
+          gavel download "$BUILD" -o out
+          cp -R ~/.local/share/gavel/*/attestations/"$BUILD" attestations
       - name: Verify the result
         run: gavel verify --strict attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
       # An artefact loses modes, and has copies in place of links. A tar file keeps both.
@@ -63,6 +66,9 @@ jobs:
           name: hello
           path: hello.tar
           if-no-files-found: error
+      - name: Cancel the build of a stopped job
+        if: cancelled() && env.BUILD != ''
+        run: gavel cancel "$BUILD" || true # it may have ended
       - name: Log out
         if: always() && env.GAVEL_KEY != ''
         run: gavel ci logout

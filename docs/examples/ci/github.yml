@@ -39,12 +39,15 @@ jobs:
           mkdir "$RUNNER_TEMP/gavel"
           tar -xzf "$RUNNER_TEMP/gavel.tar.gz" -C "$RUNNER_TEMP/gavel" --strip-components=1
           echo "$RUNNER_TEMP/gavel/bin" >>"$GITHUB_PATH"
-      - name: Build on the farm
+      - name: Submit the build
         run: |
           build=$(gavel submit --detach --output hello . -- make)
-          gavel wait "$build"
-          gavel download "$build" -o out
-          cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
+          echo "BUILD=$build" >>"$GITHUB_ENV"
+      - name: Build on the farm
+        run: |
+          gavel wait "$BUILD"
+          gavel download "$BUILD" -o out
+          cp -R ~/.local/share/gavel/*/attestations/"$BUILD" attestations
       # The line in GAVEL_KEY names the farm that must have built the file. Elsewhere, give --cluster ID.
       - name: Verify the result
         run: gavel verify --strict attestations/summary.sigstore.json out/hello
@@ -57,3 +60,6 @@ jobs:
           name: hello
           path: hello.tar
           if-no-files-found: error
+      - name: Cancel the build of a stopped job
+        if: cancelled() && env.BUILD != ''
+        run: gavel cancel "$BUILD" || true # it may have ended

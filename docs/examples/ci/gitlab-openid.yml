@@ -19,21 +19,29 @@ farm:
       aud: gavel:$GAVEL_CLUSTER
   image: buildpack-deps:scm # has git and curl
   before_script:
-    - dir=$(mktemp -d)
+    - dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID" # not in the checkout, and after_script sees it
+    - (umask 077 && mkdir -p "$dir")
     - curl -fsSL -o "$dir/archive" "$GAVEL_ARCHIVE"
     - echo "$GAVEL_SHA256  $dir/archive" | sha256sum --check
     - tar -xzf "$dir/archive" -C "$dir" --strip-components=1
     - export PATH="$dir/bin:$PATH"
   # GitLab leaves the job's token in the URL of the remote origin. gavel submit uploads the URL without it.
   script:
-    - export GAVEL_KEY="$(mktemp -d)/key"
+    - export GAVEL_KEY="$dir/key"
     - gavel ci login "$GAVEL_KEY"
     - trap 'gavel ci logout' EXIT
     - build=$(gavel submit --detach --output hello . -- make)
+    - echo "$build" >"$dir/build"
     - gavel wait "$build"
     - gavel download "$build" -o out
     - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
     - gavel verify --strict attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
+  # A cancelled job cancels its build. This is a new shell, often in a new container.
+  after_script:
+    - dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID"
+    - export GAVEL_KEY="$dir/key"
+    - if [ "$CI_JOB_STATUS" = canceled ] && [ -s "$dir/build" ]; then "$dir/bin/gavel" cancel "$(cat "$dir/build")" || true; fi
+    - rm -rf "$dir"
   # Whoever may download the artefacts can read the build's command and environment in them.
   artifacts:
     paths:

@@ -3,6 +3,7 @@
 package operating
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -29,6 +32,8 @@ const (
 	endLogins = "END_LOGINS=1"
 	// shortLogin is so short that gavel takes an early end for a clock that lags.
 	shortLogin = "4m"
+	// cancelPatience is how long GitHub waits before it kills all processes of a cancelled step.
+	cancelPatience = 10 * time.Second
 )
 
 // job runs the lines of a template as GitHub or GitLab would in a container: the workspace belongs to another user.
@@ -37,6 +42,10 @@ type job struct {
 	workspace, artifacts, cache string
 	env                         map[string]string
 	context                     map[string]string // of GitHub's expressions
+	// cancel, once it is closed, cancels the job: the running script gets signal, and only the last steps follow.
+	cancel    chan struct{}
+	signal    func(shell int) error
+	cancelled bool
 }
 
 // newJob checks a repository out.
@@ -92,8 +101,26 @@ func (j *job) shell(script string, env map[string]string, shell ...string) {
 			c.Env = append(c.Env, name+"="+value)
 		}
 	}
-	if said, err := c.CombinedOutput(); err != nil {
-		j.t.Fatalf("%v of\n%s\nIt said\n%s", err, script, said)
+	var said bytes.Buffer
+	c.Stdout, c.Stderr, c.SysProcAttr = &said, &said, &syscall.SysProcAttr{Setpgid: true}
+	if err := c.Start(); err != nil {
+		j.t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- c.Wait() }()
+	select {
+	case err := <-ended:
+		if err != nil {
+			j.t.Fatalf("%v of\n%s\nIt said\n%s", err, script, &said)
+		}
+	case <-j.cancel:
+		j.cancel, j.cancelled = nil, true
+		if err := j.signal(c.Process.Pid); err != nil {
+			j.t.Fatal(err)
+		}
+		kill := time.AfterFunc(cancelPatience, func() { _ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL) })
+		defer kill.Stop()
+		<-ended
 	}
 }
 
@@ -106,12 +133,13 @@ func untar(t *testing.T, file string) string {
 	return dir
 }
 
-// gitLab runs a job of a pipeline. One shell runs all its lines. Its cache and artifacts keep modes and links.
+// gitLab runs a job of a pipeline. One shell runs all its lines, and another its after_script. Its cache and artifacts keep modes and links.
 func (j *job) gitLab(file, name string, token func(audience string) string) {
 	j.t.Helper()
 	var pipeline map[string]struct {
 		Before           []string `yaml:"before_script"`
 		Script           []string
+		After            []string `yaml:"after_script"`
 		Variables        map[string]string
 		Tokens           map[string]struct{ Aud string } `yaml:"id_tokens"`
 		Cache, Artifacts struct {
@@ -122,6 +150,8 @@ func (j *job) gitLab(file, name string, token func(audience string) string) {
 	j.read(file, &pipeline)
 	p, expand := pipeline[name], func(s string) string { return os.Expand(s, func(name string) string { return j.env[name] }) }
 	j.env["GITLAB_CI"], j.env["CI_PROJECT_DIR"] = "true", j.workspace
+	j.env["CI_JOB_ID"] = "1"
+	j.signal = func(shell int) error { return syscall.Kill(-shell, syscall.SIGTERM) }
 	for name, value := range p.Variables {
 		j.env[name] = cmp.Or(j.env[name], expand(value)) // the project's settings win
 	}
@@ -131,6 +161,11 @@ func (j *job) gitLab(file, name string, token func(audience string) string) {
 	cache := filepath.Join(j.cache, expand(p.Cache.Key))
 	j.copyPaths(cache, j.workspace, p.Cache.Paths...)
 	j.shell(strings.Join(append(p.Before, p.Script...), "\n"), nil, "bash", "-o", "errexit", "-o", "pipefail")
+	status := map[bool]string{false: "success", true: "canceled"}[j.cancelled]
+	j.shell(strings.Join(p.After, "\n"), map[string]string{"CI_JOB_STATUS": status}, "bash", "-o", "errexit", "-o", "pipefail")
+	if left, _ := os.ReadDir(j.workspace + ".tmp"); len(left) > 0 {
+		j.t.Errorf("the job leaves %v to the runner's next job", left)
+	}
 	j.copyPaths(j.workspace, cache, p.Cache.Paths...)
 	j.copyPaths(j.workspace, j.artifact(name), p.Artifacts.Paths...)
 }
@@ -205,9 +240,13 @@ func (j *job) evaluate(texts map[string]string) map[string]string {
 
 // holds evaluates a step's condition. No earlier step has failed.
 func (j *job) holds(condition string) bool {
-	for term := range strings.SplitSeq(condition, " && ") {
+	terms := strings.Split(condition, " && ")
+	if !slices.Contains(terms, "always()") && slices.Contains(terms, "cancelled()") != j.cancelled {
+		return false
+	}
+	for _, term := range terms {
 		m := comparison.FindStringSubmatch(term)
-		if m == nil && term != "" && term != "always()" {
+		if m == nil && term != "" && term != "always()" && term != "cancelled()" {
 			j.t.Fatalf("the runner does not know the condition %q", term)
 		}
 		if m != nil && (j.context[m[1]] == m[3]) != (m[2] == "=") {
@@ -221,6 +260,7 @@ func (j *job) steps(steps []step) {
 	j.t.Helper()
 	temp := j.t.TempDir()
 	j.context["runner.temp"] = temp
+	j.signal = func(shell int) error { return syscall.Kill(shell, syscall.SIGINT) } // its children get none
 	maps.Copy(j.env, map[string]string{"GITHUB_ACTIONS": "true", "GITHUB_WORKSPACE": j.workspace, "RUNNER_TEMP": temp,
 		"RUNNER_OS": "Linux", "RUNNER_ARCH": "X64", "GITHUB_STEP_SUMMARY": filepath.Join(temp, "summary")})
 	for _, s := range steps {
@@ -295,8 +335,10 @@ func (j *job) use(s step) {
 }
 
 // gavelScript starts this test as gavel. With endLogins, it logs out with a copy of the key, so the job does not know.
+// The file $HOME/waiting shows that the job has begun to wait for builds.
 func gavelScript() string {
 	return "#!/bin/sh\nexport " + farmtest.PlayVariable + "=1\ngavel='" + os.Args[0] + `'
+case $1 in run | wait) : >"$HOME/waiting" ;; esac
 [ -n "$END_LOGINS" ] || exec "$gavel" "$@"
 "$gavel" "$@" || exit
 case "$1 $2" in
