@@ -108,6 +108,7 @@ type Runner struct {
 	removals sync.WaitGroup // containers being removed in the background
 	slots    chan struct{}  // limits the removals at the same time
 	sweeping sync.Mutex     // held during the sweep after a run
+	trying   sync.Mutex     // held during Try
 	takes    chan struct{}  // held by the TakeImage that is working
 }
 
@@ -168,6 +169,9 @@ func (r *Runner) open(ctx context.Context) error {
 	if err := r.sweep(ctx); err != nil {
 		return container.Unavailable(fmt.Errorf("removing an earlier worker's leftovers from the Docker engine: %w", err))
 	}
+	if err := r.dropTrial(ctx); err != nil {
+		return container.Unavailable(err)
+	}
 	if err := place.Sweep(); err != nil {
 		return container.Unavailable(fmt.Errorf("removing an earlier worker's leftovers from the scratch directory: %w", err))
 	}
@@ -193,6 +197,9 @@ func (r *Runner) Roots(ctx context.Context) ([]string, error) {
 		list, err := r.engine.ImageList(ctx, image.ListOptions{})
 		roots = roots[:0]
 		for _, i := range list {
+			if slices.ContainsFunc(i.RepoTags, func(tag string) bool { return strings.HasSuffix(tag, ":trial") }) {
+				continue
+			}
 			root := i.ID
 			if named, taken := rootOfTags(i.RepoTags); taken && r.containerd {
 				root = named

@@ -73,6 +73,8 @@ func (r *Runner) unreachableSentence(err error) error {
 		return fmt.Errorf("this user may not access the Docker engine at %s; run the worker as root: %w", host, err)
 	case connectionLost(err):
 		return fmt.Errorf("no Docker engine answers at %s; start it (systemctl start docker, or dockerd as root), set DOCKER_HOST, or use --sandbox native: %w", host, err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("the Docker engine at %s does not answer in time; read its log, or restart it: %w", host, err)
 	}
 	return fmt.Errorf("asking the Docker engine at %s for its properties: %w", host, err)
 }

@@ -11,6 +11,8 @@ const (
 	// started yet. systemd restarts an engine in about 3 s.
 	restartTimeout = 15 * time.Second
 	restartPoll    = 250 * time.Millisecond
+	// pingEvery is how often the engine is asked whether it is there, during a call without a time limit.
+	pingEvery = 5 * time.Second
 	// killCallTimeout is how long the engine may take to answer a kill. After that, this
 	// process kills the container itself.
 	killCallTimeout = 10 * time.Second

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -124,7 +125,8 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 		r.images.Remove(s.Root)
 		return unknownImage(s.Root)
 	case cerrdefs.IsInvalidArgument(err):
-		return container.Refuse("the Docker engine refuses a container with these settings: %s", err)
+		// The Spec or the machine may be at fault, so the error wraps both ErrRefused and ErrUnavailable. Try tells them apart.
+		return fmt.Errorf("%w: the Docker engine refuses a container with these settings: %w", sandbox.ErrRefused, err)
 	}
 	return err
 }

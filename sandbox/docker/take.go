@@ -3,10 +3,8 @@ package docker
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -52,7 +50,7 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, erro
 	if err := r.makeRoom(ctx, size, root); err != nil {
 		return "", err
 	}
-	if err := r.load(ctx, img); err != nil {
+	if _, err := r.load(ctx, img, rootfs.DockerTag(root)); err != nil {
 		return "", err
 	}
 	if err := r.adopt(ctx, root); err != nil {
@@ -85,66 +83,6 @@ func (r *Runner) here(ctx context.Context, root string) (bool, error) {
 		return err == nil, err
 	}
 	return true, nil
-}
-
-// load sends an image to the engine and checks that the engine loaded the right one.
-func (r *Runner) load(ctx context.Context, img sandbox.Image) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	read, write := io.Pipe()
-	written := make(chan error, 1)
-	go func() {
-		err := rootfs.WriteDockerArchive(ctx, write, img)
-		write.CloseWithError(err)
-		written <- err
-	}()
-	loadErr := r.send(ctx, read)
-	read.CloseWithError(errLoaded)
-	switch err := <-written; {
-	case errors.Is(err, sandbox.ErrRefused):
-		return err // the engine only knows that the archive ended early
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case loadErr != nil:
-		return container.Unavailable(fmt.Errorf("loading image %s into the Docker engine: %w", img.Root(), loadErr))
-	case err != nil && !errors.Is(err, errLoaded):
-		return container.Unavailable(fmt.Errorf("reading image %s: %w", img.Root(), err))
-	}
-	found, err := r.engine.ImageInspect(ctx, rootfs.DockerTag(img.Root()))
-	if err != nil {
-		return container.Unavailable(fmt.Errorf("looking for the image that was loaded: %w", err))
-	}
-	if found.ID != img.Root() && !r.containerd {
-		err := fmt.Errorf("the Docker engine changed the config of image %s while loading it, so the image's id is now %s", img.Root(), found.ID)
-		return container.Unavailable(errors.Join(err, r.untag(ctx, rootfs.DockerTag(img.Root()))))
-	}
-	return nil
-}
-
-// errLoaded stops the writing of an archive when the engine reads no further.
-var errLoaded = errors.New("the engine has stopped reading the archive")
-
-// send calls the engine's load. The engine reports a failure in the body of its answer.
-func (r *Runner) send(ctx context.Context, archive io.Reader) error {
-	answer, err := r.engine.ImageLoad(ctx, archive)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	for words := json.NewDecoder(answer.Body); ; {
-		var word struct{ Error string }
-		err := words.Decode(&word)
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil && answer.JSON:
-			return fmt.Errorf("reading the engine's answer: %w", err)
-		case err != nil: // the answer is plain text
-			return nil
-		case word.Error != "":
-			return errors.New(word.Error)
-		}
-	}
 }
 
 // adopt tags an image as this owner's, and removes the tag with which it was loaded.

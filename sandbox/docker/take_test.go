@@ -192,7 +192,7 @@ func TestLoadedImageIsAdopted(t *testing.T) {
 	before := newRunner(t)
 	closing(t, before)
 	img := unique(t, "orphan")
-	if err := before.load(context.Background(), img); err != nil {
+	if _, err := before.load(context.Background(), img, rootfs.DockerTag(img.Root())); err != nil {
 		t.Fatal(err)
 	}
 	if got := tags(t, before, img.Root()); !slices.Equal(got, []string{rootfs.DockerTag(img.Root())}) {

@@ -14,6 +14,7 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
+	"gavel/sandbox/internal/nocommand"
 	"gavel/sandbox/internal/priority"
 	"gavel/sandbox/native"
 	"gavel/sandbox/rootfs"
@@ -150,16 +151,25 @@ func (r *Runner) try(ctx context.Context) error {
 	if err := os.MkdirAll(empty, 0o755); err != nil {
 		return err
 	}
-	s := sandbox.Spec{Argv: []string{"/no-command"}, InputDir: empty, Limits: sandbox.Limits{TimeMillis: runtimeTimeout.Milliseconds()}}
-	s.Limits = s.Limits.WithDefaults()
-	res, err := r.runIn(ctx, s, "")
-	switch {
-	case err != nil:
-		return fmt.Errorf("testing runtime %s: %w", r.runtime.path, explain(err, unifiedControllers()))
-	case res.Status != sandbox.Exited || res.ExitCode != sandbox.ExitNotFound:
-		return fmt.Errorf("testing runtime %s: a deliberately missing command should exit with code %d, but ended with sandbox status %d and exit code %d", r.runtime.path, sandbox.ExitNotFound, res.Status, res.ExitCode)
+	res, err := r.runIn(ctx, nocommand.Spec(empty), "")
+	if err != nil {
+		err = explain(err, unifiedControllers())
+	} else {
+		err = nocommand.Check(res)
+	}
+	if err != nil {
+		return fmt.Errorf("testing runtime %s: %w", r.runtime.path, err)
 	}
 	return nil
+}
+
+// Try starts a container without an image. The error is ctx's, or wraps sandbox.ErrUnavailable.
+func (r *Runner) Try(ctx context.Context) error {
+	if err := r.enter(); err != nil {
+		return err
+	}
+	defer r.running.Done()
+	return nocommand.Blame(ctx, r.try(ctx))
 }
 
 // Roots lists the unpacked images.
@@ -171,7 +181,11 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, erro
 		return "", err
 	}
 	defer r.running.Done()
-	return r.shelf.Take(ctx, img)
+	root, err := r.shelf.Take(ctx, img)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, sandbox.ErrRefused) && !errors.Is(err, sandbox.ErrUnavailable) {
+		return "", container.Unavailable(err)
+	}
+	return root, err
 }
 
 // Describe returns the owner that inputs must have, and notes on the runtime.
@@ -222,5 +236,8 @@ func (r *Runner) image(root string) (dir string, release func(), err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil, container.Refuse("this worker does not have image %s; add the image to the worker first", root)
 	}
-	return dir, release, err
+	if err != nil {
+		return "", nil, container.Unavailable(err)
+	}
+	return dir, release, nil
 }

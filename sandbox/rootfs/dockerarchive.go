@@ -21,11 +21,16 @@ func DockerTag(root string) string { return "gavel:" + strings.TrimPrefix(root, 
 // DockerTag of that. Layers are checked while they are copied, and never kept in memory. If
 // it fails, the archive in w lacks the manifest, which comes last, and no engine loads it.
 func WriteDockerArchive(ctx context.Context, w io.Writer, img sandbox.Image) error {
+	return WriteDockerArchiveAs(ctx, w, img, DockerTag(img.Root()))
+}
+
+// WriteDockerArchiveAs is WriteDockerArchive with another tag.
+func WriteDockerArchiveAs(ctx context.Context, w io.Writer, img sandbox.Image, tag string) error {
 	if err := img.Validate(runtime.GOARCH); err != nil {
 		return err
 	}
 	tw := tar.NewWriter(w)
-	err := writeDockerArchive(ctx, tw, img)
+	err := writeDockerArchive(ctx, tw, img, tag)
 	if err == nil {
 		err = tw.Close()
 	}
@@ -35,7 +40,7 @@ func WriteDockerArchive(ctx context.Context, w io.Writer, img sandbox.Image) err
 	return nil
 }
 
-func writeDockerArchive(ctx context.Context, tw *tar.Writer, img sandbox.Image) error {
+func writeDockerArchive(ctx context.Context, tw *tar.Writer, img sandbox.Image, tag string) error {
 	config := strings.TrimPrefix(img.Root(), "sha256:") + ".json"
 	if err := writeMember(tw, config, img.Config); err != nil {
 		return err
@@ -53,7 +58,7 @@ func writeDockerArchive(ctx context.Context, tw *tar.Writer, img sandbox.Image) 
 			return err
 		}
 	}
-	manifest, err := json.Marshal([]dockerManifest{{config, []string{DockerTag(img.Root())}, layers}})
+	manifest, err := json.Marshal([]dockerManifest{{config, []string{tag}, layers}})
 	if err != nil {
 		return err
 	}

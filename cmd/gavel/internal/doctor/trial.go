@@ -48,7 +48,10 @@ func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) 
 		return judge(thisMachine(), sandbox.Description{Name: c.Kind}, failure), ctx.Err()
 	}
 	var ran toolRun
-	if engine.ShowsTools(c.Kind) {
+	if box, ok := runner.(interface{ Try(context.Context) error }); ok {
+		failure = box.Try(ctx)
+	}
+	if failure == nil && engine.ShowsTools(c.Kind) {
 		ran, failure = tryTools(ctx, runner, c.Dir, usualTools)
 	}
 	r := judge(thisMachine(), runner.Describe(), failure)
