@@ -69,7 +69,7 @@ type Config struct {
 	// Sandbox is "native" (the default), "docker", or "oci".
 	Sandbox string `json:"sandbox,omitempty"`
 	// Runtime is an OCI runtime. For the "docker" sandbox, give a runtime that the Docker engine
-	// knows, such as "runsc". For the "oci" sandbox, give a program on this machine, such as "crun".
+	// knows, such as "runc". For the "oci" sandbox, give a program on this machine, such as "crun".
 	Runtime string `json:"runtime,omitempty"`
 	// SpareContainer makes the sandbox "docker" keep one started container for the next
 	// build of the same kind. Such a build starts several times faster. An idle worker then

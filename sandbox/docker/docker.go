@@ -51,7 +51,7 @@ type Config struct {
 	// Host is the engine's socket, such as "unix:///var/run/docker.sock". If it is empty,
 	// DOCKER_HOST or that path is used. The engine must run on this machine.
 	Host string
-	// Runtime is the engine's OCI runtime, such as "runsc" or "kata". Empty means the
+	// Runtime is the engine's OCI runtime, such as "runc" or "crun". Empty means the
 	// engine's default.
 	Runtime string
 	// ScratchDir is an absolute path of a directory for mounts. It is made if it does not

@@ -1,5 +1,5 @@
 // Package oci is the sandbox.Runner that runs each command in a container of an OCI runtime
-// that is installed on this machine: runc, crun or runsc. It needs no engine. It keeps its
+// that is installed on this machine, such as runc or crun. It needs no engine. It keeps its
 // own unpacked images, and never downloads, builds or changes one. It uses only the layers
 // of an image. When an owner starts again, it removes the containers, mounts, cgroups and
 // runtime state that a killed worker of the same owner left.

@@ -24,7 +24,7 @@ import (
 // Config says which runtime a Runner uses, and how.
 type Config struct {
 	// Runtime is the runtime's program: a path, or a name that is looked up in PATH, such
-	// as "runc", "crun" or "runsc".
+	// as "runc" or "crun".
 	Runtime string
 	// ScratchDir is an absolute path of a directory for the runtime's state and the
 	// runner's own files. It is made if it does not exist, and only one Runner can use it

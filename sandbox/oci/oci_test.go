@@ -45,11 +45,11 @@ func TestConfigSaysWhatToDo(t *testing.T) {
 func TestRuntimeIsLookedUp(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	for name, says := range map[string]string{
-		"":               "choose runc, crun or runsc",
+		"":               "choose crun or runc",
 		"runc":           "apt-get install runc",
 		"crun":           "apt-get install crun",
-		"runsc":          "gvisor.dev",
-		"/opt/x/runsc":   "gvisor.dev",
+		"runsc":          "choose crun or runc",
+		"/opt/x/runsc":   "choose crun or runc",
 		"other":          "give its path",
 		"/nonexistent/x": "/nonexistent/x is not installed",
 	} {

@@ -17,7 +17,7 @@ import (
 )
 
 // runtime is the installed program. It is called through the OCI runtime command line
-// interface, which runc, crun and runsc have in common.
+// interface, which runc and crun have in common.
 type runtime struct {
 	path    string
 	version string // first line of the output of --version
@@ -26,21 +26,20 @@ type runtime struct {
 
 // installing says how to install each known runtime.
 var installing = map[string]string{
-	"runc":  "apt-get install runc",
-	"crun":  "apt-get install crun",
-	"runsc": "see https://gvisor.dev/docs/user_guide/install",
+	"runc": "apt-get install runc",
+	"crun": "apt-get install crun",
 }
 
 // findRuntime looks for a runtime and asks for its version.
 func findRuntime(ctx context.Context, name, state string) (runtime, error) {
 	if name == "" {
-		return runtime{}, errors.New("the oci sandbox has no runtime; choose runc, crun or runsc")
+		return runtime{}, errors.New("the oci sandbox has no runtime; choose crun or runc")
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
 		how, known := installing[filepath.Base(name)]
 		if !known {
-			how = "give its path, or choose runc, crun or runsc"
+			how = "give its path, or choose crun or runc"
 		}
 		return runtime{}, fmt.Errorf("the OCI runtime %s is not installed (%s): %w", name, how, err)
 	}

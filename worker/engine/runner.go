@@ -74,7 +74,7 @@ func openOCI(ctx context.Context, asked string, c oci.Config) (sandbox.Runner, e
 		return oci.New(ctx, c)
 	}
 	var failures []error
-	for _, c.Runtime = range []string{"crun", "runc", "runsc"} {
+	for _, c.Runtime = range []string{"crun", "runc"} {
 		if _, err := exec.LookPath(c.Runtime); err != nil {
 			continue
 		}
@@ -85,7 +85,7 @@ func openOCI(ctx context.Context, asked string, c oci.Config) (sandbox.Runner, e
 		failures = append(failures, err)
 	}
 	if len(failures) == 0 {
-		return nil, fmt.Errorf("%w: no OCI runtime is installed: install crun, runc or runsc, or set runtime in the worker's configuration", sandbox.ErrUnavailable)
+		return nil, fmt.Errorf("%w: no OCI runtime is installed: install crun or runc, or set runtime in the worker's configuration", sandbox.ErrUnavailable)
 	}
 	return nil, errors.Join(failures...)
 }

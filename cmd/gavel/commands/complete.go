@@ -54,7 +54,7 @@ var choices = map[string]choice{
 	"pricing":       {auction.PricingNames(), false},
 	"rule":          {named(auction.TicketAllPay, auction.TicketWinnerPays), false},
 	"domain":        {[]string{"operator", "machine"}, false},
-	"runtime":       {[]string{"crun", "runc", "runsc"}, false},
+	"runtime":       {[]string{"crun", "runc"}, false},
 	"on-unverified": {[]string{"fail", "warn"}, false},
 	"algorithm":     {[]string{string(keys.Ed25519), string(keys.ECDSAP256)}, false},
 	"retain-logs":   {[]string{"forever", "30d"}, false},

@@ -121,7 +121,7 @@ func (s *Settings) Validate() error {
 	}
 	if s.Runtime != "" && slices.Contains(s.sandboxes(), worker.SandboxOCI) {
 		if _, err := exec.LookPath(s.Runtime); err != nil {
-			return refusal.Malformed("--runtime %s: there is no such program (%v): install it, or name crun, runc or runsc", s.Runtime, err)
+			return refusal.Malformed("--runtime %s: there is no such program (%v): install it, or name crun or runc", s.Runtime, err)
 		}
 	}
 	if _, _, err := s.parseListen(); err != nil {

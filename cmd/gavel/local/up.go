@@ -154,7 +154,7 @@ says which it is. It looks again at each start.
 	f.IntVar(&s.Workers, "workers", 8, "how many workers, each of an operator of its own: at least 6, or 3 with --private, to verify builds as usual")
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
 	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(doctor.Kinds)+"; with several, such as native,docker, the workers take turns")
-	f.StringVar(&s.Runtime, "runtime", "", "the OCI runtime: for the sandbox docker one that the Docker engine knows, for oci a program such as crun, runc or runsc")
+	f.StringVar(&s.Runtime, "runtime", "", "the OCI runtime: for the sandbox docker one that the Docker engine knows, for oci a program such as crun or runc")
 	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
 	f.StringVar(&s.Treasurer, "treasurer", "", founding.TreasurerUsage)

@@ -56,7 +56,7 @@ type LocalFlags struct {
 func (f *LocalFlags) add(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.Sandbox, "sandbox", engine.Native, typed.Choice(engine.Kinds))
-	flags.StringVar(&f.runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun, runc or runsc")
+	flags.StringVar(&f.runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun or runc")
 	flags.StringVar(&f.work, "work", "", "unpack images in `DIR` and keep them for the next time (default: a temporary directory)")
 	flags.StringVar(&f.log, "log", "", "write what the command prints to `FILE`")
 	flags.StringVarP(&f.output, "output", "o", "", "keep the outputs in `DIR`, which must be new or empty")

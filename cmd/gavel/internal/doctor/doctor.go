@@ -115,7 +115,7 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 	})
 	f := c.Flags()
 	f.StringVar(&config.Kind, "sandbox", engine.Native, "the `KIND` of sandbox to try: native, docker, oci or process")
-	f.StringVar(&config.Runtime, "runtime", "", "the OCI `RUNTIME` for docker or oci, such as crun or runsc")
+	f.StringVar(&config.Runtime, "runtime", "", "the OCI `RUNTIME` for docker or oci, such as crun or runc")
 	f.StringVar(&config.Dir, "dir", os.TempDir(), "a `DIR` for temporary files, best on the disk of the worker's directory")
 	return c
 }
