@@ -91,3 +91,17 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	return nil
 }
+
+// DeclaredOutputs returns the paths that a build's action declares as its outputs. A worker may list others in its result.
+// It returns none if the farm has deleted the action.
+func (f *Farm) DeclaredOutputs(ctx context.Context, id [32]byte) ([]string, error) {
+	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	if err != nil {
+		return nil, fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
+	}
+	store, err := f.blobs()
+	if err != nil {
+		return nil, err
+	}
+	return storedAction(ctx, store, b).Outputs, nil
+}

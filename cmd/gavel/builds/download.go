@@ -108,7 +108,11 @@ func downloadBeside(ctx context.Context, f *client.Farm, id [32]byte, to string)
 		if err != nil {
 			return fmt.Errorf("nothing was written to %s: %w", to, err)
 		}
-		if err := placing.Add(to, results); err != nil {
+		declared, err := f.DeclaredOutputs(ctx, id)
+		if err != nil {
+			return err
+		}
+		if err := placing.Add(to, declared, results); err != nil {
 			return err
 		}
 		var paths []string

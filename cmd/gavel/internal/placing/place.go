@@ -60,13 +60,25 @@ func replace(dir string, declared []string, results []upload.Made) error {
 	return nil
 }
 
-// Add writes results into dir. It replaces files of the same names, and removes none.
-func Add(dir string, results []upload.Made) error {
+// Add writes a download into dir. It replaces files of the same names, and removes none. A result that no other machine
+// has checked may have any path. So Add writes nothing if a result is outside the declared outputs and the reports, or
+// would go through a link.
+func Add(dir string, declared []string, results []upload.Made) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
+	allowed := append(slices.Clone(declared), notCompared)
+	for _, m := range results {
+		holds := m.Type == tree.Dir && slices.ContainsFunc(declared, func(p string) bool { return Within(p, []string{m.Path}) })
+		if !holds && !Within(m.Path, allowed) {
+			return fmt.Errorf("the result has %q, which is not among the build's declared outputs: nothing was written. Choose a new or empty directory with -o", m.Path)
+		}
+		if _, err := root.Readlink(m.Path); err == nil && m.Type == tree.Dir {
+			return fmt.Errorf("%q is a link, and the result has a directory of that name: nothing was written. Remove the link, or choose another directory with -o", filepath.Join(dir, m.Path))
+		}
+	}
 	return putAll(root, results)
 }
 

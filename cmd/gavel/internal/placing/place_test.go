@@ -56,7 +56,7 @@ func TestPlaceStaysInTheProject(t *testing.T) {
 func TestAddReplacesOnlyFilesOfTheSameName(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"app": "old", "main.c": "mine", "d/notes": "mine"})
-	if err := Add(dir, results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
+	if err := Add(dir, []string{"app", "d/lib"}, results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
 		t.Fatal(err)
 	}
 	for p, want := range map[string]string{"app": "new", "d/lib": "new", "main.c": "mine", "d/notes": "mine"} {
@@ -77,5 +77,20 @@ func TestAFailedBuildLeavesTheOutputsAndReplacesTheReports(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 || left[0].Name() != "app" {
 		t.Errorf("the directory has %v: %v", left, err)
+	}
+}
+
+func TestAddWritesNothingOfAResultWithUndeclaredPaths(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"Makefile": "mine", ".git/hooks/pre-commit": "mine"})
+	if err := os.Symlink(".git/hooks", filepath.Join(dir, "out")); err != nil { // an earlier result may have been this link
+		t.Fatal(err)
+	}
+	for _, stray := range []string{"Makefile", ".git/hooks/pre-commit", "out/pre-commit"} {
+		err := Add(dir, []string{"app", "out"}, results(t, map[string]string{"app": "1", stray: "theirs"}))
+		got, _ := os.ReadFile(filepath.Join(dir, stray))
+		if _, missing := os.Stat(filepath.Join(dir, "app")); err == nil || missing == nil || string(got) != "mine" {
+			t.Errorf("%s has %q: %v", stray, got, err)
+		}
 	}
 }
