@@ -130,9 +130,13 @@ func downloadBeside(ctx context.Context, f *client.Farm, id [32]byte, to string)
 	})
 }
 
+func declaredBy(order *client.Order) placing.Declared {
+	return placing.Declared{Outputs: order.Action.Outputs, Reports: order.Reports}
+}
+
 // placeResult writes a build's reports into the directory that was uploaded, and its outputs if the build has passed.
 func placeResult(ctx context.Context, f *client.Farm, order *client.Order, report *client.Report, passed bool) error {
-	declared := placing.Declared{Outputs: order.Action.Outputs, Reports: order.Reports}
+	declared := declaredBy(order)
 	return withStage(func(stage string) error {
 		result, err := declared.Fetch(ctx, f, report, passed, stage)
 		if err != nil {

@@ -153,13 +153,13 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 		return nil, err
 	}
 	if f.download {
-		order.Products = slices.Concat(order.Action.Outputs, order.Reports) // so the next build does not get this one's results
 		switch {
 		case f.detach:
 			return nil, cli.Usage("--download and --detach cannot be used together: run gavel download after gavel wait")
-		case len(order.Products) == 0:
+		case len(order.Action.Outputs)+len(order.Reports) == 0:
 			return nil, cli.Usage("--download has nothing to write: name the files with --output or --report")
 		}
+		order.Products = declaredBy(order).Earlier(dir) // any other file there may be a source that the command changes
 	}
 	if i := slices.IndexFunc(order.Action.Outputs, client.IsPattern); i >= 0 {
 		term.Say("--output %s: %s", order.Action.Outputs[i], client.PatternAdvice)

@@ -28,9 +28,9 @@ Everyday flags:
 The whole manual follows, and then all flags.`
 
 const submitManual = `What COMMAND leaves at each --output is the result. --download writes it into
-DIR, and gavel download fetches it later. With --download, the files at those
-paths are uploaded only if git tracks them. Without --output the build is a
-test, and the exit status is the result.
+DIR, and gavel download fetches it later. The next build with --download does
+not get that result, unless you have changed it or git tracks it. Without
+--output the build is a test, and the exit status is the result.
 
 A terminal shows what COMMAND prints, and then at most six lines: outcome,
 trust, time and cost, outputs, link, and the error. With -v it shows each step on

@@ -37,11 +37,7 @@ func replace(dir string, declared []string, results []upload.Made) error {
 		}
 	}
 	record := recordOf(dir, declared)
-	var before map[string]string
-	if raw, err := os.ReadFile(record); err == nil {
-		_ = json.Unmarshal(raw, &before) // without a record old results stay
-	}
-	for p, was := range before {
+	for p, was := range readRecord(record) {
 		if now[p] == "" && found(root, p) == was {
 			if err := root.Remove(p); err != nil {
 				return err
@@ -55,7 +51,7 @@ func replace(dir string, declared []string, results []upload.Made) error {
 		return err
 	}
 	if raw, err := json.Marshal(now); err == nil && record != "" && os.MkdirAll(filepath.Dir(record), 0o700) == nil {
-		_ = durable.File{Temp: ".record-*", Sync: durable.SyncNothing}.Write(record, raw) // as above
+		_ = durable.File{Temp: ".record-*", Sync: durable.SyncNothing}.Write(record, raw) // without a record old results stay
 	}
 	return nil
 }
@@ -89,6 +85,41 @@ func putAll(root *os.Root, results []upload.Made) error {
 		}
 	}
 	return nil
+}
+
+// untouched returns those of the declared paths that have only what replace wrote there.
+func untouched(dir string, declared []string) (paths []string) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil
+	}
+	defer root.Close()
+	written := readRecord(recordOf(dir, declared))
+	isOwn := func(p string) bool { return written[p] != "" && written[p] == found(root, p) }
+	for _, top := range declared {
+		own := false
+		err := fs.WalkDir(root.FS(), top, func(p string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			if own = isOwn(p); !own {
+				return fs.SkipAll
+			}
+			return nil
+		})
+		if err == nil && own {
+			paths = append(paths, top)
+		}
+	}
+	return paths
+}
+
+// readRecord returns the fingerprints of a record by path. It returns none if the record is missing or damaged.
+func readRecord(record string) (written map[string]string) {
+	if raw, err := os.ReadFile(record); err == nil {
+		_ = json.Unmarshal(raw, &written)
+	}
+	return written
 }
 
 // recordOf returns the file that lists the results which were placed, or "" if the user has no cache directory.

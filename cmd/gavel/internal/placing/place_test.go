@@ -3,6 +3,7 @@ package placing
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"gavel/api/client/upload"
@@ -92,5 +93,22 @@ func TestAddWritesNothingOfAResultWithUndeclaredPaths(t *testing.T) {
 		if _, missing := os.Stat(filepath.Join(dir, "app")); err == nil || missing == nil || string(got) != "mine" {
 			t.Errorf("%s has %q: %v", stray, got, err)
 		}
+	}
+}
+
+// A command may change a file in place. If the build did not get that file, its output would replace the user's text.
+func TestOnlyAnUntouchedResultCountsAsEarlier(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir, d := t.TempDir(), Declared{Outputs: []string{"app", "d", "edited", "mixed"}}
+	files.Write(t, dir, map[string]string{"app": "mine"})
+	if got := d.Earlier(dir); got != nil {
+		t.Errorf("before any build, %v count as earlier results", got)
+	}
+	if err := d.Place(dir, Result{Outputs: results(t, map[string]string{"app": "1", "d/a/b": "1", "edited": "1", "mixed/z": "1"})}); err != nil {
+		t.Fatal(err)
+	}
+	files.Write(t, dir, map[string]string{"edited": "mine", "mixed/notes": "mine"})
+	if got := d.Earlier(dir); !slices.Equal(got, []string{"app", "d"}) {
+		t.Errorf("%v count as earlier results", got)
 	}
 }

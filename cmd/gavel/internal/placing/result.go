@@ -81,6 +81,11 @@ func (d Declared) Place(dir string, r Result) error {
 	return errors.Join(problems...)
 }
 
+// Earlier returns the declared paths in dir that have only an earlier result, which Place wrote and nobody has changed.
+func (d Declared) Earlier(dir string) []string {
+	return slices.Concat(untouched(dir, d.Outputs), untouched(dir, d.Reports))
+}
+
 // Usable reports whether a build has outputs that a later step can use. --on-unverified warn gives status 0 also without them.
 func Usable(report *client.Report) bool { return report.Delivered && !report.Failed() }
 
