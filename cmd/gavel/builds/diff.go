@@ -14,6 +14,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/explaining"
 	"gavel/verify/diff"
 )
@@ -161,7 +162,7 @@ func (a shownDiff) print(term *cli.Terminal, asJSON bool) error {
 		return term.JSON(a.DiffAnswer)
 	}
 	for _, r := range a.Comparisons {
-		if err := r.Text(term.Out); err != nil {
+		if err := cilog.Render(term.Out, r.Text); err != nil {
 			return err
 		}
 	}

@@ -64,7 +64,7 @@ func (t *Terminal) Blocks() *cilog.Log {
 // Say writes a line of progress.
 func (t *Terminal) Say(format string, args ...any) {
 	line := Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Err))
-	if !IsTerminal(t.Err) {
+	if !IsTerminal(t.Err) || cilog.InJob() {
 		line = cilog.Defuse(line)
 	}
 	t.Blocks().Between(func() { t.write(t.Err, line+"\n") })

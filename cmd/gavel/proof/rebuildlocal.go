@@ -21,6 +21,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/image"
 	"gavel/verify/diff"
@@ -152,7 +153,7 @@ const shownMatches = 5
 
 func (r *PublishedReport) print(term *cli.Terminal, log *client.Tail, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(term.Out).Encode(r)
+		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r)
 	}
 	if r.Equal {
 		term.Print("%s  %s: this machine's result equals the published one", term.Paint(cli.Green, "equal"), r.What)
@@ -180,7 +181,7 @@ func (r *PublishedReport) print(term *cli.Terminal, log *client.Tail, asJSON boo
 		term.Print("  %s", n)
 	}
 	if r.Differences != nil {
-		if err := r.Differences.Text(term.Out); err != nil {
+		if err := cilog.Render(term.Out, r.Differences.Text); err != nil {
 			return fmt.Errorf("printing the differences: %w", err)
 		}
 	}

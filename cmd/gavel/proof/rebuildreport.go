@@ -14,6 +14,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"
@@ -147,7 +148,7 @@ func hostPart(class string) string {
 
 func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(term.Out).Encode(r)
+		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r)
 	}
 	if r.Equal {
 		term.Print("%s  build %s: this machine got the same result as %s", term.Paint(cli.Green, "equal"), r.Build, r.Worker)
@@ -176,7 +177,7 @@ func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool)
 		term.Print("  input %s is %s, but the attestation names %s", diff.QuoteWhole(x.Path), x.Got, x.Want)
 	}
 	if r.Explained != nil {
-		if err := r.Explained.Text(term.Out); err != nil {
+		if err := cilog.Render(term.Out, r.Explained.Text); err != nil {
 			return fmt.Errorf("printing the differences: %w", err)
 		}
 	}

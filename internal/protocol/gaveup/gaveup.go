@@ -4,6 +4,7 @@ package gaveup
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,8 +23,11 @@ const (
 	cut          = " … "
 )
 
+// serviceCommand begins a command of GitHub, Azure or TeamCity. Bazel prints a reason as it is.
+var serviceCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
+
 // Line returns a text as one printable line of at most MaxBytes. A longer text loses its middle, because the cause of a
-// wrapped error is at its end. The line cannot end the quotes around it, and has no command for GitHub Actions.
+// wrapped error is at its end. The line cannot end the quotes around it, and has no command for a CI service.
 func Line(text string) string {
 	text = strings.Map(func(r rune) rune {
 		switch {
@@ -34,7 +38,7 @@ func Line(text string) string {
 		}
 		return r
 	}, text)
-	text = strings.ReplaceAll(text, "##[", "## [")
+	text = serviceCommand.ReplaceAllString(text, "## $1")
 	for range 2 { // one pass leaves a pair of three colons
 		text = strings.ReplaceAll(text, "::", ": :")
 	}

@@ -15,6 +15,7 @@ func TestReason(t *testing.T) {
 		{"agreed", "full", "all gave up"},
 		{"failed", "full,,full,full", `all gave up. Worker w0 and 2 others gave up: "full"`},
 		{"unverified", "a\"\n\x1b[2Jb", `all gave up. Worker w0 gave up: "a' [2Jb"`},
+		{"failed", "##vso[a]##[b]::c", `all gave up. Worker w0 gave up: "## vso[a]## [b]: :c"`},
 		{"failed", "a,b,c,d,e", `all gave up. Worker w0 gave up: "a". Worker w1 gave up: "b". Worker w2 gave up: "c". The build's page has 2 more reasons`},
 	} {
 		b := &gavelv1.Build{Verdict: c.verdict, Reason: "all gave up"}

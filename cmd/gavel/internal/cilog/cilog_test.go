@@ -3,6 +3,7 @@ package cilog
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +17,7 @@ import (
 // obeyed reports whether a CI service may take a line as a command. GitHub's runner looks for "::" after white space, and
 // for "##[" anywhere. Azure's agent and TeamCity look for their prefixes anywhere.
 func obeyed(line string) bool {
-	rest, ok := strings.CutPrefix(strings.TrimLeftFunc(line, unicode.IsSpace), "::")
-	if ok && strings.Contains(rest, "::") {
+	if strings.HasPrefix(strings.TrimLeftFunc(line, unicode.IsSpace), "::") {
 		return true
 	}
 	return slices.ContainsFunc([]string{"##[", "##vso[", "##teamcity["}, func(prefix string) bool { return strings.Contains(line, prefix) })
@@ -32,7 +32,7 @@ func TestDefuse(t *testing.T) {
 		"###[group]##vso[task.complete]":      "### [group]## vso[task.complete]",
 		"##teamcity[buildStop]":               "## teamcity[buildStop]",
 		"\x1b[1mstd::map::at\x1b[0m\n":        "\x1b[1mstd::map::at\x1b[0m\n",
-		"::1 localhost\n## Usage [a]\n":       "::1 localhost\n## Usage [a]\n",
+		"::error:\u200b:no\n## Usage [a]\n":   "> ::error:\u200b:no\n## Usage [a]\n",
 	} {
 		if got := Defuse(text); got != want {
 			t.Errorf("%q became %q, want %q", text, got, want)
@@ -66,6 +66,20 @@ func TestJSONKeepsItsValue(t *testing.T) {
 		var got string
 		if err := json.Unmarshal([]byte(out.String()), &got); err != nil || got != text || obeyed(out.String()) != wantObeyed {
 			t.Errorf("with CI=%s it wrote %s: %v", ci, &out, err)
+		}
+	}
+}
+
+func TestAReportIsDefusedOnlyInAJob(t *testing.T) {
+	for job, want := range map[string]string{"": "+ ##vso[a]\n", "True": "+ ## vso[a]\n"} {
+		inService(t, "TF_BUILD", job)
+		var out strings.Builder
+		err := Render(&out, func(w io.Writer) error {
+			_, err := io.WriteString(w, "+ ##vso[a]\n")
+			return err
+		})
+		if err != nil || out.String() != want {
+			t.Errorf("it wrote %q, want %q: %v", &out, want, err)
 		}
 	}
 }

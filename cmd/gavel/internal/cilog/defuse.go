@@ -11,8 +11,9 @@ import (
 )
 
 var (
-	// lineCommand is a workflow command of GitHub, which may follow white space.
-	lineCommand = regexp.MustCompile(`^[\s\v\x{85}\pZ]*::.*::`)
+	// lineCommand begins a workflow command of GitHub, which may follow white space. The pattern leaves out the second
+	// "::", because the runner finds that also with invisible characters between the colons.
+	lineCommand = regexp.MustCompile(`^[\s\v\x{85}\pZ]*::`)
 	// innerCommand begins a command that counts anywhere in a line: ##[ at GitHub, ##vso[ at Azure, and ##teamcity[.
 	innerCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
 	// colour is the only control sequence that the callers pass. The commands of GitLab need others.
@@ -78,4 +79,17 @@ func (w jsonWriter) Write(value []byte) (int, error) {
 		return 0, err
 	}
 	return len(value), nil
+}
+
+// Render gives render a buffer, and writes the lines of that buffer to w. In a CI job it defuses them.
+func Render(w io.Writer, render func(io.Writer) error) error {
+	if !InJob() {
+		return render(w)
+	}
+	var text strings.Builder
+	if err := render(&text); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, Defuse(text.String()))
+	return err
 }

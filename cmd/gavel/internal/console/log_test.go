@@ -8,6 +8,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/reapi/tokens"
 )
 
 func TestLastLines(t *testing.T) {
@@ -72,5 +73,19 @@ func TestASecondReadingGivesWhatIsNew(t *testing.T) {
 		if err != nil || out.String() != c.want {
 			t.Errorf("%q after %q: %v, %q, want %q", c.after, c.before, err, &out, c.want)
 		}
+	}
+}
+
+func TestABlockHasNoControlCodeAndNoTokenOfGavel(t *testing.T) {
+	t.Setenv("GITHUB_ACTIONS", "")
+	t.Setenv("GITLAB_CI", "")
+	var out strings.Builder
+	l := (&Stream{Term: &cli.Terminal{Err: &out}, Title: "a\njob"}).Log(func(string) {})
+	text := "10 %\r\x1b[0K100 %\n--remote_header=" + tokens.Token{}.String() + "\n"
+	if err := l.show(client.LogPart{Text: []byte(text)}, true); err != nil {
+		t.Fatal(err)
+	}
+	if want := "== a job\n100 %\n--remote_header=" + tokens.Prefix + "…\n"; out.String() != want {
+		t.Errorf("it wrote %q, want %q", &out, want)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 )
 
 // browserPatience is how long browse waits for a failure. Some programs end only when their window is closed.
@@ -76,7 +77,7 @@ func open(term *cli.Terminal, plain string, private bool, logIn func() (string, 
 }
 
 // isPrivate reports whether only the user reads out. Some CI services give a job a terminal, and publish what it shows.
-func isPrivate(out io.Writer) bool { return cli.IsTerminal(out) && os.Getenv("CI") == "" }
+func isPrivate(out io.Writer) bool { return cli.IsTerminal(out) && !cilog.InJob() }
 
 // loginLink returns a one-time link that logs a browser in and leads it to path. It says what the coordinator got for it.
 func loginLink(ctx context.Context, f *client.Farm, term *cli.Terminal, path string) (string, error) {

@@ -20,6 +20,7 @@ import (
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
 	"gavel/internal/protocol/explain"
 	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
@@ -225,7 +226,7 @@ func (d *Difference) Print(term *cli.Terminal, asJSON bool) error {
 	}
 	for _, r := range d.Comparisons {
 		term.Print("\n%s", term.Paint(cli.Bold, "Outputs"))
-		if err := r.Text(term.Out); err != nil {
+		if err := cilog.Render(term.Out, r.Text); err != nil {
 			return err
 		}
 	}
