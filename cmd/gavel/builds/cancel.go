@@ -101,16 +101,30 @@ func (c canceller) stopped(ctx context.Context) error {
 	if file, err := jobfile.Find("."); err == nil {
 		top = jobfile.Top(file)
 	}
-	var names []string
-	for _, note := range runnotes.Open(ctx, top, c.farm.Cluster()).TakeAll() {
+	account, err := c.farm.Account(ctx)
+	if err != nil {
+		return err
+	}
+	notes := runnotes.Open(ctx, top, c.farm.Cluster()).TakeAll()
+	for _, note := range notes {
 		defer note.Leave() // until then no run can follow the build
+	}
+	var names []string
+	for _, note := range notes {
 		b, err := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: note.Build[:]})
-		if status.Code(err) != codes.NotFound && b.GetVerdict() == "" {
+		switch {
+		case status.Code(err) == codes.NotFound: // the submission never arrived
+		case err != nil:
+			return fmt.Errorf("asking for build %x: %w", note.Build[:6], err)
+		case b.Verdict != "":
+		case string(b.Requester) != string(account[:]):
+			c.term.Say("not cancelled %x: it is a build of the account %s", note.Build, b.RequesterName)
+		default:
 			names = append(names, hex.EncodeToString(note.Build[:]))
 		}
 	}
 	if len(names) == 0 {
-		c.term.Say("no stopped run of this checkout has a build that waits or runs")
+		c.term.Say("no stopped run of this checkout has a build of your account that waits or runs")
 	}
 	return cancelEach(ctx, names, c.unlessFinished)
 }

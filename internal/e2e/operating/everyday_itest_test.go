@@ -143,6 +143,10 @@ command = "cat source; sleep 54{matrix.n}"
 	}
 
 	t.Chdir(dir)
+	f.Cli(client.ExitDone, "cancel", "--stopped", "--key", filepath.Join(f.Dir, "keys", "admin"))
+	if now, _ := buildsOf(t, f); len(now) != 3 {
+		t.Fatalf("gavel cancel --stopped of another account has left %v", now)
+	}
 	alive := startRun(t, f, dir, 1, "long/1")
 	f.Cli(client.ExitDone, "cancel", "--stopped")
 	spared, _ := buildsOf(t, f)
