@@ -43,7 +43,11 @@ func (n *narrator) newEvents(b *gavelv1.Build) []string {
 	}
 	n.auction(b)
 	for _, name := range b.Defaulted {
-		n.once("defaulted "+name, "%s did not deliver: the next best bid takes its place", name)
+		successor := "another worker"
+		if b.Bids > 0 {
+			successor = "the next best bid"
+		}
+		n.once("defaulted "+name, "%s did not deliver: %s takes its place", name, successor)
 	}
 	if b.Winner != "" {
 		if b.StartedMillis > 0 {
