@@ -24,7 +24,8 @@ func DownloadCommand() *cobra.Command {
 		Use:   "download BUILD -o DIR | --inputs DIR",
 		Short: "fetch the outputs of a build, or its inputs",
 		Long: `Writes the outputs of a build into the directory DIR. They replace files of the
-same names, and other files stay. gavel submit --download does both steps.
+same names, and other files stay. The files of a failed command need a new or
+empty DIR. gavel submit --download builds and fetches in one step.
 
   gavel download 5f2c91aa --farm farm -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
@@ -100,9 +101,16 @@ func withStage(use func(stage string) error) error {
 	return use(stage)
 }
 
-// downloadBeside is Farm.Download for a directory that has other files. It writes nothing unless the whole result has
-// arrived and still stands.
+// downloadBeside is Farm.Download for a directory that has other files. It writes nothing unless the command has
+// succeeded, and the whole result has arrived and still stands.
 func downloadBeside(ctx context.Context, f *client.Farm, id [32]byte, to string) error {
+	report, err := f.Report(ctx, id)
+	if err != nil {
+		return err
+	}
+	if report.Failed() {
+		return cli.Refused(fmt.Errorf("the command of build %x has failed, so its files do not replace those in %s: nothing was written. Choose a new or empty directory with -o", id[:6], to))
+	}
 	return withStage(func(stage string) error {
 		results, err := placing.Stage(ctx, f, id, stage)
 		if err != nil {
@@ -124,7 +132,7 @@ func downloadBeside(ctx context.Context, f *client.Farm, id [32]byte, to string)
 		if len(paths) == 0 {
 			f.Tell("the build has no output files")
 		} else {
-			f.Tell("wrote %s to %s", words.Paths(paths), to)
+			f.Tell("wrote %s to %s (%s)", words.Paths(paths), to, report.Verdict)
 		}
 		return nil
 	})

@@ -3,7 +3,6 @@
 package operating
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -110,9 +109,7 @@ func (r living) stop(t *testing.T, signal syscall.Signal) {
 func buildsOf(t *testing.T, f *farmtest.Farm) (underWay []string, all int) {
 	t.Helper()
 	var builds []client.Recent
-	if err := json.Unmarshal([]byte(f.Cli(client.ExitDone, "status", "--json")), &builds); err != nil {
-		t.Fatal(err)
-	}
+	f.Ask(&builds, "status")
 	for _, b := range builds {
 		if b.Verdict == "" {
 			underWay = append(underWay, b.Build)
@@ -206,6 +203,10 @@ func TestSubmitPutsItsOutputsInPlace(t *testing.T) {
 		t.Error("an output of the first build stays")
 	}
 	submit(client.ExitFailed, "mkdir out; echo three >out/app; echo why >log; false")
+	var newest []client.Recent
+	f.Ask(&newest, "status")
+	f.Cli(client.ExitUsage, "download", newest[0].Build, "-o", dir)
+	f.Cli(client.ExitDone, "download", newest[1].Build, "-o", dir)
 	has(t, filepath.Join(dir, "out", "app"), "two")
 	has(t, filepath.Join(dir, "log"), "why")
 }

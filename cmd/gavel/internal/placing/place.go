@@ -169,6 +169,9 @@ func Put(root *os.Root, m upload.Made) error {
 	if found(root, m.Path) == fingerprint(m.Entry) {
 		return nil
 	}
+	if info, err := root.Lstat(m.Path); err == nil && info.IsDir() {
+		return errors.New("a directory of that name is in the way: remove it or rename it")
+	}
 	if err := root.MkdirAll(path.Dir(m.Path), 0o777); err != nil {
 		return err
 	}
