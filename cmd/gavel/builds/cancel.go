@@ -53,7 +53,7 @@ is no error.`,
 			case all && len(args) > 0:
 				return cli.Usage("give builds or --all, not both")
 			case !all && !stopped && len(args) == 0:
-				return cli.Usage("BUILD is missing: give one or more ids, or --all for all of your builds")
+				return cli.Usage("BUILD is missing: give one or more ids, --all for all of your builds, or --stopped for those of a stopped gavel run")
 			}
 			return nil
 		},

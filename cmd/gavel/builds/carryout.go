@@ -187,7 +187,7 @@ func RefusedAs(what string, err error) error {
 
 // Undecided converts an error from waiting for an accepted build into a message and an exit status. `text` is the build's id in hex.
 func Undecided(ctx context.Context, f *client.Farm, text string, err error) error {
-	next := fmt.Sprintf("The build goes on. To wait for it again, run `gavel wait %s%s`. To see it, run `gavel status`. To cancel it, run `gavel cancel`", client.ShortID(text), f.Again())
+	next := fmt.Sprintf("The build goes on. To wait for it again, run `gavel wait %s%s`. To see it, run `gavel status`. To cancel it, run `gavel cancel %[1]s%[2]s`", client.ShortID(text), f.Again())
 	var told *cli.Exit
 	var r *refusal.Error
 	switch {

@@ -191,6 +191,9 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 			t.code = client.ExitInterrupted
 		}
 	}
+	if t.code == client.ExitInterrupted && t.note != nil {
+		t.err = fmt.Errorf("interrupted. The next run takes its build up, and `gavel cancel --stopped%s` cancels it", t.farm.Again())
+	}
 }
 
 // nextOrder returns a task's order with the outputs of its needs.
