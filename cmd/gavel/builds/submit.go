@@ -57,7 +57,7 @@ func SubmitCommand() *cobra.Command {
 	}
 	f.command(c, (*SubmitFlags).CarryOut)
 	f.voice.AddFlags(c)
-	c.Flags().BoolVar(&f.download, "download", false, "write the outputs into DIR if the build passes, and the reports in any case")
+	c.Flags().BoolVar(&f.download, "download", false, "write the outputs into the directory that is built if the build passes, and the reports in any case")
 	c.Flags().BoolVar(&f.voice.Web, "web", false, "open the build's page in the browser, or print its link")
 	return c
 }
@@ -70,6 +70,8 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 			return cli.Usage("the directory and the command are missing: give DIR -- COMMAND…")
 		case c.ArgsLenAtDash() == 0 && (len(args) == 1 || !isDir(args[0])): // the form `-- DIR COMMAND` is valid too
 			return cli.Usage("the directory is missing: write DIR before --, such as . for the current directory")
+		case f.download && c.ArgsLenAtDash() > 1:
+			return cli.Usage("--download takes no value, because it writes into the directory that is built. For another one, run gavel download BUILD -o DIR afterwards")
 		case len(args) == 1:
 			return cli.Usage("the command that builds %s is missing: give it after --, such as -- make", args[0])
 		case c.ArgsLenAtDash() < 0 && (f.voice.Verbose || f.voice.Quiet):

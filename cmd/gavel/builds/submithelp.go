@@ -13,7 +13,7 @@ result. Send no secrets: unless the pool is private, strangers build it.
 
 Everyday flags:
   --output PATH   a file or directory that COMMAND makes; repeat it for more
-  --download      write the outputs into DIR when the build has passed
+  --download      put the outputs beside the sources when the build has passed
   --report PATH   a file that is kept and not compared, such as a JUnit report
   --image NAME    run in this image, and not with the worker's own tools
   --env K=V       set a variable

@@ -84,6 +84,7 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"cancel", "--farm", "nowhere", id}, client.ExitNoFarm, "gavel up"},
 		{[]string{"download", "--farm", "nowhere", id}, client.ExitUsage, "-o DIR"},
 		{[]string{"download", "--farm", "nowhere", id, "-o", filepath.Join(project, "file")}, client.ExitUsage, "Choose another directory"},
+		{[]string{"submit", "--farm", "nowhere", "--download", "out", project, "--", "true"}, client.ExitUsage, "takes no value"},
 		{[]string{"submit", "--farm", "nowhere", "--download", project, "--", "true"}, client.ExitUsage, "nothing to write"},
 		{[]string{"submit", "--farm", "nowhere", "--download", "--detach", project, "--", "true"}, client.ExitUsage, "cannot be used together"},
 		{[]string{"account", "--farm", "nowhere"}, client.ExitNoFarm, "gavel up"},

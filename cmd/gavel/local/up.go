@@ -39,7 +39,7 @@ When it prints "ready HOST:PORT", the farm takes builds. The line before it, on
 standard error, has the address at which a browser shows the farm.
 
   gavel up &
-  gavel submit --output hello testdata/projects/hello -- sh build.sh
+  gavel submit --download --output hello testdata/projects/hello -- sh build.sh
 
 The directory D has everything: keys, state, blobs, logs (D/NAME/log), and
 farm.json, which tells other commands where the farm is. The same command starts

@@ -9,7 +9,7 @@ rm -f testdata/projects/hello/hello
 git init -q && git add . && git commit -qm first
 examples README GAVEL_FARM hello/hello
 grep -qxF "$(testdata/projects/hello/hello)" "$REPOSITORY/README.md"
-gavel submit --output hello --download testdata/projects/hello -- sh build.sh # a second time
+gavel submit --download --output hello testdata/projects/hello -- sh build.sh # a second time
 test -x testdata/projects/hello/hello && test -z "$(git status --porcelain)"
 
 # The table of mechanisms.
