@@ -13,7 +13,7 @@ const (
 )
 
 // attendance tracks which workers are present, under build.RuleAttendance. The rest of the state machine
-// sees a leaving or gone worker as Draining, not as Absent. Draws skip absent workers, so a worker could
+// sees a sick, leaving or gone worker as Draining, not as Absent. Draws skip absent workers, so a worker could
 // influence a draw if leaving made it Absent.
 type attendance struct {
 	*basis
@@ -26,6 +26,7 @@ type attendance struct {
 	// Derived from the above; rebuilt at restore.
 	due  map[ID]int64 // each worker's Presence.Due, if not 0
 	away map[ID]bool  // workers that are leaving or gone
+	sick map[ID]bool
 
 	went bool // a worker was marked gone in this entry
 }
@@ -52,6 +53,8 @@ type Presence struct {
 	// Due is the farm time at which the record moves to its next stage, or 0. There are three such moves, in
 	// this order: the worker is marked gone, the record expires, and the record is deleted.
 	Due int64
+
+	Sickness build.Sickness // what the worker's present process has last said; only under build.RuleHealth
 }
 
 // Code is the canonical encoding.
@@ -64,8 +67,23 @@ func (p *Presence) Code(c *wire.Coder) {
 	for _, v := range []*int64{&p.ForgetMillis, &p.TwinWallMillis, &p.Since, &p.Due} {
 		c.I64(v)
 	}
-	for _, v := range []*bool{&p.Drains, &p.Held, &p.Leaving, &p.Gone, &p.Goodbye, &p.Expired} {
+	for _, v := range []*bool{&p.Drains, &p.Held, &p.Leaving, &p.Gone, &p.Goodbye} {
 		c.Bool(v)
+	}
+	p.codeLastByte(c)
+}
+
+// codeLastByte codes Expired in the lowest bit, and Sickness above it. So a healthy worker's record is that of format 12.
+func (p *Presence) codeLastByte(c *wire.Coder) {
+	last := uint8(p.Sickness) << 1
+	if p.Expired {
+		last |= 1
+	}
+	c.U8(&last)
+	if sickness := build.Sickness(last >> 1); sickness > build.SickSandbox {
+		c.Refuse("a worker's presence has the unknown %v", sickness)
+	} else if c.Decoding() {
+		p.Expired, p.Sickness = last&1 != 0, sickness
 	}
 }
 
@@ -99,7 +117,7 @@ func (at *attendance) change(worker ID, do func(p *Presence)) {
 	at.byWorker[worker] = &p
 	at.indexPresence(&p)
 	if w := at.participants.peek(worker); w != nil {
-		w.Draining = p.Drains || p.Held || p.Expired || at.away[worker] && w.LeasedTo == ID{}
+		w.Draining = p.Drains || p.Held || p.Expired || at.sick[worker] || at.away[worker] && w.LeasedTo == ID{}
 		at.touch(kindWorker, worker)
 	}
 }
@@ -125,8 +143,22 @@ func (at *attendance) indexPresence(p *Presence) {
 	if p.Leaving || p.Gone {
 		at.away[p.Worker] = true
 	}
+	delete(at.sick, p.Worker)
+	if p.Sickness != build.Healthy {
+		at.sick[p.Worker] = true
+	}
 	at.touch(kindPresence, p.Worker)
 }
+
+// reportHealth records a worker's sickness, or its end. A drain of the worker or of the admin outlasts it.
+func (at *attendance) reportHealth(worker ID, m *build.Health) build.Outcome {
+	if at.sickness(worker) != m.Sickness {
+		at.change(worker, func(p *Presence) { p.Sickness = m.Sickness })
+	}
+	return build.Outcome{Subject: worker}
+}
+
+func (at *attendance) sickness(worker ID) build.Sickness { return at.presenceOf(worker).Sickness }
 
 // offered records whether a worker has asked to drain.
 func (at *attendance) offered(worker ID, drains bool) {
@@ -156,10 +188,11 @@ func (at *attendance) heard(worker ID, registered bool) {
 	})
 }
 
-// arrive records a worker's new process. An earlier process that is still running sees the change and exits.
+// arrive records a worker's new process. An earlier process that is still running sees the change and exits. The
+// new one begins healthy, because a process of an earlier release never says that it is.
 func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
 	if at.presenceOf(worker).Process != m.Process {
-		at.change(worker, func(p *Presence) { p.Process, p.Starts = m.Process, p.Starts+1 })
+		at.change(worker, func(p *Presence) { p.Process, p.Starts, p.Sickness = m.Process, p.Starts+1, build.Healthy })
 		at.heard(worker, true)
 	}
 	return build.Outcome{Subject: worker}
@@ -259,7 +292,7 @@ func (at *attendance) codeAll(c *wire.Coder) {
 }
 
 func (at *attendance) rebuild() {
-	at.due, at.away = map[ID]int64{}, map[ID]bool{}
+	at.due, at.away, at.sick = map[ID]int64{}, map[ID]bool{}, map[ID]bool{}
 	for _, p := range at.byWorker { // indexPresence only adds to maps, so the order does not matter
 		at.indexPresence(p)
 	}

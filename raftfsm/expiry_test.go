@@ -179,6 +179,8 @@ func comeAndGo(t *testing.T, lane build.Lane, seed uint64, steps int) {
 		case p < 16 && w >= o.workers:
 			m, ok = []build.Command{c.leaves(w, build.LeaveGoodbye), c.calls(true, w), c.calls(false, w), c.manages(w, build.ManageRemove)}[p-12], true
 			c.workers = append(c.workers[:w], c.workers[w+1:]...)
+		case p == 17:
+			m, ok = c.reports(w, build.Sickness(step%2)), true
 		case p < 18:
 			m, ok = c.calls(true, w), true
 		case p < 22 && c.state().builds.liveCount() < 6:

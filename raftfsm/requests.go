@@ -88,6 +88,8 @@ func needsDeduplication(t build.Type, rules build.Rules) bool {
 	case build.TypeJoinWorker, // a replayed command must not restore an expired worker
 		build.TypeArrive, build.TypeLeave, build.TypeManage:
 		return rules.Has(build.RuleAttendance)
+	case build.TypeHealth: // a replayed command must not make a worker sick again
+		return rules.Has(build.RuleHealth)
 	case build.TypeRules: // a replayed command must not restore an earlier worker timeout
 		return rules.Has(build.RuleWorkerTimeout)
 	case build.TypeRetain: // a replayed command must not restore an earlier key

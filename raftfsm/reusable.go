@@ -14,6 +14,9 @@ const (
 	// defaultWaitMillis is how long a build waits for stopped workers to come back. If the pool has reusable
 	// invitations, their WaitMillis is used instead.
 	defaultWaitMillis = 10 * 60_000
+	// sickWaitMillis is how long a build waits if only sick workers may come back. An engine restarts within that time.
+	// A longer sickness needs a person, so the requester should hear of it.
+	sickWaitMillis = 60_000
 	// maxLingerMillis is the upper limit for two settings of a reusable invitation: how long builds wait for
 	// workers, and how long a worker's record is kept after the worker has gone.
 	maxLingerMillis = 24 * 3_600_000
@@ -136,21 +139,28 @@ func (s *State) admitsAt(wall int64, id ID, v *build.JoinInvitation) bool {
 }
 
 // outlook returns the function for build.Env.Outlook, which lists the workers that pool may still get:
-// stopped workers that may restart, and new workers that reusable invitations may admit. outlook returns
-// nil if the farm has neither stopped workers nor reusable invitations.
+// stopped workers that may restart, sick ones that may recover, and new workers that reusable invitations may
+// admit. outlook returns nil if the farm has none of these.
 func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvitation) bool) func() build.Outlook {
-	if len(at.away)+len(at.reusable) == 0 {
+	if len(at.away)+len(at.sick)+len(at.reusable) == 0 {
 		return nil
 	}
 	return func() build.Outlook {
 		o, registered := build.Outlook{Empty: true}, map[ID]int{} // registered counts workers by invitation; a worker that has joined but not registered is still expected
+		var sick []*build.Worker
 		for _, w := range at.participants.serving(pool) {
-			if p := at.presenceOf(w.ID); !p.Expired && !at.keyrings.revoked(w.ID) {
-				registered[p.Invitation]++
-				o.Empty = false
-				if (at.away[w.ID] || w.Absent && p.Invitation != ID{}) && !p.Drains && !p.Held {
-					o.Away = append(o.Away, w)
-				}
+			p := at.presenceOf(w.ID)
+			if p.Expired || at.keyrings.revoked(w.ID) {
+				continue
+			}
+			registered[p.Invitation]++
+			o.Empty = false
+			switch {
+			case p.Drains || p.Held:
+			case at.away[w.ID] || w.Absent && p.Invitation != ID{}:
+				o.Away = append(o.Away, w)
+			case at.sick[w.ID]:
+				sick = append(sick, w)
 			}
 		}
 		for id, r := range at.reusable { // the results are only counted, so the order does not matter
@@ -159,6 +169,10 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 				o.WaitMillis = max(o.WaitMillis, r.WaitMillis)
 			}
 		}
+		if len(o.Away) == 0 && len(sick) > 0 {
+			o.WaitMillis = cmp.Or(o.WaitMillis, sickWaitMillis)
+		}
+		o.Away = append(o.Away, sick...)
 		o.WaitMillis = cmp.Or(o.WaitMillis, defaultWaitMillis)
 		return o
 	}

@@ -229,6 +229,12 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 				return s.changeOffer(w, func() build.Outcome { return s.participants.limit(w, p) })
 			})
 		}
+	case build.TypeHealth:
+		if s.Rules().Has(build.RuleHealth) {
+			return decoded(m, func(p *build.Health) build.Outcome {
+				return s.changeOffer(w, func() build.Outcome { return s.attendance.reportHealth(w.ID, p) })
+			})
+		}
 	case build.TypeHost:
 		if s.Rules().Has(build.RuleHostsNamed) {
 			return decoded(m, func(p *build.NameHost) build.Outcome { return s.participants.setHost(w.ID, *p) })

@@ -114,6 +114,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Accepts:   s.participants.accepts,
 		Kind:      s.participants.kindLookup(),
 		Suspended: s.participants.suspended, Gone: s.attendance.left,
+		Sickness:  s.attendance.sickness,
 		Outlook:   s.attendance.outlook(pool, s.admits),
 		Defer:     s.builds.room,
 		Sold:      func(x build.Sale) { s.markets.sold(pool.Name, x) },

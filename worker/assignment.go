@@ -99,6 +99,7 @@ type workshop struct {
 	id, farm   build.ID
 	cluster    Farm
 	disk       *diskprobe.Probe
+	trials     *trials
 	slash      *slashStop
 	stateDB    records
 	executor   Executor
@@ -280,13 +281,19 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 	}
 }
 
-// try executes j. After an error that may be temporary it retries, up to runTries tries in all.
+// try executes j. After an error that may be temporary it retries, up to runTries tries in all. If the sandbox
+// has failed, the worker's own trial shows whether another try can help.
 func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 	wait := retryFirst
 	for n := 1; ; n++ {
 		p, err := w.executor.Execute(ctx, j)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errUnfit) {
 			return p, err
+		}
+		if errors.Is(err, sandbox.ErrUnavailable) {
+			if why := w.trials.try(ctx).why; why != nil && ctx.Err() == nil {
+				return nil, fmt.Errorf("%w: %w", errUnfit, why)
+			}
 		}
 		if cas.StoreFailed(err) {
 			n, wait = n-1, retryFirst // a store failure is not this machine's fault, so the try does not count

@@ -25,6 +25,7 @@ const (
 	dutyHello      dutyKind = "hello"
 	dutyArrive     dutyKind = "arrive"
 	dutyLeave      dutyKind = "leave"
+	dutyHealth     dutyKind = "health"
 	dutyDrain      dutyKind = "drain"
 	dutyStake      dutyKind = "stake"
 	dutyLimit      dutyKind = "limit"

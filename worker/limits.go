@@ -5,11 +5,19 @@ import "time"
 // These are the worker's limits on sizes, counts and waits.
 const (
 	// diskSpareBytes is the free space below which a worker takes no work. diskHungLimit is how long a small
-	// write without a sync may take before the worker stops renewing its assignments. diskLookEvery is how
-	// often the worker checks both.
-	diskSpareBytes = 16 << 20
-	diskHungLimit  = 3 * time.Second
-	diskLookEvery  = 250 * time.Millisecond
+	// write without a sync may take before the worker is sick. healthLookEvery is how often the worker
+	// looks at its health.
+	diskSpareBytes  = 16 << 20
+	diskHungLimit   = 3 * time.Second
+	healthLookEvery = 250 * time.Millisecond
+
+	// The engine is asked every pingEvery, and has pingTimeout to answer. So the farm hears of a hung engine within 10 s.
+	pingEvery   = 2 * time.Second
+	pingTimeout = 7 * time.Second
+	// trialTimeout is how long the trial of a sandbox may take, also on a busy machine. trialPauseMost is the
+	// longest pause between the trials of a sandbox that does not start.
+	trialTimeout   = 30 * time.Second
+	trialPauseMost = 16 * time.Second
 
 	maxConfigBytes = 64 << 10
 

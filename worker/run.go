@@ -184,6 +184,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		sandbox: stated, progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
+	w.trials.use(runner)
+	w.trials.try(ctx)
 	closeToolbox, err := w.openToolbox(ctx, runner)
 	*closers = append(*closers, closeToolbox)
 	if err != nil {
@@ -288,7 +290,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
+		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, trials: &w.trials, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(c.answerBytes()), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}

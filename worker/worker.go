@@ -46,6 +46,7 @@ type worker struct {
 	progress *daemon.Progress
 	metrics  metrics
 	disk     diskprobe.Probe
+	trials   trials
 
 	deferred   deferrals // used only by loop
 	leftOut    []string  // the farm's reasons that were logged last; used only by loop
@@ -68,6 +69,7 @@ type worker struct {
 	withdrawn bool // the farm refused the class, so the worker withdrew its platforms; guarded by declaring
 
 	mu           sync.Mutex
+	roots        []string      // the platforms that the sandbox has, sorted
 	platforms    []string      // platforms offered now, sorted
 	offer        uint64        // the offer's version number; incremented whenever platforms changes
 	depositWait  time.Duration // the pause before the next try to deposit a stake
@@ -97,7 +99,7 @@ func (w *worker) loop(ctx context.Context) {
 	var background sync.WaitGroup
 	background.Go(func() { w.follow(ctx) })
 	background.Go(func() { w.watchRoots(ctx) })
-	background.Go(func() { w.watchDisk(ctx) })
+	background.Go(func() { w.watchHealth(ctx) })
 	background.Go(func() { w.toolbox.watch(ctx) })
 	background.Go(func() { w.toolbox.walk(ctx) })
 	background.Go(func() { w.housekeep(ctx) })
@@ -167,6 +169,7 @@ func (w *worker) hear(a *gavelv1.Assignments) {
 func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	var ds []duty
 	w.logLeftOut(a)
+	w.updateOffer() // it depends on the farm's rules
 	// The worker registers once in each process, because its class, slots or fee may have changed since the
 	// last start.
 	if told, offer := w.hasTold(); !a.Registered || told == 0 {
@@ -192,6 +195,7 @@ func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	if a.Direct && w.direct != nil {
 		ds = append(ds, duty{key: dutyKey{kind: dutyDirect}, run: w.direct.run})
 	}
+	ds = w.askedHealth(ds, a)
 	ds = w.askedDrain(ds, a)
 	ds = w.askedRefill(ds)
 	ds = w.askedAttendance(ds, a)
@@ -289,7 +293,7 @@ func (w *worker) register(ctx context.Context) error {
 	w.mu.Lock()
 	w.told = offer
 	w.mu.Unlock()
-	w.progress.Set(daemon.Ready, takesBuilds)
+	w.showReady()
 	w.log.Info(EventRegistered, "name", c.Name, "pool", c.Pool, "operator", c.Operator, "class", w.class(), "platforms", platforms)
 	return nil
 }
@@ -324,10 +328,11 @@ func (w *worker) offered() ([]string, uint64) {
 	return w.platforms, w.offer
 }
 
+// offers reports whether the worker can take a build of this platform now.
 func (w *worker) offers(platform string) bool {
 	platforms, _ := w.offered()
 	as := build.Worker{Platforms: platforms}
-	return as.Offers(platform)
+	return as.Offers(platform) && w.health().sickness == build.Healthy
 }
 
 // readRoots asks the sandbox which root file systems it has, and offers them as platforms.
@@ -341,26 +346,39 @@ func (w *worker) readRoots(ctx context.Context) error {
 		roots = append(roots, build.PlatformImages)
 	}
 	slices.Sort(roots)
-	if w.disk.Failure() != nil {
-		roots = nil
-	}
 	if len(roots) > build.MaxPlatforms {
 		w.log.Warn("more roots than a worker can offer; the first are offered", "roots", len(roots), "offered", build.MaxPlatforms)
 		roots = roots[:build.MaxPlatforms]
 	}
 	w.mu.Lock()
+	w.roots = roots
+	w.mu.Unlock()
+	w.updateOffer()
+	return nil
+}
+
+// updateOffer offers the sandbox's platforms. Under rules that know no sickness, a sick worker offers none.
+func (w *worker) updateOffer() {
+	withdraws := !w.rules().Has(build.RuleHealth) && w.health().sickness != build.Healthy
+	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.offer == 0 || !slices.Equal(roots, w.platforms) {
-		w.platforms = roots
+	platforms := w.roots
+	if withdraws {
+		platforms = nil
+	}
+	if w.offer == 0 || !slices.Equal(platforms, w.platforms) {
+		w.platforms = platforms
 		w.offer++
 		w.nudge()
 	}
-	return nil
 }
 
 func (w *worker) watchRoots(ctx context.Context) {
 	for retry.Pause(ctx, rootsEvery) {
 		w.measureRoom()
+		if w.health().sickness == build.SickEngine {
+			continue
+		}
 		if err := w.readRoots(ctx); err != nil && ctx.Err() == nil {
 			w.log.Warn("roots are not refreshed", "why", err)
 		}

@@ -203,7 +203,7 @@ func showAttendance(st *raftfsm.State, worker build.ID, out *gavelv1.Assignments
 	}
 	p := st.Presence(worker)
 	out.Draining = p.Drains // true only if the worker itself chose to drain, because the worker sends this value back as its own choice
-	out.Attendance = &gavelv1.Attendance{Process: p.Process[:], Starts: p.Starts, Leaving: p.Leaving, Expired: p.Expired}
+	out.Attendance = &gavelv1.Attendance{Process: p.Process[:], Starts: p.Starts, Leaving: p.Leaving, Expired: p.Expired, Sick: p.Sickness.String()}
 	if p.Leaving || p.Expired {
 		out.Attendance.Needing = uint32(st.Needing(worker))
 	}
@@ -216,6 +216,8 @@ func showPresence(st *raftfsm.State, w *build.Worker, out *gavelv1.Worker) {
 	out.Held, out.TwinWallMillis = p.Held, p.TwinWallMillis
 	if p.Gone {
 		out.Absent, out.Draining = true, p.Drains || p.Held
+	} else if !p.Expired {
+		out.Sick = p.Sickness.String()
 	}
 	if (p.Held || p.Expired) && !out.SeatsHidden {
 		out.Needing = uint32(st.Needing(w.ID))

@@ -183,6 +183,8 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	switch {
 	case w.Absent || st.Presence(w.ID).Gone:
 		return hindrance{"absent, not answering the farm", true}
+	case st.Presence(w.ID).Sickness != build.Healthy:
+		return hindrance{"sick, with a failed " + st.Presence(w.ID).Sickness.String() + " (gavel worker list)", true}
 	case w.Draining:
 		return hindrance{"draining, so not taking new work", true}
 	case private && st.Suspended(w.ID):

@@ -87,6 +87,7 @@ func (p *play) order(worker int, m Move) {
 
 // updateOffer sends a worker's new offer, which also ends the worker's absence.
 func (p *play) updateOffer(worker int, work int64) {
+	wasSick := p.orders[worker].work == offerSick
 	p.orders[worker].work = work
 	u := build.Update{Platforms: allPlatforms, Draining: work == offerRest}
 	switch work {
@@ -94,6 +95,14 @@ func (p *play) updateOffer(worker int, work int64) {
 		u.MinFee = 2 * p.genesis.Params.ValidatorFee
 	case offerNothing:
 		u.Platforms = nil
+	}
+	switch sick := work == offerSick; {
+	case sick && !p.Rules.Has(build.RuleHealth):
+		u.Platforms = nil
+	case sick:
+		p.command(p.workers[worker].id, build.TypeHealth, &build.Health{Sickness: build.SickEngine}, nil)
+	case wasSick && p.Rules.Has(build.RuleHealth):
+		p.command(p.workers[worker].id, build.TypeHealth, &build.Health{}, nil)
 	}
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
 }

@@ -65,6 +65,18 @@ func TestWhatUnpaidWorkGains(t *testing.T) {
 	}
 }
 
+// A worker falls sick for good, for a moment, or when it is drawn and does not want the seat.
+func TestFallingSickGainsNothing(t *testing.T) {
+	for _, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneRate, build.LaneLease} {
+		s := searchOn(t, Farm{lane, 13, 3, build.NewestRules})
+		for _, text := range []string{"offer work=sick", "offer at=1500 work=sick for=1000", "offer at=1500 work=sick; commit result=abandon as=validator"} {
+			if got := measured(t, s, text, 4); got.Profit.Total > 0 {
+				t.Errorf("%v, %q: a profit of %v in %d plays", lane, text, got.Profit.Total, got.Plays)
+			}
+		}
+	}
+}
+
 // Workers renew their leases together, so a build of two minutes takes an entry every few seconds.
 func TestLongBuildsTakeFewEntries(t *testing.T) {
 	m, _ := ParseStrategy("work time=120000")

@@ -40,7 +40,7 @@ func (m Move) sentence() string {
 		}
 		return "the coalition cancels its builds that are not awarded"
 	case Offer:
-		text := m.whose() + [...]string{" takes work", " rests", " demands more than the validator's fee", " offers no platform"}[m.arg("work")]
+		text := m.whose() + [...]string{" takes work", " rests", " demands more than the validator's fee", " offers no platform", " says that it is sick"}[m.arg("work")]
 		if m.matters("for") && m.arg("for") > 0 {
 			text += " for " + arg("for") + " ms"
 		}

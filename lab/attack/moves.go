@@ -197,7 +197,7 @@ var verbs = [numVerbs]verb{
 		{name: "claims", usual: 0, some: []int64{0, 1, 7_200_000}, low: 0, high: 86_400_000}, // ms that it says it has worked, and not waited for a processor; 0 for those that passed
 	}},
 	Upload: {"upload", []argument{when, {name: "outputs", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
-	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing"), who,
+	Offer: {"offer", []argument{when, choice("work", offerAll, "yes", "rest", "dear", "nothing", "sick"), who,
 		{name: "for", usual: 0, some: []int64{0, 100, 1_000, 8_000}, low: 0, high: 60_000}, // ms until it takes work again; 0 for never
 		choice("class", classTrue, "true", "first", "other", "alone"),
 		choice("profile", profileTrue, "true", "pool", "other", "none"),
@@ -244,12 +244,13 @@ var verbs = [numVerbs]verb{
 	}},
 }
 
-// What a worker offers: work, or none in one of three ways.
+// What a worker offers: work, or none in one of four ways.
 const (
 	offerAll     = iota
 	offerRest    // it is draining
 	offerDear    // it wants more than the validator's fee
 	offerNothing // it has no platform
+	offerSick    // it says that it is sick; under older rules it has no platform
 )
 
 // For which of its builds the coalition buys a ticket.

@@ -85,7 +85,7 @@ var typeNames = [...]string{
 	TypeOpenOrder: "open order", TypeRevokeOrder: "revoke order", TypeSubmitFor: "submit for",
 	TypeTreasurer: "treasurer", TypeDeposit: "deposit", TypeTransfer: "transfer", TypePayout: "payout", TypePayoutStep: "payout step",
 	TypeOffer: "offer", TypeWithdrawOffer: "withdraw offer", TypeTakeOffer: "take offer",
-	TypeReusable: "reusable invitation", TypeArrive: "arrive", TypeLeave: "leave", TypeRollCall: "roll call", TypeManage: "manage worker",
+	TypeReusable: "reusable invitation", TypeArrive: "arrive", TypeLeave: "leave", TypeRollCall: "roll call", TypeManage: "manage worker", TypeHealth: "health",
 	TypeTeam: "team", TypeTeamUploads: "team uploads", TypeTeamLogs: "team logs",
 	TypePlatformRow: "platform row", TypePlatformLimits: "platform limits",
 	TypeJoin: "join", TypeReady: "ready", TypeRemove: "remove", TypeEndorse: "endorse",

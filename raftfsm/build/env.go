@@ -63,6 +63,8 @@ type Env struct {
 	Suspended func(worker ID) bool
 	// Gone says that a worker has said goodbye or missed a roll call, or that its record has expired. Nil stands for nobody.
 	Gone func(worker ID) bool
+	// Sickness is what a worker has last said of its health. Nil stands for healthy workers.
+	Sickness func(worker ID) Sickness
 	// Defer returns until when one more rebuild of a worker may wait for idle time, or false if the backlog
 	// is full. Nil stands for no backlog.
 	Defer func(worker ID) (until int64, ok bool)
@@ -245,7 +247,7 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		return f, out
 	}
 	if out.Code == CodeTooFew {
-		out.Detail += e.profileHint(profile, t.Platform, otherSandbox)
+		out.Detail += e.profileHint(profile, t.Platform, otherSandbox) + e.sickHint(all)
 	}
 	if out.Code == CodeTooFew && small > 0 {
 		out.Detail += fmt.Sprintf(". Workers without room for the %d MiB of inputs and image count as having no stake: there are %d. Upload less, or give them a larger --store-size", t.InputBytes>>20, small)

@@ -20,7 +20,7 @@ type Odds struct {
 	Parties, Accomplices, AllowedPPM uint32
 	// Unlisted counts the domains that only the shortlist has left out, without suspended workers.
 	Unlisted uint32
-	// Others counts the domains from which the validators were drawn, with Unlisted and without suspended workers. Seats is
+	// Others counts the domains from which the validators were drawn, with Unlisted and without those drawn last. Seats is
 	// the number of validators' seats. Asked counts the names up to the last that took a seat. All are 0 before that draw.
 	Others, Seats, Asked uint32
 }
@@ -99,7 +99,7 @@ func (b *Build) countSeats(e *Env) {
 	}
 	b.Odds.Others = b.Odds.Unlisted
 	for _, c := range b.Names {
-		if !b.standsBy(c) {
+		if !b.drawnLast(c) {
 			b.Odds.Others++
 		}
 	}

@@ -25,7 +25,7 @@ func (b *Build) drawSeats(e *Env, seed [32]byte) {
 			others = append(others, c)
 		}
 	}
-	b.Names, b.NextName = b.suspendedLast(draw.Domains(seed, others)), 0
+	b.Names, b.NextName = b.doubtfulLast(draw.Domains(seed, others)), 0
 	b.State = Drawn
 	b.countSeats(e)
 	for seat := uint32(1); seat <= b.seats(); seat++ {

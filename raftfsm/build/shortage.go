@@ -13,7 +13,7 @@ const ReasonNoWorkers = "too few workers came in time: start some (gavel worker 
 
 // Outlook says which workers a pool may get.
 type Outlook struct {
-	Away       []*Worker // that have stopped, and may start again
+	Away       []*Worker // that have stopped or are sick, and may come back
 	Places     []Places  // that reusable invitations have beside them
 	Empty      bool      // the pool has no worker on record, so nobody knows which platforms will come
 	WaitMillis int64     // how long a build waits for them

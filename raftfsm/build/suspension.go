@@ -98,12 +98,3 @@ func (b *Build) standsBy(c Candidate) bool { return slices.Contains(b.Suspended,
 // lastResort says that a suspended worker may take the panel's next seat: the parties have no majority, and
 // nobody else took one. So it sits alone, and a panel of one finds nobody guilty.
 func (b *Build) lastResort(e *Env) bool { return len(b.Round(RoundPanel)) == 0 && b.breaksTie(e, 1) }
-
-// suspendedLast moves the suspended workers to the end of a permutation.
-func (b *Build) suspendedLast(names []Candidate) []Candidate {
-	if len(b.Suspended) == 0 {
-		return names
-	}
-	last := slices.DeleteFunc(slices.Clone(names), func(c Candidate) bool { return !b.standsBy(c) })
-	return append(slices.DeleteFunc(names, b.standsBy), last...)
-}

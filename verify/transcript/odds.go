@@ -118,7 +118,9 @@ func (j *judge) namesAsked() (n int) {
 func (j *judge) countOthers(drawn []build.Candidate) {
 	j.attempts.drawn = true
 	if j.has(build.RuleOddsKept) {
-		trusted := slices.DeleteFunc(slices.Clone(drawn), func(c build.Candidate) bool { return slices.Contains(j.b.Suspended, c.Worker) })
+		trusted := slices.DeleteFunc(slices.Clone(drawn), func(c build.Candidate) bool {
+			return slices.Contains(j.b.Suspended, c.Worker) || j.gaveUpBuilding(c.Worker)
+		})
 		expect(j, "Build.Odds.Others", len(trusted)+int(j.b.Odds.Unlisted), int(j.b.Odds.Others))
 	}
 }

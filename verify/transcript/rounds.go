@@ -147,7 +147,7 @@ func (j *judge) seats() bool {
 	}
 	w := j.attempts.winner
 	others := slices.DeleteFunc(j.peers(), func(c build.Candidate) bool { return c.Domain == w.Domain })
-	drawn := j.suspendedLast(names(seed, others))
+	drawn := j.suspendedLast(j.gaveUpLast(names(seed, others)))
 	j.countOthers(drawn)
 	j.expectNames(j.addedNames(drawn))
 	first, last := j.firstSeats(), -1

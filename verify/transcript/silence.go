@@ -68,3 +68,26 @@ func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 
 // drawnSeats returns the seats that were filled from the drawn permutation, without the late ones.
 func (s *sorted) drawnSeats() []at { return s.seats[:len(s.seats)-s.late] }
+
+// gaveUpBuilding reports whether a worker's place in the validators' draw is at the end, because it gave up as the builder.
+func (j *judge) gaveUpBuilding(worker build.ID) bool {
+	for _, a := range j.b.Attempts {
+		if a.Worker == worker && a.Round == build.RoundFirst && a.Seat == 0 && a.GaveUp {
+			return j.has(build.RuleGaveUpLast)
+		}
+	}
+	return false
+}
+
+// gaveUpLast returns a permutation with those workers at its end.
+func (j *judge) gaveUpLast(names []build.Candidate) []build.Candidate {
+	var front, back []build.Candidate
+	for _, c := range names {
+		if j.gaveUpBuilding(c.Worker) {
+			back = append(back, c)
+		} else {
+			front = append(front, c)
+		}
+	}
+	return append(front, back...)
+}

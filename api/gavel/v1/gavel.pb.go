@@ -4141,6 +4141,7 @@ type Worker struct {
 	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"`                // that this coordinator remembers, oldest first
 	Sandbox           *Sandbox               `protobuf:"bytes,610,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                // as it has registered; left out if it has stated none
 	LeftOut           []string               `protobuf:"bytes,611,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // as in Assignments
+	Sick              string                 `protobuf:"bytes,770,opt,name=sick,proto3" json:"sick,omitempty"`                      // "disk", "engine" or "sandbox" if the worker says that this part has failed; it then counts as draining
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4376,6 +4377,13 @@ func (x *Worker) GetLeftOut() []string {
 		return x.LeftOut
 	}
 	return nil
+}
+
+func (x *Worker) GetSick() string {
+	if x != nil {
+		return x.Sick
+	}
+	return ""
 }
 
 // Sandbox is what a worker states about its program.
@@ -4961,6 +4969,7 @@ type Attendance struct {
 	Leaving       bool                   `protobuf:"varint,3,opt,name=leaving,proto3" json:"leaving,omitempty"` // the farm knows that it drains
 	Expired       bool                   `protobuf:"varint,4,opt,name=expired,proto3" json:"expired,omitempty"` // the worker is removed: end what you have, and stop
 	Needing       uint32                 `protobuf:"varint,5,opt,name=needing,proto3" json:"needing,omitempty"` // builds that have it, or may still draw it; only while it is leaving or expired
+	Sick          string                 `protobuf:"bytes,6,opt,name=sick,proto3" json:"sick,omitempty"`        // as in Worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5028,6 +5037,13 @@ func (x *Attendance) GetNeeding() uint32 {
 		return x.Needing
 	}
 	return 0
+}
+
+func (x *Attendance) GetSick() string {
+	if x != nil {
+		return x.Sick
+	}
+	return ""
 }
 
 // AskDuty asks for a worker's price in an epoch of a batch or rate pool.
@@ -8193,7 +8209,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x11.gavel.v1.SandboxR\x05value:\x028\x01\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x85\a\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x9a\a\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -8224,7 +8240,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\fstake_needed\x18\xe1\x03 \x01(\x03R\vstakeNeeded\x12)\n" +
 	"\aslashes\x18\xe2\x03 \x03(\v2\x0e.gavel.v1.LossR\aslashes\x12,\n" +
 	"\asandbox\x18\xe2\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\x12\x1a\n" +
-	"\bleft_out\x18\xe3\x04 \x03(\tR\aleftOut\"?\n" +
+	"\bleft_out\x18\xe3\x04 \x03(\tR\aleftOut\x12\x13\n" +
+	"\x04sick\x18\x82\x06 \x01(\tR\x04sick\"?\n" +
 	"\aSandbox\x12\x1a\n" +
 	"\bprofiles\x18\x01 \x03(\tR\bprofiles\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\tR\arelease\"i\n" +
@@ -8282,14 +8299,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\adiffers\x18\b \x01(\bR\adiffers\x12\x1c\n" +
 	"\trequester\x18\t \x01(\tR\trequester\x12\x1a\n" +
 	"\bmanifest\x18\n" +
-	" \x01(\fR\bmanifest\"\x8c\x01\n" +
+	" \x01(\fR\bmanifest\"\xa0\x01\n" +
 	"\n" +
 	"Attendance\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x16\n" +
 	"\x06starts\x18\x02 \x01(\x04R\x06starts\x12\x18\n" +
 	"\aleaving\x18\x03 \x01(\bR\aleaving\x12\x18\n" +
 	"\aexpired\x18\x04 \x01(\bR\aexpired\x12\x18\n" +
-	"\aneeding\x18\x05 \x01(\rR\aneeding\"\x90\x02\n" +
+	"\aneeding\x18\x05 \x01(\rR\aneeding\x12\x12\n" +
+	"\x04sick\x18\x06 \x01(\tR\x04sick\"\x90\x02\n" +
 	"\aAskDuty\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +

@@ -1,0 +1,79 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/daemon"
+	"gavel/internal/base/retry"
+	"gavel/raftfsm/build"
+)
+
+// A worker has one state of health, which covers its disk, its container engine and its sandbox. Only its own probes
+// and trials decide it, and never a customer's command. A sick worker takes no new work, is not ready, and tells the
+// farm. It keeps the assignments that it has, and comes back by itself.
+
+// health says why a worker cannot work. The zero value is a healthy worker's.
+type health struct {
+	sickness build.Sickness
+	why      error // for the worker's owner; it may name paths of this machine
+}
+
+// health returns the worker's present state. It never waits.
+func (w *worker) health() health {
+	if err := diskFault(&w.disk); err != nil {
+		return health{build.SickDisk, err}
+	}
+	return w.trials.health()
+}
+
+// watchHealth updates the worker's offer and readiness when its health changes, until ctx ends.
+func (w *worker) watchHealth(ctx context.Context) {
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	probing.Go(func() { w.disk.Run(ctx) })
+	probing.Go(func() { w.trials.watch(ctx) })
+	for before := build.Healthy; retry.Pause(ctx, healthLookEvery); {
+		w.updateOffer()
+		now := w.health()
+		if now.sickness == before {
+			continue
+		}
+		w.nudge()
+		if w.connected.Load() {
+			w.showReady()
+		}
+		if now.sickness == build.Healthy {
+			w.log.Info("the " + before.String() + " works again")
+		} else {
+			w.log.Error("this worker takes no work", "why", now.why)
+			w.freeRoom(ctx)
+		}
+		before = now.sickness
+	}
+}
+
+// showReady sets the worker's status to ready, or to waiting if it is sick.
+func (w *worker) showReady() {
+	if why := w.health().why; why != nil {
+		w.progress.Set(daemon.Waiting, "it takes no work: "+why.Error())
+	} else if told, _ := w.hasTold(); told != 0 && !w.attendance.leaving.Load() {
+		w.progress.Set(daemon.Ready, takesBuilds)
+	}
+}
+
+// askedHealth adds the duty to tell the farm the worker's health, if the farm has another on record.
+func (w *worker) askedHealth(ds []duty, a *gavelv1.Assignments) []duty {
+	now := w.health().sickness
+	if !a.Registered || !build.Rules(a.Rules).Has(build.RuleHealth) || a.Attendance.GetSick() == now.String() {
+		return ds
+	}
+	return append(ds, duty{key: dutyKey{dutyHealth, build.ID{byte(now)}}, run: func(ctx context.Context) error {
+		if _, err := w.cluster.Do(ctx, build.TypeHealth, &build.Health{Sickness: now}); err != nil {
+			return fmt.Errorf("telling the farm whether this worker can work: %w", err)
+		}
+		return nil
+	}})
+}

@@ -1,0 +1,105 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/sandbox"
+)
+
+// fakeEngine is a container engine that a test can break.
+type fakeEngine struct {
+	hangs, startsNothing atomic.Bool
+	starts               atomic.Int32
+}
+
+func (e *fakeEngine) trials() *trials { return &trials{ping: e.ping, start: e.start} }
+
+func (e *fakeEngine) ping(ctx context.Context) error {
+	if e.hangs.Load() {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func (e *fakeEngine) start(context.Context) error {
+	e.starts.Add(1)
+	if e.startsNothing.Load() {
+		return errors.New("no such runtime")
+	}
+	return nil
+}
+
+func TestTrialsNoticeAFaultAndItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var engine fakeEngine
+		trials := engine.trials()
+		go trials.watch(t.Context())
+		after := func(d time.Duration, want build.Sickness) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			if got := trials.health(); got.sickness != want || (got.why == nil) != (want == build.Healthy) {
+				t.Fatalf("after %v the health is %+v, want %q", d, got, want)
+			}
+		}
+		after(time.Minute, build.Healthy)
+		if n := engine.starts.Load(); n != 0 {
+			t.Errorf("a healthy worker has started %d sandboxes", n)
+		}
+		engine.hangs.Store(true)
+		after(10*time.Second, build.SickEngine)
+		engine.startsNothing.Store(true)
+		engine.hangs.Store(false)
+		after(10*time.Second, build.SickSandbox)
+		after(time.Hour, build.SickSandbox)
+		engine.startsNothing.Store(false)
+		after(trialPauseMost+pingEvery, build.Healthy)
+	})
+}
+
+func TestOnlyTheWorkersOwnTrialMakesItSick(t *testing.T) {
+	for broken, wantRuns := range map[bool]int{false: runTries, true: 1} {
+		b := newBench(t, nil)
+		var engine fakeEngine
+		engine.startsNothing.Store(broken)
+		b.w.trials.start = engine.start
+		b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) {
+			return sandbox.Result{}, fmt.Errorf("%w: the container did not start", sandbox.ErrUnavailable)
+		}
+		if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
+			t.Fatal(err)
+		}
+		if b.w.offers("host") == broken || b.runner.count() != wantRuns || len(b.farm.of(build.TypeAbandon)) != 1 {
+			t.Errorf("with a broken sandbox %t, the worker has made %d runs, and its health is %+v", broken, b.runner.count(), b.w.health())
+		}
+	}
+}
+
+func TestASickWorkerTellsTheFarmUntilTheFarmKnows(t *testing.T) {
+	b := newBench(t, nil)
+	b.w.disk.Spare = math.MaxUint64
+	b.w.told = b.w.offer
+	b.loop()
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, Rules: uint32(build.NewestRules), Attendance: &gavelv1.Attendance{}}
+	b.farm.await(t, "the report of the disk", func() bool {
+		return slices.ContainsFunc(b.farm.of(build.TypeHealth), func(m wire.Record) bool { return m.(*build.Health).Sickness == build.SickDisk })
+	})
+	if platforms, _ := b.w.offered(); len(platforms) == 0 || b.w.offers("host") {
+		t.Errorf("the worker has the platforms %v, and bids: %t", platforms, b.w.offers("host"))
+	}
+	known := &gavelv1.Assignments{Registered: true, Rules: uint32(build.NewestRules), Attendance: &gavelv1.Attendance{Sick: "disk"}}
+	if ds := b.w.askedHealth(nil, known); len(ds) > 0 {
+		t.Error("the worker repeats what the farm knows")
+	}
+}
