@@ -29,7 +29,9 @@ var everyday = []struct{ name, flags string }{
   --image NAME    build in this image`},
 	{"run", `
   --list          show the jobs, and run none
-  --no-cache      build again, although the farm has the result`},
+  --no-cache      build again, although the farm has the result
+  --farm FARM     the farm's directory or address (default: $GAVEL_FARM, ./farm)
+  -v, -q, --json  show each step on the farm; nothing; the result as JSON`},
 	{"release", ""},
 	{"verify", `
   --release TAG   the file must be what this tag's gavel.toml makes
