@@ -125,7 +125,7 @@ type Config struct {
 	// ExtraSeats is how many additional validations may run while all slots are taken.
 	// The default is 4, and 0 allows none.
 	ExtraSeats *int `json:"extra_seats,omitempty"`
-	// MemoryBytes limits the sum of the memory limits of all running builds. A build that does
+	// MemoryBytes limits the sum of the memory limits of all running builds, and of the copies of their inputs. A build that does
 	// not fit waits. The default is the machine's free memory when the worker starts, but at
 	// least 2 GiB for each slot.
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`

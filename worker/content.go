@@ -7,6 +7,8 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/inputs"
+	"gavel/cas/tree"
+	"gavel/internal/base/inputcopy"
 	"gavel/raftfsm/build"
 )
 
@@ -40,6 +42,27 @@ func (c *content) Files(ctx context.Context, root cas.Digest) ([]cas.Digest, err
 		return nil, err
 	}
 	return listed.Files(), nil
+}
+
+// CopyBytes implements blobs.
+func (c *content) CopyBytes(ctx context.Context, root cas.Digest) (int64, error) {
+	listed, err := c.cache.List(ctx, root, c.fetcher)
+	if err != nil {
+		return 0, err
+	}
+	var size inputcopy.Size
+	err = listed.Walk(func(e tree.Entry) error {
+		switch e.Type {
+		case tree.File:
+			size.AddFile(e.Digest.Size)
+		case tree.Symlink:
+			size.AddLink(int64(len(e.Target)))
+		default:
+			size.AddDir()
+		}
+		return nil
+	})
+	return size.MemoryBytes(), err
 }
 
 // Prefetch implements blobs.

@@ -31,6 +31,8 @@ type blobs interface {
 	Tree(ctx context.Context, root cas.Digest, epoch int64, p build.Profile) (dir string, release func(), err error)
 	// Files returns the files of the tree under root.
 	Files(ctx context.Context, root cas.Digest) ([]cas.Digest, error)
+	// CopyBytes returns how much memory a copy of the tree takes.
+	CopyBytes(ctx context.Context, root cas.Digest) (int64, error)
 	// Prefetch downloads the whole tree under root, so that later calls of Tree for its subtrees need no download.
 	Prefetch(ctx context.Context, root cas.Digest) error
 	cas.Uploader
@@ -128,6 +130,7 @@ type sandboxExecutor struct {
 	otherBuilds int // how many other builds may run at the same time, including extra slots
 	// inlines lets small outputs stay in memory. It is false if the worker has a custom Executor, which may expect all outputs on disk.
 	inlines bool
+	copies  bool // see sandbox.Description.CopiesInputs
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
@@ -186,7 +189,11 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	}
 	spec := engine.Spec(a, dir, j.Outputs())
 	spec.Log, spec.Limits.LogBytes, spec.Account = j.Log, j.logBytes, j.Account
-	leave, err := s.memory.takeFor(ctx, j.idle, j.allowance.limits(a).MemoryBytes)
+	memory, err := s.memoryOf(ctx, j, a)
+	if err != nil {
+		return nil, err
+	}
+	leave, err := s.memory.takeFor(ctx, j.idle, memory)
 	if err != nil {
 		return nil, err
 	}
@@ -219,6 +226,20 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	p.Findings, err = s.explore(ctx, j, a, spec, p.Manifest)
 	p.Varying = time.Since(began)
 	return p, err
+}
+
+// memoryOf returns how much of the machine's memory the command of an action may take: its limit, and
+// a copy of its inputs. Every runner makes such a copy for varied builds.
+func (s *sandboxExecutor) memoryOf(ctx context.Context, j *Job, a *action.Action) (int64, error) {
+	limit := j.allowance.limits(a).MemoryBytes
+	if !s.copies && j.Vary == 0 {
+		return limit, nil
+	}
+	copied, err := s.blobs.CopyBytes(ctx, a.InputRoot)
+	if err != nil {
+		return 0, fmt.Errorf("listing the input tree: %w", err)
+	}
+	return limit + copied, nil
 }
 
 // checkDependencies refuses an action that declares a package as a dependency but lacks it in its inputs. Otherwise this

@@ -13,7 +13,7 @@ import (
 )
 
 // memory is the memory budget that all commands of this worker share. Each command reserves as much
-// as its memory limit. Commands that do not fit wait in order of arrival, so that small ones cannot
+// as its memory limit, and a copy of its inputs if it gets one. Commands that do not fit wait in order of arrival, so that small ones cannot
 // starve a large one. A command that exceeds the whole budget runs alone.
 type memory struct {
 	sem   *semaphore.Weighted
@@ -36,6 +36,15 @@ func newMemory(total int64, slots int) (*memory, error) {
 		total = max(total, int64(slots)*sandbox.DefaultLimits.MemoryBytes)
 	}
 	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), rebuilds: map[*idleTurn]bool{}}, nil
+}
+
+// usualCopyBytes is the room for a copy of the inputs that each slot has in a default budget.
+const usualCopyBytes = 512 << 20
+
+// allowCopies raises a default budget, so that builds with the default limit and usual inputs never wait. Call it before the first use.
+func (m *memory) allowCopies() {
+	m.total = max(m.total, m.slots*(sandbox.DefaultLimits.MemoryBytes+usualCopyBytes))
+	m.sem = semaphore.NewWeighted(m.total)
 }
 
 // take waits until a command with this limit fits; release gives the memory back.

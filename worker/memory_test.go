@@ -1,10 +1,19 @@
 package worker
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"gavel/api/action"
+	"gavel/cas"
+	"gavel/cas/disk"
+	"gavel/cas/inputs"
+	"gavel/cas/tree"
+	"gavel/internal/base/inputcopy"
+	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
 
@@ -66,6 +75,43 @@ func TestRowsTakeOnlyFreeMemory(t *testing.T) {
 		release()
 		if n != c.want {
 			t.Errorf("of %d rows %d have memory beside %d other builds, want %d", c.most, n, c.others, c.want)
+		}
+	}
+}
+
+// A copy of the inputs lies outside a build's limit, but it takes the machine's memory.
+func TestCopiedInputsAreReserved(t *testing.T) {
+	dir, page := t.TempDir(), int64(os.Getpagesize())
+	for _, name := range []string{"a", "twin"} {
+		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, 3*page-1), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	store, err := disk.Open(t.TempDir(), disk.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	local := cas.InProcess{Store: store}
+	root, _, err := tree.Upload(t.Context(), local, dir, tree.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache, err := inputs.Open(t.TempDir(), inputs.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cache.Close()
+	copied := 6*page + 2*inputcopy.EntryBytes
+	for _, c := range []struct {
+		copies bool
+		vary   build.Dimensions
+		want   int64
+	}{{false, 0, 0}, {true, 0, copied}, {false, build.VaryUID, copied}} {
+		s, j := &sandboxExecutor{blobs: &content{fetcher: local, cache: cache}, copies: c.copies}, &Job{}
+		j.Vary = c.vary
+		got, err := s.memoryOf(t.Context(), j, &action.Action{InputRoot: root})
+		if err != nil || got != sandbox.DefaultLimits.MemoryBytes+c.want {
+			t.Errorf("%+v: %d bytes, %v", c, got, err)
 		}
 	}
 }

@@ -258,8 +258,12 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	if err != nil {
 		return err
 	}
+	copies := w.runner.Describe().CopiesInputs
+	if copies && c.MemoryBytes == 0 {
+		shared.allowCopies()
+	}
 	own := &sandboxExecutor{
-		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared,
+		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared, copies: copies,
 		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
 	}
 	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: own}

@@ -51,15 +51,22 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 		}
 	}
 	ended := j.rows.rowsToSkip(len(rows), given.ended)
-	var memory int64
 	var toRun []*action.Action
 	for i, r := range rows {
 		if _, has := ended[i]; !has {
-			toRun, memory = append(toRun, r), max(memory, j.allowance.limits(r).MemoryBytes)
+			toRun = append(toRun, r)
 		}
 	}
 	if len(toRun) > 1 {
 		_ = s.blobs.Prefetch(ctx, a.InputRoot) // each row fetches what is still missing, and reports the error
+	}
+	var memory int64
+	for _, r := range toRun {
+		needs, err := s.memoryOf(ctx, j, r)
+		if err != nil {
+			return nil, err
+		}
+		memory = max(memory, needs)
 	}
 	leave, err := s.memory.takeFor(ctx, j.idle, memory)
 	if err != nil {

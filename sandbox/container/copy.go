@@ -20,30 +20,6 @@ type copier struct {
 	onDisk   bool // ext4 puts a short name into an earlier gap, so the order is not checked
 }
 
-// pageBytes is the unit in which a tmpfs counts the size of files.
-const pageBytes = 4096
-
-// copyBytes returns how much of a tmpfs a copy of the tree takes.
-func copyBytes(dir string) (int64, error) {
-	var total int64
-	err := filepath.WalkDir(dir, func(_ string, e os.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		if info.Mode().IsRegular() {
-			total += (info.Size() + pageBytes - 1) / pageBytes * pageBytes
-		} else {
-			total += pageBytes // for the target of a long symlink; others need nothing
-		}
-		return nil
-	})
-	return total, err
-}
-
 // newestFirst finds out whether this kernel's file system at dir lists the newest entry of
 // a directory first or last.
 func newestFirst(dir string) (bool, error) {

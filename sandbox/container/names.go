@@ -14,7 +14,7 @@ import (
 const namesDir = "names"
 
 // namesBytes is how much of the tmpfs they take: a page for each that is not empty.
-const namesBytes = 2 * pageBytes
+const namesBytes = 2 * 4096
 
 // NameFiles are files of /etc that are the same for every image and machine. resolv.conf is
 // empty, because without a network there is no name server.

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/inputcopy"
 	"gavel/internal/base/volume"
 	"gavel/sandbox"
 )
@@ -79,11 +80,11 @@ func (s Scratch) mount(t Tree) error {
 	}
 	size := t.Bytes + namesBytes + t.standingBytes()
 	if t.Copied {
-		inputs, err := copyBytes(t.InputDir)
+		inputs, err := inputcopy.Measure(t.InputDir)
 		if err != nil {
 			return errors.Join(fmt.Errorf("measuring the input tree: %w", err), os.Remove(s.Dir))
 		}
-		size += inputs
+		size += inputs.DiskBytes()
 	}
 	if t.OnDisk && s.mountDisk(size, t.Root) == nil { // otherwise Collect says that it was memory
 		return nil

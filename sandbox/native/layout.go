@@ -50,12 +50,12 @@ const (
 
 // planFor returns the steps by which the box builds the sandbox of a Spec, whose limits
 // must be complete, and the room that these steps begin with. scratch is nil for a command that writes to memory.
-func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Standing, scratch *os.File) (*box.Plan, *room, error) {
+func (r *Runner) planFor(s sandbox.Spec, imageDir string, inputs shownInputs, scratch *os.File) (*box.Plan, *room, error) {
 	v := s.Surroundings()
 	p := &box.Plan{
 		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.rooted(s),
 		WorkRoot: v.WorkRoot, Dir: s.Dir(), Argv: s.Argv, Umask: v.Umask, User: -1, FixedAddresses: v.FixedAddresses,
-		Standing: standing.Paths, Waits: s.Anew, Apart: s.Apart(), Idle: r.yieldsByPolicy(s), NoGroups: s.Profile.OneUser,
+		Standing: inputs.standing.Paths, Waits: s.Anew || inputs.copied, Apart: s.Apart(), Idle: r.yieldsByPolicy(s), NoGroups: s.Profile.OneUser,
 	}
 	p.Kept = r.keeps(s) && !p.Idle
 	for _, l := range sandbox.ResourceLimits() {
@@ -87,7 +87,7 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, standing sandbox.Stand
 		in = &room{steps: p.Steps, encoded: string(p.Room()), image: key.image, made: time.Now()}
 		r.rooms.Add(key, in)
 	}
-	p.Steps, p.Own = in.steps, r.ownMounts(s, standing.Bytes, scratch)
+	p.Steps, p.Own = in.steps, r.ownMounts(s, inputs, scratch)
 	return p, in, nil
 }
 
@@ -219,12 +219,11 @@ func systemMounts(cpuDir string, rooted bool) []box.Step {
 	return steps
 }
 
-// ownMounts are what each command has for itself: the inputs, and memory or scratch to write to. held
-// is how many bytes the inputs take there from the start.
-func (r *Runner) ownMounts(s sandbox.Spec, held int64, scratch *os.File) []box.Step {
+// ownMounts are what each command has for itself: the inputs, and memory or scratch to write to.
+func (r *Runner) ownMounts(s sandbox.Spec, in shownInputs, scratch *os.File) []box.Step {
 	v, rooted := s.Surroundings(), r.rooted(s)
 	inputs := box.Step{Op: box.Overlay, Source: inputTree, Target: strings.TrimPrefix(v.WorkRoot, "/"), Options: workRoot}
-	if r.copies || v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs {
+	if in.copied {
 		inputs.Op = box.Copy
 		if v.ReverseOrder {
 			inputs.Flags = box.Reversed
@@ -232,7 +231,7 @@ func (r *Runner) ownMounts(s sandbox.Spec, held int64, scratch *os.File) []box.S
 	}
 	written := []box.Step{
 		r.tmpfs("tmp", "1777"+owned(rooted, 0), s.Limits.DiskBytes, s.Limits),
-		r.tmpfs(workRoot, "0755"+owned(rooted, v.UID), s.Limits.DiskBytes+held, s.Limits),
+		r.workTmpfs("0755"+owned(rooted, v.UID), in, s.Limits),
 	}
 	if scratch != nil {
 		written = onDisk(scratch)
@@ -242,10 +241,29 @@ func (r *Runner) ownMounts(s sandbox.Spec, held int64, scratch *os.File) []box.S
 }
 
 func (r *Runner) tmpfs(target, mode string, size int64, l sandbox.Limits) box.Step {
+	return tmpfsOf(target, mode, size, r.filesIn(size, l))
+}
+
+// workTmpfs is the tmpfs of workRoot. It has room for the inputs besides what the command may write.
+func (r *Runner) workTmpfs(mode string, in shownInputs, l sandbox.Limits) box.Step {
+	size := l.DiskBytes + in.standing.Bytes
+	files := r.filesIn(size, l)
+	if in.copied {
+		size, files = l.DiskBytes+in.size.Bytes, files+in.size.Entries
+	}
+	return tmpfsOf(workRoot, mode, size, files)
+}
+
+// filesIn returns how many files a command may make in a tmpfs of this size.
+func (r *Runner) filesIn(size int64, l sandbox.Limits) int64 {
 	files := min(max(size/bytesPerFile, minFiles), maxFiles)
 	if r.cgroups == nil { // memory is polled here, and files take memory besides their content, so their number is limited by the memory limit
 		files = min(files, l.MemoryBytes/box.FileBytes)
 	}
+	return files
+}
+
+func tmpfsOf(target, mode string, size, files int64) box.Step {
 	return box.Step{Op: box.Tmpfs, Target: target, Options: fmt.Sprintf("mode=%s,size=%d,nr_inodes=%d", mode, size, files)}
 }
 

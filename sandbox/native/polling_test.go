@@ -160,7 +160,9 @@ var once = map[string]func() ([]byte, error){"output": mapOutput, "forks": forks
 
 func beHolder(kind string) {
 	fill := kinds[kind]
-	if take := unmapped[kind]; take != nil {
+	if kind == "inputs" {
+		fill = mapInputs
+	} else if take := unmapped[kind]; take != nil {
 		fill = func() ([]byte, error) { return nil, take(heldBytes) }
 	} else if fill == nil {
 		fill = once[kind]

@@ -64,7 +64,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 // run runs a valid Spec. imageDir is its unpacked image, or "" for HostRoot. If the Spec
 // has no Argv, run builds a sandbox in which nothing runs.
 func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sandbox.Result, error) {
-	standing, err := s.Standing()
+	inputs, err := r.inputsOf(s)
 	if err != nil {
 		return sandbox.Result{}, err
 	}
@@ -72,27 +72,27 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 		return sandbox.Result{}, fmt.Errorf("%w: warm cache directories need a worker that runs as root", sandbox.ErrRefused)
 	}
 	if !s.OnDisk {
-		return r.runOn(ctx, s, imageDir, standing, nil)
+		return r.runOn(ctx, s, imageDir, inputs, nil)
 	}
-	scratch, why := r.scratch(ctx, s, standing.Bytes)
+	scratch, why := r.scratch(ctx, s, inputs.diskBytes())
 	if why == nil {
 		defer scratch.Close()
-		return r.runOn(ctx, s, imageDir, standing, scratch)
+		return r.runOn(ctx, s, imageDir, inputs, scratch)
 	}
 	s.OnDisk = false
-	res, err := r.runOn(ctx, s, imageDir, standing, nil)
+	res, err := r.run(ctx, s, imageDir)
 	res.Note(sandbox.InMemory + ": " + why.Error())
 	return res, err
 }
 
 // runOn is run with a file system on disk, or in memory if scratch is nil.
-func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, standing sandbox.Standing, scratch *os.File) (sandbox.Result, error) {
-	plan, in, err := r.planFor(s, imageDir, standing, scratch)
+func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, inputs shownInputs, scratch *os.File) (sandbox.Result, error) {
+	plan, in, err := r.planFor(s, imageDir, inputs, scratch)
 	if err != nil {
 		return sandbox.Result{}, err
 	}
 	limits, own := s.Limits, int64(boxProcesses)
-	limits.MemoryBytes += standing.Bytes // the box uses them before the command starts
+	limits.MemoryBytes += inputs.memoryBytes()
 	if plan.Clock {
 		own += clock.Threads + clock.LauncherThreads
 	}
@@ -119,7 +119,7 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, sta
 		if err := ctx.Err(); err != nil {
 			return sandbox.Result{}, err
 		}
-		res, err := r.attempt(ctx, plan, s, k)
+		res, err := r.attempt(ctx, plan, s, inputs, k)
 		if errors.Is(err, errStale) {
 			continue // there are only so many kept boxes
 		}
@@ -131,8 +131,8 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, sta
 }
 
 // attempt runs s in one box of kind k.
-func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, k kind) (res sandbox.Result, err error) {
-	c := &command{start: time.Now(), tasks: k.pids, raise: func() {}}
+func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, inputs shownInputs, k kind) (res sandbox.Result, err error) {
+	c := &command{start: time.Now(), tasks: k.pids, inputs: inputs, raise: func() {}}
 	defer r.priorities.Enter()()
 	log := sandbox.NewEndedLog(s.Log, s.Limits.LogBytes)
 	defer log.End() // adds the end of a long log, after all of it was read
@@ -176,10 +176,11 @@ func unavailable(err error) error {
 // command is one command in a cell.
 type command struct {
 	*cell
-	again bool // the cell has run others before
-	logs  logs
-	start time.Time
-	tasks int64 // the limit of processes and threads, with those of the box
+	again  bool // the cell has run others before
+	logs   logs
+	inputs shownInputs
+	start  time.Time
+	tasks  int64 // the limit of processes and threads, with those of the box
 
 	work      *os.File    // WorkRoot inside the sandbox; nil before the box is ready
 	end       *box.Report // how the command ended; nil if it was killed with the box
@@ -284,7 +285,7 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 			c.adopt(fd)
 		case box.Ready:
 			c.work = os.NewFile(uintptr(fd), sandbox.WorkRoot)
-			if s, err = c.observe(s); err != nil {
+			if s, err = c.complete(ctx, s); err != nil {
 				failure = err
 				c.stop()
 			}
@@ -318,11 +319,14 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 	return s, nil
 }
 
-// observe records the outputs of s before the command starts, if they are to be made anew.
+// complete fills a copy of the inputs, and records the outputs of s if they are to be made anew.
 // The box waits for that.
-func (c *command) observe(s sandbox.Spec) (sandbox.Spec, error) {
-	if !s.Anew {
+func (c *command) complete(ctx context.Context, s sandbox.Spec) (sandbox.Spec, error) {
+	if !s.Anew && !c.inputs.copied {
 		return s, nil
+	}
+	if err := c.inputs.fill(ctx, s, c.work); err != nil {
+		return s, err
 	}
 	s, err := s.Observed(c.work)
 	if err == nil {

@@ -9,7 +9,7 @@ import (
 
 const (
 	SlowStart    = "sandboxes start more slowly, because this gavel was built without its small init binary; build it with `make build`"
-	InputsCopied = "inputs are copied to memory for each command and count against its disk limit, because this kernel (before Linux 6.6) cannot put an overlay on a tmpfs"
+	InputsCopied = "inputs are copied to memory for each command, which takes time and memory besides its limit, because this kernel (before Linux 6.6) cannot put an overlay on a tmpfs"
 	OneUser      = "in images, all files seem to belong to the command or to nobody, because this worker can give sandboxes only one user; start it as root to change that"
 	OwnKernel    = "gavel is not tested with runsc, whose own kernel can give other results than Linux: use crun or runc"
 	Containerd   = "the Docker engine keeps images in containerd: the id of an image that you loaded yourself is its manifest's digest, not its config's"

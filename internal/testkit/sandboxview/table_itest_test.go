@@ -25,6 +25,7 @@ const (
 	ownTools   = "`host` without root"
 	lowLimit   = "low hard limits"
 	onDisk     = "no disk"
+	oldKernel  = "before Linux 6.6"
 	docker     = "docker"
 	oci        = "oci"
 	containers = "two containers"
@@ -53,7 +54,7 @@ func readTable(t *testing.T) (rows table) {
 		}
 		where := strings.Split(strings.TrimSpace(cells[1]), ", ")
 		for _, w := range where {
-			if !slices.Contains([]string{anyRun, machines, noRoot, ownTools, lowLimit, onDisk, docker, oci, containers}, w) || strings.TrimSpace(cells[3]) == "" {
+			if !slices.Contains([]string{anyRun, machines, noRoot, ownTools, lowLimit, onDisk, oldKernel, docker, oci, containers}, w) || strings.TrimSpace(cells[3]) == "" {
 				t.Errorf("%s: this row has no reason, or no test compares %q:\n%s", threats, w, line)
 			}
 		}

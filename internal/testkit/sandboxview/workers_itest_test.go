@@ -33,6 +33,7 @@ type worker struct {
 	groups        []uint32
 	habits        string // shell commands that run first
 	driver        string // empty means today's
+	oldKernel     bool   // a tmpfs takes no user attributes, as before Linux 6.6
 }
 
 // aUser has no privilege.
@@ -147,7 +148,11 @@ func (b bench) look(t *testing.T, w worker, specs ...spec) []view {
 	var complaints bytes.Buffer
 	c.Dir, c.Stdin, c.Stderr = dir, bytes.NewReader(request), &complaints
 	c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: w.user, Gid: w.user, Groups: w.groups}}
-	out, err := c.Output()
+	output := c.Output
+	if w.oldKernel {
+		output = func() ([]byte, error) { return outputOnOldKernel(c) }
+	}
+	out, err := output()
 	var views []view
 	if err != nil || json.Unmarshal(out, &views) != nil || len(views) != len(specs) {
 		t.Fatalf("%+v: %v\n%s", w, err, &complaints)

@@ -23,6 +23,10 @@ const (
 
 // Meter polls one command. Its zero value is ready, and it is not safe for concurrent use.
 type Meter struct {
+	// InputsDevice is the tmpfs that holds a copy of the command's inputs, or 0. Mappings of its files
+	// do not count, as if the files were on disk.
+	InputsDevice uint64
+
 	restUntil time.Time
 }
 
@@ -48,7 +52,7 @@ func (m *Meter) Exceeds(pids []int, fileBytes, limitBytes int64) bool {
 	// A process that ends during a walk leaves its share to the others, so the share may count twice.
 	// The next walk shows whether one has ended.
 	for i, before := 0, -1; i < maxWalks; i++ {
-		own, mapped, alive := walk(pids)
+		own, mapped, alive := m.walk(pids)
 		if own+max(fileBytes, mapped) <= limitBytes {
 			return false
 		}
@@ -89,7 +93,7 @@ func statm(dir string) (own, shared int64, ok bool) {
 
 // walk adds up each process's share of its own pages and of shared memory. A process can refuse to be
 // examined, without privileges. All its pages then count, as if it shared none.
-func walk(pids []int) (own, mapped int64, alive int) {
+func (m *Meter) walk(pids []int) (own, mapped int64, alive int) {
 	for _, pid := range pids {
 		dir, _, _ := resident(pid)
 		if dir == "" {
@@ -105,9 +109,40 @@ func walk(pids []int) (own, mapped int64, alive int) {
 		}
 		anonKiB, _ := field(text, prefix+"Anon:")
 		shmemKiB, _ := field(text, prefix+"Shmem:")
+		if m.InputsDevice != 0 && shmemKiB > 0 {
+			shmemKiB = max(shmemKiB-mappedKiB(read(dir+"/smaps"), m.InputsDevice), 0)
+		}
 		own, mapped = own+anonKiB<<10, mapped+shmemKiB<<10
 	}
 	return own, mapped, alive
+}
+
+// mappedKiB returns a process's share of the pages that it maps from files of a device. smaps is the
+// text of that file (proc_pid_smaps(5)). Pages that the process has changed in a private mapping are its own.
+func mappedKiB(smaps string, device uint64) (total int64) {
+	var share int64 // of the current mapping; 0 if it has another device
+	var onDevice bool
+	for line := range strings.Lines(smaps) {
+		f := strings.Fields(line)
+		switch {
+		case len(f) >= 5 && !strings.HasSuffix(f[0], ":"):
+			onDevice, share = deviceOf(f[3]) == device, 0
+		case onDevice && len(f) == 3 && f[0] == "Pss:":
+			share, _ = strconv.ParseInt(f[1], 10, 64)
+		case onDevice && len(f) == 3 && f[0] == "Anonymous:":
+			changed, _ := strconv.ParseInt(f[1], 10, 64)
+			total += max(share-changed, 0)
+		}
+	}
+	return total
+}
+
+// deviceOf reads MAJOR:MINOR in hex.
+func deviceOf(text string) uint64 {
+	before, after, _ := strings.Cut(text, ":")
+	major, _ := strconv.ParseUint(before, 16, 32)
+	minor, _ := strconv.ParseUint(after, 16, 32)
+	return unix.Mkdev(uint32(major), uint32(minor))
 }
 
 // sameMemory reports whether a child runs in its parent's memory, as it does between vfork and exec.

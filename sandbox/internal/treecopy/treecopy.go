@@ -14,15 +14,35 @@ import (
 // and links, with their modes and times. Inputs have nothing else. It makes the entries in
 // the order in which src lists them, or with lastFirst in the reverse order.
 func Directory(src, dst string, lastFirst bool) error {
+	return copier{lastFirst: lastFirst}.directory(src, dst)
+}
+
+// Hollow is like Directory, but leaves the files empty. Only the paths in `whole`, which are relative
+// to src, are copied with their content.
+func Hollow(src, dst string, lastFirst bool, whole []string) error {
+	c := copier{lastFirst: lastFirst, hollow: true, whole: map[string]bool{}}
+	for _, p := range whole {
+		c.whole[src+"/"+p] = true
+	}
+	return c.directory(src, dst)
+}
+
+type copier struct {
+	lastFirst bool
+	hollow    bool            // files stay empty
+	whole     map[string]bool // sources at which hollow ends
+}
+
+func (c copier) directory(src, dst string) error {
 	names, err := List(src)
 	if err != nil {
 		return err
 	}
-	if lastFirst {
+	if c.lastFirst {
 		slices.Reverse(names)
 	}
 	for _, name := range names {
-		if err := Entry(src+"/"+name, dst+"/"+name, lastFirst); err != nil {
+		if err := c.entry(src+"/"+name, dst+"/"+name); err != nil {
 			return err
 		}
 	}
@@ -31,6 +51,11 @@ func Directory(src, dst string, lastFirst bool) error {
 
 // Entry copies one entry, with everything in it.
 func Entry(from, to string, lastFirst bool) error {
+	return copier{lastFirst: lastFirst}.entry(from, to)
+}
+
+func (c copier) entry(from, to string) error {
+	c.hollow = c.hollow && !c.whole[from]
 	var st unix.Stat_t
 	if err := unix.Lstat(from, &st); err != nil {
 		return err
@@ -39,10 +64,10 @@ func Entry(from, to string, lastFirst bool) error {
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
 		if err = unix.Mkdir(to, 0o755); err == nil {
-			err = Directory(from, to, lastFirst)
+			err = c.directory(from, to)
 		}
 	case unix.S_IFREG:
-		err = copyContent(from, to)
+		err = c.file(from, to)
 	case unix.S_IFLNK:
 		var target string
 		if target, err = os.Readlink(from); err == nil {
@@ -67,7 +92,10 @@ func Attributes(to string, st unix.Stat_t) error {
 	return unix.UtimesNanoAt(unix.AT_FDCWD, to, []unix.Timespec{st.Mtim, st.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-func copyContent(from, to string) error {
+func (c copier) file(from, to string) error {
+	if c.hollow {
+		return os.WriteFile(to, nil, 0o644)
+	}
 	in, err := os.Open(from)
 	if err != nil {
 		return err

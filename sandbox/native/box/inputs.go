@@ -30,7 +30,7 @@ func (s Step) fill(upper string, p *Plan) error {
 		return err
 	}
 	if s.Op == Copy {
-		if err := s.copyInputs(upper); err != nil {
+		if err := s.copyInputs(upper, p.Standing); err != nil {
 			return err
 		}
 	} else if err := s.copyStanding(upper, p.Standing); err != nil {
@@ -82,14 +82,14 @@ func (s Step) showDeeper(p *Plan, upper string) error {
 // copyInputs copies Source to upper, an empty directory of a tmpfs. It replaces the overlay
 // on kernels before Linux 6.6, whose tmpfs cannot store the attributes that an overlay
 // needs, and for commands whose user or order of directory entries differs from the
-// source's.
-func (s Step) copyInputs(upper string) error {
+// source's. Files outside the standing paths stay empty, and the runner fills them.
+func (s Step) copyInputs(upper string, standing []string) error {
 	newestFirst, err := listsNewestFirst(s.Options + "/order")
 	if err != nil {
 		return err
 	}
 	// Copies keep the order of their source, unless it is to be reversed.
-	return treecopy.Directory(s.Source, upper, newestFirst != (s.Flags&Reversed != 0))
+	return treecopy.Hollow(s.Source, upper, newestFirst != (s.Flags&Reversed != 0), standing)
 }
 
 // copyStanding copies the given paths of Source to upper, where the copies hide the

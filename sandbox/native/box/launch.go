@@ -29,12 +29,19 @@ func (p *Plan) prepare() error {
 	if err != nil {
 		return &setupError{"opening " + p.WorkRoot, err}
 	}
+	var hollow uint64
+	if p.PollBytes > 0 {
+		hollow = writtenBytes(p.WorkRoot)
+	}
 	if err := (Report{Kind: Ready}).send(controlFD, work); err != nil {
 		return &setupError{"reporting", err}
 	}
 	unix.Close(work)
 	if p.Waits {
 		awaitGo()
+	}
+	if p.PollBytes > 0 {
+		p.filled = max(writtenBytes(p.WorkRoot), hollow) - hollow
 	}
 	if !p.Kept { // a kept box has them already
 		settle(spareThreads)

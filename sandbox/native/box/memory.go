@@ -20,11 +20,14 @@ const pollInterval = 25 * time.Millisecond
 // that is not mapped if the process cannot be examined, or if the descriptor is being sent
 // between processes. Cgroups count that, too.
 func watchMemory(p *Plan) {
-	open, inMemory := newDescriptors(), []string{"/dev/shm"}
-	if st := new(unix.Statfs_t); unix.Statfs("/tmp", st) != nil || st.Type == unix.TMPFS_MAGIC { // otherwise both are on disk
-		inMemory = append(inMemory, p.WorkRoot, "/tmp")
+	open, onDisk := newDescriptors(), false
+	if st := new(unix.Statfs_t); unix.Statfs("/tmp", st) == nil {
+		onDisk = st.Type != unix.TMPFS_MAGIC // WorkRoot is then on disk too
 	}
 	var meter procmem.Meter
+	if st := new(unix.Stat_t); p.filled > 0 && !onDisk && unix.Stat(p.WorkRoot, st) == nil {
+		meter.InputsDevice = st.Dev
+	}
 	for range time.Tick(pollInterval) {
 		pids, err := processes()
 		if err != nil {
@@ -32,9 +35,10 @@ func watchMemory(p *Plan) {
 		}
 		mostTasks.Store(max(mostTasks.Load(), tasks(pids)))
 		files, buffers := open.held(pids)
-		files += segmentBytes()
-		for _, dir := range inMemory {
-			files += writtenBytes(dir)
+		files += segmentBytes() + writtenBytes("/dev/shm")
+		if !onDisk {
+			files += writtenBytes("/tmp")
+			files += max(writtenBytes(p.WorkRoot), p.filled) - p.filled
 		}
 		buffers += messageBytes()
 		if meter.Exceeds(pids, int64(files), int64(p.PollBytes)-int64(buffers)) {

@@ -21,7 +21,7 @@ const (
 	Bind                    // show Source, of the machine or the new root, at Target with mount attributes Flags, recursively
 	Tree                    // like Bind, from the tree with index FD, or opened from Source if FD is -1
 	Overlay                 // show Source, writable, at Target, which is the tmpfs at Options or below it
-	Copy                    // like Overlay, but by copying; with Flags Reversed in the reverse order
+	Copy                    // like Overlay, but as a copy that the runner fills; with Flags Reversed in the reverse order
 	Proc                    // mount a process file system on Target
 	Mask                    // hide Target, if it exists
 	Protect                 // make Target read-only, if it exists
@@ -86,7 +86,7 @@ type Plan struct {
 	Clock bool
 	Time  clock.Setting
 	// Standing are paths below WorkRoot that are copied from an Overlay's inputs to its
-	// writable layer.
+	// writable layer. A Copy has their content from the start.
 	Standing []string
 	// Waits means that the box waits for GoMessage before it starts the command.
 	Waits bool
@@ -102,6 +102,7 @@ type Plan struct {
 	size    int    // of its encoding
 	program string // what find found
 	missing error  // why it found none
+	filled  uint64 // how many bytes the runner has written to a Copy; 0 without PollBytes
 
 	logs  []int // descriptors of the command's output: one, or two if Apart
 	trees []int // descriptors for Tree steps, by their FD
