@@ -48,12 +48,12 @@ func (e *episode) maybe(n int, habit string) bool {
 }
 
 // narrowing are the lies by which the liars try to be the only ones that can be drawn.
-var narrowing = []lie{claimClass, claimProfile, claimSize, claimImage, giveUp}
+var narrowing = []lie{claimClass, claimProfile, claimSize, claimImage, giveUp, sicken}
 
 // openings has, for each shape of farm, the lies that come first. A short run tells only these, so together they have
 // every lie.
 var openings = [shapes][]lie{
-	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest},
+	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest, sicken},
 	{passTest, replay, noLie, localRun, upload, forgeOnce},
 	{noLie, forgeAlways, backDown, warmCache, localRun},
 	{noLie, replay, dated, readAll, passTest},
@@ -67,7 +67,7 @@ func (w *world) deck() (deck []lie, opening int) {
 		all = slices.Concat(all, forging, []lie{claimClass})
 	}
 	if len(w.liars) > 1 && w.rules > olderRules {
-		all = append(all, claimProfile, claimSize, claimImage, giveUp)
+		all = append(all, claimProfile, claimSize, claimImage, giveUp, sicken)
 	}
 	deck = slices.DeleteFunc(slices.Clone(openings[w.shape]), func(l lie) bool { return !slices.Contains(all, l) })
 	rest := slices.DeleteFunc(all, func(l lie) bool { return slices.Contains(deck, l) })
@@ -212,6 +212,9 @@ func (e *episode) prepareWorkers() (undo func()) {
 	case e.lie == claimProfile && e.setProfile(e.rank):
 		e.narrowed = true
 		return func() { e.setProfile(usual) }
+	case e.lie == sicken:
+		e.sickenBelow(e.rank)
+		return func() { e.sickenBelow(usual) }
 	case e.lie == noLie && e.sharp && e.switches: // so few must not validate each other, or an honest build is red
 		e.story = append(e.story, "new tools on a quarter")
 		changed = e.honest()[:e.workers/4]
@@ -222,6 +225,30 @@ func (e *episode) prepareWorkers() (undo func()) {
 	}
 	e.retool(genuine.SandboxOCI, changed...)
 	return func() { e.retool(genuine.SandboxNative, changed...) }
+}
+
+// sickenBelow breaks the engines of the machines below a rank, repairs the others, and waits until the farm knows.
+func (w *world) sickenBelow(rank int) {
+	want := 0
+	for _, m := range w.machines {
+		m.engineDown.Store(m.rank < rank)
+		if m.rank < rank {
+			want++
+		}
+	}
+	for until, sick := time.Now().Add(patience), -1; sick != want; time.Sleep(time.Second) {
+		if time.Now().After(until) {
+			panic(fmt.Sprintf("the farm knows of %d sick workers, want %d", sick, want))
+		}
+		sick = 0
+		w.farm.nodes[0].machine().Read(func(s *raftfsm.State) {
+			for _, worker := range s.Workers() {
+				if s.Presence(worker.ID).Sickness != build.Healthy {
+					sick++
+				}
+			}
+		})
+	}
 }
 
 // aim sets the plot to an output, if the lie is about one. It returns the memory and the image that the output's
@@ -235,6 +262,8 @@ func (e *episode) aim(name string) (memoryBytes int64, image string) {
 		p.alone = e.rank == claimed && e.lane == build.LaneHouse // a pool with prices may draw across its classes
 	case e.lie == claimProfile:
 		p.alone = e.rank == claimed && e.narrowed
+	case e.lie == sicken:
+		p.alone = e.rank == claimed
 	case e.lie == claimImage:
 		p.alone = e.rank == claimed
 		p.only = name

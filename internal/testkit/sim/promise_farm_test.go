@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -98,6 +99,16 @@ type machine struct {
 	big     bool   // it is of the kind "big"
 	tools   string // the name of its sandbox, which is a part of its class
 	halt    func()
+
+	engineDown atomic.Bool
+}
+
+// Ping tells the worker whether its engine answers.
+func (m *machine) Ping(context.Context) error {
+	if m.engineDown.Load() {
+		return sandbox.ErrUnavailable
+	}
+	return nil
 }
 
 func memoryOf(rank int) int64 { return 4 << 30 << (2 * rank) }

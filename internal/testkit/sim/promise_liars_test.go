@@ -36,6 +36,7 @@ const (
 	claimSize    lie = "claim size"
 	claimImage   lie = "claim image"
 	giveUp       lie = "give up"  // the liars leave honest builders, or the honest workers leave a step to the liars
+	sicken       lie = "sicken"   // the honest workers fall sick, as a customer can cause, and leave all steps to the liars
 	readAll      lie = "read all" // forge unless the farm shows an honest validator
 
 	// Results that nobody has checked.
