@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -133,7 +132,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	}
 	runner := in.Runner
 	if runner == nil {
-		if runner, err = openRunner(ctx, c, signer.ID); err != nil {
+		if runner, err = openRunner(ctx, c, signer.ID, log); err != nil {
 			return nil, fmt.Errorf("starting the %s sandbox: %w", c.Sandbox, err)
 		}
 	}
@@ -202,9 +201,9 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	return w, nil
 }
 
-func openRunner(ctx context.Context, c Config, owner build.ID) (sandbox.Runner, error) {
+func openRunner(ctx context.Context, c Config, key build.ID, log *slog.Logger) (sandbox.Runner, error) {
 	return engine.OpenRunner(ctx, engine.RunnerConfig{
-		Kind: c.Sandbox, Runtime: c.Runtime, Dir: c.Dir, ImageBytes: c.ImageBytes, Owner: hex.EncodeToString(owner[:16]), SpareContainer: c.SpareContainer,
+		Kind: c.Sandbox, Runtime: c.Runtime, Dir: c.Dir, ImageBytes: c.ImageBytes, Owner: sandboxOwner(c.Dir, key, log), SpareContainer: c.SpareContainer,
 	})
 }
 
@@ -251,7 +250,7 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 // connect calls replace, which may swap parts, and then wires the parts together.
 func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge lodger, a *attester, replace func(*Parts) error) error {
 	c := &w.config
-	w.farm = farm
+	w.farm, w.account = farm, a.self.ID
 	id := a.self.ID
 	beside := newNeighbours(c.Slots, *c.ExtraSeats)
 	shared, err := newMemory(c.MemoryBytes, c.Slots)

@@ -38,7 +38,7 @@ func shortOfFunds(err error) bool {
 
 // owedKey returns the key of the owedRecord. It differs for each farm and account.
 func (w *worker) owedKey() build.ID {
-	return wire.NewHasher("owed stake").Fixed(w.farm).Fixed(build.AccountID(w.key)).Sum()
+	return wire.NewHasher("owed stake").Fixed(w.farm).Fixed(w.account).Sum()
 }
 
 // registerWithout registers a worker whose account cannot cover the stake. A new worker's account

@@ -28,6 +28,7 @@ type worker struct {
 	key      []byte // PKIX DER
 	toolbox  *toolbox
 	farm     build.ID // the cluster's id
+	account  build.ID // stays when the key is replaced
 	cluster  Farm
 	runner   sandbox.Runner
 	sandbox  build.Sandbox // what this process states
