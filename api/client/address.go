@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -55,10 +54,10 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	if err != nil {
 		return nil, refusal.NoFarm(kept.Advise(refusal.Plain(err)))
 	}
-	f := &Farm{Client: c, Dir: kept, File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, account: key.ID, signer: key}
+	f := &Farm{Client: c, Dir: kept, File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, self: identity{key.ID, c.Account}, signer: key}
 	f.logKey = key.File + access.LogKeySuffix
 	if strings.Contains(key.File, "://") {
-		f.logKey = f.Dir.Node("log-" + hex.EncodeToString(key.ID[:8]))
+		f.logKey = kmsLogKey(kept, key.ID)
 		if err := os.MkdirAll(string(f.Dir), 0o700); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}

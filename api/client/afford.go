@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"sort"
@@ -16,8 +15,12 @@ import (
 // afford changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user. It is
 // called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made cheap enough.
 func (f *Farm) afford(ctx context.Context, d *draft) bool {
+	me, err := f.self.account(ctx)
+	if err != nil {
+		return false
+	}
 	all, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
-	i := slices.IndexFunc(all.GetAccounts(), func(a *gavelv1.Account) bool { return bytes.Equal(a.Id, f.account[:]) })
+	i := slices.IndexFunc(all.GetAccounts(), func(a *gavelv1.Account) bool { return me.is(a.Id) })
 	if err != nil || i < 0 || d.order.MaxPrice != nil || d.order.Budget != nil {
 		return false
 	}

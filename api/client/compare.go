@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -49,24 +48,28 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	if err != nil {
 		return nil, err
 	}
-	if !f.owns(b) && slices.ContainsFunc(b.Attempts, f.ran) {
-		return f.compareLists(ctx, store, b, f.ran), nil
+	me, err := f.self.among(ctx, b)
+	if err != nil {
+		return nil, err
 	}
-	if !f.owns(b) && len(b.Slashed) > 0 && f.isAdmin(ctx) {
+	if !me.owns(b) && slices.ContainsFunc(b.Attempts, me.ran) {
+		return f.compareLists(ctx, store, b, me.ran), nil
+	}
+	if !me.owns(b) && len(b.Slashed) > 0 && f.isAdmin(ctx, me) {
 		return f.compareLists(ctx, store, b, func(a *gavelv1.Attempt) bool { return len(a.Result) > 0 && slices.Contains(b.Slashed, a.Worker) }), nil
 	}
 	answer, err := compareBuild(ctx, store, b, o)
-	if err == nil && len(answer.Missing) > 0 && !f.owns(b) {
-		return nil, f.explainHiddenBlob(b, cas.ErrNotFound)
+	if err == nil && len(answer.Missing) > 0 && !me.owns(b) {
+		return nil, f.explainHiddenBlob(ctx, b, cas.ErrNotFound)
 	}
 	return answer, err
 }
 
-// isAdmin reports whether this account is the admin. It returns false if the request fails.
-func (f *Farm) isAdmin(ctx context.Context) bool {
+// isAdmin reports whether an account is the admin. It returns false if the request fails.
+func (f *Farm) isAdmin(ctx context.Context, me account) bool {
 	ledger, _ := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	return slices.ContainsFunc(ledger.GetAccounts(), func(a *gavelv1.Account) bool {
-		return bytes.Equal(a.Id, f.account[:]) && a.Role == escrow.Admin.String()
+		return me.is(a.Id) && a.Role == escrow.Admin.String()
 	})
 }
 

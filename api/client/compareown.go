@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -15,10 +14,6 @@ import (
 	"gavel/verify/diff"
 	"gavel/verify/evidence"
 )
-
-func (f *Farm) ran(a *gavelv1.Attempt) bool {
-	return bytes.Equal(a.WorkerId, f.account[:]) && len(a.Result) > 0
-}
 
 // compareLists compares results by their manifests (file lists) alone, for accounts that did not submit the build and so may
 // not read its files. It compares the delivered result with the results of the attempts that `chosen` selects. The delivered

@@ -99,7 +99,14 @@ func countDistinct(steps []lineage.Step) int {
 // `unrecorded` is true if the farm's record of early answers is incomplete. All of the account's own builds then count as answered early.
 func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, unrecorded bool) (out []*givenBuild, err error) {
 	for _, g := range list {
-		b, early := g.Build, g.Early || unrecorded && f.owns(g.Build)
+		b, early := g.Build, g.Early
+		if unrecorded && !early {
+			me, err := f.self.among(ctx, b)
+			if err != nil {
+				return nil, err
+			}
+			early = me.owns(b)
+		}
 		if !early && b.Verdict == "" {
 			continue // nobody has received this build's result
 		}

@@ -19,7 +19,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -64,7 +63,7 @@ type Farm struct {
 	lineLogKey *seal.PrivateKey
 	again      string // the command-line flags that Farm.Again returns
 	atWorker   bool   // the user named a worker's directory instead of the farm's
-	account    [32]byte
+	self       identity
 	signer     api.Signer
 	// Observer receives messages and progress during calls. Set it before the first call.
 	upload.Observer
@@ -73,16 +72,13 @@ type Farm struct {
 // Signer returns the signer of this account's key.
 func (f *Farm) Signer() api.Signer { return f.signer }
 
-func (f *Farm) owns(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }
-
-func (f *Farm) worksOn(b *gavelv1.Build) bool {
-	return slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return bytes.Equal(a.WorkerId, f.account[:]) })
-}
-
 // explainHiddenBlob replaces a "not found" error for a blob of another account's build. The new error explains
 // that only the account that submitted the build can see the blob. Other errors are returned unchanged.
-func (f *Farm) explainHiddenBlob(b *gavelv1.Build, err error) error {
-	if !errors.Is(err, cas.ErrNotFound) || f.owns(b) {
+func (f *Farm) explainHiddenBlob(ctx context.Context, b *gavelv1.Build, err error) error {
+	if !errors.Is(err, cas.ErrNotFound) {
+		return err
+	}
+	if me, unknown := f.self.among(ctx, b); unknown != nil || me.owns(b) {
 		return err
 	}
 	return refusal.Because(fmt.Errorf("build %x was submitted with another key, and only that key's account can see the results: give that key with --key", b.Id[:6]))
@@ -197,7 +193,7 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	if err != nil {
 		return nil, refusal.NoFarm(dir.Advise(refusal.Plain(err)))
 	}
-	f := &Farm{Client: c, Dir: dir, File: file, logKey: file.Requester.LogKey, lineLogKey: key.LogKey, account: key.ID, signer: key}
+	f := &Farm{Client: c, Dir: dir, File: file, logKey: file.Requester.LogKey, lineLogKey: key.LogKey, self: identity{key.ID, c.Account}, signer: key}
 	if named != "" && !strings.Contains(key.File, "://") {
 		f.logKey = key.File + access.LogKeySuffix
 	}

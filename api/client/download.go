@@ -59,11 +59,11 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	m, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
 	if err != nil {
-		return f.explainHiddenBlob(b, err)
+		return f.explainHiddenBlob(ctx, b, err)
 	}
 	_, notCompared, err := readAnnex(ctx, store, b)
 	if err != nil {
-		return f.explainHiddenBlob(b, err)
+		return f.explainHiddenBlob(ctx, b, err)
 	}
 	entries := annex.Entries(withNotCompared(m, notCompared).Outputs)
 	var bytes int64
@@ -73,11 +73,11 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	progress := &upload.Transfer{To: &f.Observer, Verb: upload.Downloading, Dir: to}
 	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show, Alone: true})
 	progress.End(err == nil)
-	if errors.Is(err, cas.ErrNotFound) && f.owns(b) {
+	if err = f.explainHiddenBlob(ctx, b, err); errors.Is(err, cas.ErrNotFound) {
 		return fmt.Errorf("outputs of build %x were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", id[:6], err)
 	}
 	if err != nil {
-		return f.explainHiddenBlob(b, err)
+		return err
 	}
 	f.TellDetail("wrote %s, %s, to %s (%s)", words.Count(len(entries), "path"), words.Size(bytes), to, b.Verdict)
 	if len(notCompared) > 0 {

@@ -39,7 +39,7 @@ func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32
 	}
 	if err = do(f, id); errors.Is(err, cas.ErrNotFound) {
 		if b, asked := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); asked == nil {
-			err = f.explainHiddenBlob(b, err)
+			err = f.explainHiddenBlob(ctx, b, err)
 		}
 	}
 	return err
@@ -83,7 +83,11 @@ func (f *Farm) buildsWithPrefix(ctx context.Context, farm gavelv1.FarmClient, di
 		}
 		for _, b := range list.Builds {
 			if id := hex.EncodeToString(b.Id); len(b.Id) == 32 && strings.HasPrefix(id, digits) {
-				found[id], own = cmp.Or(b.Verdict, b.State)+", of "+b.RequesterName, own || f.owns(b)
+				me, err := f.self.among(ctx, b)
+				if err != nil {
+					return nil, err
+				}
+				found[id], own = cmp.Or(b.Verdict, b.State)+", of "+b.RequesterName, own || me.owns(b)
 			}
 		}
 		if len(list.Builds) < ListedBuilds {

@@ -24,14 +24,15 @@ func (l *listingFarm) ListBuilds(_ context.Context, in *gavelv1.ListBuildsReques
 }
 
 func TestAnotherAccountsBuildDoesNotHideAShortID(t *testing.T) {
-	f, farm := &Farm{Dir: farmdir.Dir(t.TempDir()), account: [32]byte{1}}, new(listingFarm)
+	me := account{1}
+	f, farm := &Farm{Dir: farmdir.Dir(t.TempDir()), self: rotated(me)}, new(listingFarm)
 	for range 3 * ListedBuilds {
 		farm.builds = append(farm.builds, &gavelv1.Build{Id: make([]byte, 32)})
 	}
 	copy(farm.builds[0].Id, "abcd1")
 	own := farm.builds[ListedBuilds]
 	copy(own.Id, "abcd2")
-	own.Requester = f.account[:]
+	own.Requester = me[:]
 	if found, err := f.buildsWithPrefix(t.Context(), farm, "61626364"); err != nil || len(found) != 2 || farm.calls != 2 {
 		t.Errorf("%d calls find %v, %v; want both builds with 2 calls", farm.calls, found, err)
 	}

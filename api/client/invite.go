@@ -183,7 +183,7 @@ func (f *Farm) JoinWorker(ctx context.Context, v *invitation.Invitation, name, m
 	if err != nil {
 		return false, err
 	}
-	_, err = f.Do(ctx, build.TypeJoinWorker, &build.JoinWorker{Key: f.signer.PublicPKIX(), Name: name, Machine: machine, Proof: v.Proof(f.account)})
+	_, err = f.Do(ctx, build.TypeJoinWorker, &build.JoinWorker{Key: f.signer.PublicPKIX(), Name: name, Machine: machine, Proof: v.Proof(f.self.keyID)})
 	return slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Name == v.Pool && p.Lane == build.LaneHouse.String() }), err
 }
 

@@ -1,9 +1,12 @@
 package client
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"strings"
 
 	"github.com/kballard/go-shellquote"
 
@@ -53,4 +56,37 @@ func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 		return nil, refusal.Unsubmitted(fmt.Errorf("loading the key for the build's log: %w", err))
 	}
 	return k, nil
+}
+
+// kmsLogKey returns the path of the log key for a key in a KMS, which has no file to lie beside.
+func kmsLogKey(kept farmdir.Dir, key [32]byte) string {
+	return kept.Node("log-" + hex.EncodeToString(key[:8]))
+}
+
+// PassLogKey gives this key's log key to its successor, so that the logs of earlier builds stay readable. `next` is the successor's file or
+// URI, and id is its hash. PassLogKey does nothing if this key has no log key of its own. It never replaces a log key of the successor.
+func (f *Farm) PassLogKey(next string, id [32]byte) error {
+	k := f.lineLogKey
+	if k == nil {
+		var err error
+		if k, err = seal.ReadKey(f.logKey); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	path := next + access.LogKeySuffix
+	if strings.Contains(next, "://") {
+		kept := access.Keep(f.Cluster())
+		if err := os.MkdirAll(string(kept), 0o700); err != nil {
+			return err
+		}
+		path = kmsLogKey(kept, id)
+	}
+	if has, err := seal.ReadKey(path); err == nil && has.Public() != k.Public() {
+		return fmt.Errorf("%s is another log key", path)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return seal.WriteKey(path, k)
 }

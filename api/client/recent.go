@@ -84,5 +84,9 @@ func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 	}
-	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !f.owns(b) && !f.worksOn(b) }), nil
+	me, err := f.self.among(ctx, list.Builds...)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(list.Builds, func(b *gavelv1.Build) bool { return !me.hasPartIn(b) }), nil
 }

@@ -292,18 +292,22 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
 	defer beside.Wait()
 	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
-	if !f.owns(b) && (f.atWorker || f.worksOn(b)) { // the caller is only a worker of the build, so may not read outputs or attestations
+	me, err := f.self.among(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if !me.owns(b) && (f.atWorker || me.worksOn(b)) { // the caller is only a worker of the build, so may not read outputs or attestations
 		r.Tell(b)
 		return r, nil
 	}
 	var delivered *build.Manifest
 	if r.Delivered {
 		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {
-			return nil, f.explainHiddenBlob(b, err)
+			return nil, f.explainHiddenBlob(ctx, b, err)
 		}
 		streams, files, err := readAnnex(ctx, store, b)
 		if err != nil {
-			return nil, f.explainHiddenBlob(b, err)
+			return nil, f.explainHiddenBlob(ctx, b, err)
 		}
 		r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
 		if len(b.Annex) > 0 {
@@ -313,7 +317,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		r.Command = commandNotFound(ctx, store, b)
 		r.DeadLinks = DeadLinks(delivered)
 		if err := r.noteGuessable(ctx, store, delivered); err != nil {
-			return nil, f.explainHiddenBlob(b, err)
+			return nil, f.explainHiddenBlob(ctx, b, err)
 		}
 	}
 	r.Tell(b)

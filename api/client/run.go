@@ -143,7 +143,11 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		if err != nil {
 			return nil, notAgain, err
 		}
-		why := t.next(last, r, f.owns(last))
+		me, err := f.self.among(ctx, last)
+		if err != nil {
+			return nil, notAgain, err
+		}
+		why := t.next(last, r, me.owns(last))
 		if why == againInterrupted {
 			f.Tell("workers were silent (they stopped responding), so build %s has no result and is submitted again (%d of %d times)", ShortID(r.Build), t.interruptions, maxInterruptions)
 		} else if why != againStopped {

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -131,9 +130,14 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	if d.rules.Lane == build.LaneRate && !(d.order.Once && len(d.order.Warm) > 0) {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
-	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() &&
-		!slices.ContainsFunc(list.Builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Requester, f.account[:]) }) {
-		d.estimate.Guess = true // the estimate comes only from other accounts, whose projects may be larger
+	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() {
+		me, err := f.self.among(ctx, list.Builds...)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(list.Builds, me.owns) {
+			d.estimate.Guess = true // the estimate comes only from other accounts, whose projects may be larger
+		}
 	}
 	return nil
 }

@@ -19,8 +19,12 @@ func (f *Farm) underWay(ctx context.Context, farm gavelv1.FarmClient) ([][32]byt
 		if err != nil {
 			return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 		}
+		me, err := f.self.among(ctx, list.Builds...)
+		if err != nil {
+			return nil, err
+		}
 		for _, b := range list.Builds {
-			if len(b.Id) != 32 || !f.owns(b) || b.Verdict != "" || b.Contest != nil {
+			if len(b.Id) != 32 || !me.owns(b) || b.Verdict != "" || b.Contest != nil {
 				continue
 			}
 			if id := [32]byte(b.Id); !seen[id] {

@@ -20,16 +20,17 @@ func (f *forgetfulFarm) ListBuilds(ctx context.Context, in *gavelv1.ListBuildsRe
 }
 
 func TestUnderWayFindsEveryOwnBuildInALongHistory(t *testing.T) {
-	f, farm := &Farm{account: [32]byte{1}}, new(forgetfulFarm)
+	me := account{1}
+	f, farm := &Farm{self: rotated(me)}, new(forgetfulFarm)
 	var want [][32]byte
 	for i := range 5 * ListedBuilds {
 		id := [32]byte{byte(i >> 8), byte(i)}
-		b := &gavelv1.Build{Id: id[:], Requester: f.account[:]}
+		b := &gavelv1.Build{Id: id[:], Requester: me[:]}
 		switch i % 4 {
 		case 0:
 			b.Verdict = "agreed"
 		case 1:
-			b.Requester, b.Attempts = make([]byte, 32), []*gavelv1.Attempt{{WorkerId: f.account[:]}}
+			b.Requester, b.Attempts = make([]byte, 32), []*gavelv1.Attempt{{WorkerId: me[:]}}
 		case 2:
 			b.Contest = &gavelv1.Contest{}
 		default:

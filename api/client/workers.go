@@ -159,8 +159,12 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	if err != nil {
 		return nil, err
 	}
+	me, err := f.self.account(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, w := range all {
-		if w.ID == hex.EncodeToString(f.account[:]) {
+		if w.ID == hex.EncodeToString(me[:]) {
 			if w.Name != name {
 				return nil, refusal.Because(fmt.Errorf("the given key belongs to %s, not to %s: nothing was done", w.Name, name))
 			}

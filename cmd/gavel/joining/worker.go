@@ -173,14 +173,18 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		}
 	}
 	if !n.runs {
-		foretell(ctx, term, f, &c, key.ID)
+		foretell(ctx, term, f, &c)
 		term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
 	}
 	return nil
 }
 
 // foretell says which work this machine will get. The worker has joined, so a failure only costs that line.
-func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker.Config, id [32]byte) {
+func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker.Config) {
+	id, err := f.Account(ctx)
+	if err != nil {
+		return
+	}
 	class, err := engine.Fingerprint(ctx, engine.Native, true)
 	if err != nil {
 		return

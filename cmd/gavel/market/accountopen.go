@@ -100,11 +100,18 @@ keys/admin in the farm's directory.`,
 			}
 			admit.Members = append(admit.Members, m)
 		}
-		admit.SortMembers()
 		f, err := call.Connect(ctx)
 		if err != nil {
 			return err
 		}
+		changed, err := f.Farm().Keys(ctx, &gavelv1.KeysRequest{})
+		if err != nil {
+			return cli.NotDone("nobody was admitted", err)
+		}
+		for i, m := range admit.Members {
+			admit.Members[i].Account = accountOfKey(changed.Keys, m.Account)
+		}
+		admit.SortMembers()
 		before, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 		if err != nil {
 			return cli.NotDone("nobody was admitted", err)
@@ -122,6 +129,18 @@ keys/admin in the farm's directory.`,
 	})
 	c.Flags().BoolVar(&outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
 	return c
+}
+
+// accountOfKey returns the account that has or had the key with this hash. Only an account whose key was
+// changed can have another id than that hash.
+func accountOfKey(changed []*gavelv1.KeyHistory, key build.ID) build.ID {
+	for _, h := range changed {
+		had := slices.ContainsFunc(h.Events, func(e *gavelv1.KeyEvent) bool { return build.AccountID(e.OldKey) == key })
+		if len(h.Account) == len(key) && (had || build.AccountID(h.Key) == key) {
+			return build.ID(h.Account)
+		}
+	}
+	return key
 }
 
 // droppedAccounts returns the names of the operator's accounts that its new list lacks. The farm does not tell the

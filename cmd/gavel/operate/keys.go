@@ -153,7 +153,9 @@ func keysShowCommand() *cobra.Command {
 
   gavel keys show alice
 
-FILE is a file that gavel keys new wrote, its .pub, or a KMS URI.`,
+FILE is a file that gavel keys new wrote, its .pub, or a KMS URI. The command asks
+no farm, so it shows the account that this key would open. If the key has replaced
+another, gavel keys history NAME shows its account.`,
 		Args: cli.Wants("FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if raw, err := farmdir.ReadFile(args[0], farmdir.MaxPublicKeyBytes); err == nil {

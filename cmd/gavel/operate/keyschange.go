@@ -67,6 +67,9 @@ func (r *KeyHistoryReport) write(term *cli.Terminal) error {
 		state = "revoked"
 	}
 	term.Print("%s (%s)  %s, %s", r.Name, r.Role, r.Key, state)
+	if r.Role != ClusterName {
+		term.Print("account %s", r.Account)
+	}
 	t := table.New("age", "change", "key", "by", "reason", "entry")
 	t.Bare, t.Columns[5].Optional = true, true
 	for _, e := range r.Events {
@@ -218,7 +221,8 @@ keeps its id, its credits and everything else.
 
 Make NEWKEY with gavel keys new: a key that any account ever had is refused. The
 old key must sign the new one, so give it with --key. If the old key was
-revoked, the admin signs instead, and you leave --key out.
+revoked, the admin signs instead, and you leave --key out. The old key's log key
+is copied to NEWKEY-log, so that earlier logs stay readable.
 
 Worker: it must have no part in a running build, so wait until it has none. After the
 change, name the new file as "key_file" in worker.json and start the worker
@@ -299,8 +303,18 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		m.Vouches = append(m.Vouches, build.Vouch{Coordinator: s.ID, Signature: sig})
 	}
 	slices.SortFunc(m.Vouches, func(a, b build.Vouch) int { return slices.Compare(a.Coordinator[:], b.Coordinator[:]) })
-	if _, err := f.Do(ctx, build.TypeRotate, m); err != nil {
+	sender, err := f.Account(ctx)
+	if err == nil {
+		_, err = f.Do(ctx, build.TypeRotate, m)
+	}
+	if err != nil {
 		return cli.NotDone("the key was not replaced", err)
+	}
+	if sender != m.Account {
+		return nil
+	}
+	if err := f.PassLogKey(call.Args[1], fresh.ID); err != nil {
+		call.Term.Say("warning: the new key does not open the logs of earlier builds: %v", err)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ git describe gives TAG. A job's image must be pinned by its digest.
   [release]             gavel init --write writes this table
   jobs = ["build"]      these jobs' outputs are published
   farm = "CLUSTER"      the farm's id, as gavel cluster status shows it
-  account = "ACCOUNT"   who releases, as gavel keys show KEY shows it. For a
+  account = "ACCOUNT"   who releases, as gavel keys history NAME shows it. For a
                         CI job, set repository and workflow in its place
   log = "URL"           where readers hear of withdrawals and revoked keys
   recoveries = ["ID"]   the farm's recoveries that readers accept

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+)
+
+// identity finds the account of a connection's key. An account's id is the hash of its first key, so after
+// a rotation only the farm knows it.
+type identity struct {
+	keyID [32]byte
+	ask   func(context.Context) ([32]byte, error) // api.Client.Account, which keeps the answer
+}
+
+// among returns the account that tells which of the builds are the caller's. It does not ask the farm if a build
+// names the key's hash as an account: no other account can ever have that key.
+func (i identity) among(ctx context.Context, builds ...*gavelv1.Build) (account, error) {
+	if first := account(i.keyID); len(builds) == 0 || slices.ContainsFunc(builds, first.hasPartIn) {
+		return first, nil
+	}
+	return i.account(ctx)
+}
+
+func (i identity) account(ctx context.Context) (account, error) {
+	id, err := i.ask(ctx)
+	return id, refusal.Plain(err)
+}
+
+// account is the id of an account.
+type account [32]byte
+
+func (a account) is(id []byte) bool { return bytes.Equal(id, a[:]) }
+
+func (a account) owns(b *gavelv1.Build) bool { return a.is(b.Requester) }
+
+func (a account) worksOn(b *gavelv1.Build) bool {
+	return slices.ContainsFunc(b.Attempts, func(at *gavelv1.Attempt) bool { return a.is(at.WorkerId) })
+}
+
+func (a account) hasPartIn(b *gavelv1.Build) bool { return a.owns(b) || a.worksOn(b) }
+
+func (a account) ran(at *gavelv1.Attempt) bool { return a.is(at.WorkerId) && len(at.Result) > 0 }
