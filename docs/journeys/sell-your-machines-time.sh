@@ -33,6 +33,12 @@ signal() {
 
 stall() { signal "$1" STOP; }
 
+# stop_worker MACHINE: its owner ends the commands that it runs in the background, and waits for them.
+stop_worker() {
+	local name
+	for name in "${!node[@]}"; do [[ $name != "$1".* ]] || stop "$name"; done
+}
+
 # go_on MACHINE: ends its stall. Its owner reads the log later, when the worker has caught up with the farm.
 go_on() {
 	signal "$1" CONT
