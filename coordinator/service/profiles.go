@@ -28,10 +28,16 @@ func showProfile(st *raftfsm.State, pool *build.Pool, shown *gavelv1.Pool) {
 	shown.SandboxProfile, shown.ProfileOpen = p.String(), st.ProfileOpen(pool)
 }
 
+// maxSaidReleaseBytes bounds the release that a worker names when it opens a stream. Workers send at most 60 characters.
+const maxSaidReleaseBytes = 64
+
 // hear notes what a worker says about its sandbox when it opens a stream. Before rules 11 the farm state cannot hold it.
 func (c *connections) hear(worker build.ID, said *gavelv1.Sandbox) {
 	s := profiles.Read(said)
-	s.Profiles, s.Release = s.Profiles[:min(len(s.Profiles), 16)], "" // a stranger's message must not grow the node's status
+	s.Profiles = s.Profiles[:min(len(s.Profiles), 16)] // a stranger's message must not grow the node's status
+	if len(s.Release) > maxSaidReleaseBytes || !build.ValidReason(s.Release) {
+		s.Release = ""
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.said[worker] = s
@@ -43,7 +49,7 @@ func (c *connections) sandboxes() map[string]*gavelv1.Sandbox {
 	defer c.mu.Unlock()
 	out := map[string]*gavelv1.Sandbox{}
 	for id, s := range c.said {
-		out[hex.EncodeToString(id[:])] = &gavelv1.Sandbox{Profiles: profiles.Show(s).GetProfiles()}
+		out[hex.EncodeToString(id[:])] = &gavelv1.Sandbox{Profiles: profiles.Show(s).GetProfiles(), Release: s.Release}
 	}
 	return out
 }

@@ -12,7 +12,7 @@ import (
 // Before rules 11 the admin learns from the workers' streams who would lose work.
 func TestClusterKnowsTheSandboxesOfConnectedWorkers(t *testing.T) {
 	f := newFarmUnder(t, build.RulesTolerant)
-	for i, said := range []*gavelv1.Sandbox{{Profiles: []string{"1-one-user", "nonsense"}}, nil} {
+	for i, said := range []*gavelv1.Sandbox{{Profiles: []string{"1-one-user", "nonsense"}, Release: "v2"}, nil} {
 		stream, err := f.workers[i].Farm().Work(t.Context(), &gavelv1.WorkRequest{Sandbox: said})
 		check(t, err)
 		_, err = stream.Recv()
@@ -29,7 +29,7 @@ func TestClusterKnowsTheSandboxesOfConnectedWorkers(t *testing.T) {
 		}
 		return nil
 	}
-	if !slices.Equal(of(0).GetProfiles(), []string{"1-one-user"}) || of(1) == nil || len(of(1).Profiles) > 0 || of(2) != nil {
+	if !slices.Equal(of(0).GetProfiles(), []string{"1-one-user"}) || of(0).Release != "v2" || of(1) == nil || len(of(1).Profiles) > 0 || of(2) != nil {
 		t.Errorf("a new, an old and a stopped worker are shown as %v, %v and %v", of(0), of(1), of(2))
 	}
 }

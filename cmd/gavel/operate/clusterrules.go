@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -48,6 +49,10 @@ directory. Builds that were submitted before the switch end under the old rules.
 The farm cannot go back to older rules. Every change is in the appendix of
 docs/spec/PROTOCOL.md.
 
+If the farm has older rules, the command first lists each worker's release, and
+the workers that the newer rules leave without work. It asks no question, so run
+it without a number first: it then changes nothing.
+
 --worker-timeout needs rules 10, the admin's key and every coordinator. It holds
 for builds that are submitted afterwards. --json shows the present timeout.
 
@@ -73,8 +78,7 @@ for each result with any bytes, because it sends no salted digest.
            The admin can change the worker timeout.
   rules 11 A team can share its logs, and coordinators record the answers that
            each invocation of Bazel got. A pool has one sandbox profile, and
-           workers of earlier releases get no work in pools with prices. Without
-           a number, this command names them and changes nothing.
+           workers of earlier releases get no work in pools with prices.
   rules 12 Workers cannot choose a build's validators by the tools, images or
            sizes that they claim. A private pool draws more validators if few
            machines can take a build.`,
@@ -101,8 +105,9 @@ for each result with any bytes, because it sends no salted digest.
 		if err != nil {
 			return err
 		}
-		if info, err := f.Info(ctx); err == nil && !build.Rules(info.Rules).Has(build.RuleOneProfile) && (want == 0 || want.Has(build.RuleOneProfile)) {
-			leftout.AtSwitch(ctx, call.Term, f, info)
+		to := cmp.Or(want, build.NewestRules)
+		if info, err := f.Info(ctx); err == nil && build.Rules(info.Rules) < to && (want > 0 || timeoutMillis == 0) {
+			leftout.AtSwitch(ctx, call.Term, f, info, to)
 		}
 		if want > 0 {
 			if err := switchRules(ctx, f, want, reason); err != nil {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/sizing"
@@ -48,44 +47,4 @@ func Foretell(ctx context.Context, f *client.Farm, self client.Worker, s build.S
 		}
 	}
 	return &self
-}
-
-// AtSwitch says which workers the rules with profiles would leave without work. The farm state knows no profiles
-// before these rules, so it asks the coordinators what their connected workers have said.
-func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse) {
-	workers, err := f.Workers(ctx)
-	cluster, failed := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
-	if err != nil || failed != nil {
-		term.Say("the farm has not said which workers are too old for rules %d: gavel worker list shows them after the switch", build.RuleOneProfile.Since())
-		return
-	}
-	said := map[string]*gavelv1.Sandbox{}
-	for _, n := range cluster.Nodes {
-		maps.Copy(said, n.Sandboxes)
-	}
-	for _, pool := range info.Pools {
-		rules := sizing.Rules(pool)
-		var heard []*client.Worker
-		var members []build.Offering
-		for _, w := range workers {
-			if m, ok := said[w.ID]; ok && serves(w, rules) && w.State != client.WorkerDraining {
-				heard, members = append(heard, w), append(members, build.Offering{Sandbox: profiles.Read(m), Platforms: w.Platforms})
-			}
-		}
-		p := build.CommonProfile(members, rules.Lane)
-		for i, w := range heard {
-			if why := profiles.LeftOut(members[i].Sandbox, w.Platforms, pool.Name, rules.Lane, p); why != "" {
-				w.LeftOut = append(w.LeftOut, why)
-			}
-		}
-	}
-	for _, w := range workers {
-		if said[w.ID] == nil && w.State != client.WorkerRemoved {
-			w.LeftOut = []string{"is not connected to a coordinator of this release, so its own release is not known. An older one gets no builds from pools with prices"}
-		}
-	}
-	if slices.ContainsFunc(workers, func(w *client.Worker) bool { return len(w.LeftOut) > 0 }) {
-		term.Say("Under rules %d these workers lose work:", build.RuleOneProfile.Since())
-		Say(term, workers)
-	}
 }

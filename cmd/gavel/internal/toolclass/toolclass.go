@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/assurance"
@@ -145,4 +146,41 @@ func Differences(ctx context.Context, f *client.Farm, workers []*client.Worker) 
 		}
 	}
 	return lines, err
+}
+
+// getsBuilds reports whether a class has a part in builds without an image. If no class is large enough, all have.
+func (c *census) getsBuilds(class string) bool {
+	return c.large(class) || !slices.ContainsFunc(slices.Collect(maps.Keys(c.domains)), c.large)
+}
+
+// NoteLosers adds a reason to LeftOut of each worker whose class of tools would lose its builds if the farm switched
+// to other rules.
+func NoteLosers(info *gavelv1.InfoResponse, to build.Rules, workers []*client.Worker) error {
+	if !to.Has(build.RuleOneClass) {
+		return nil
+	}
+	g, err := dossier.ReadGenesis(info.Genesis)
+	if err != nil {
+		return err
+	}
+	for _, p := range info.Pools {
+		if !p.Closed {
+			noteLosersOf(sizing.Rules(p), &g.Params, build.Rules(info.Rules), to, workers)
+		}
+	}
+	return nil
+}
+
+func noteLosersOf(pool *build.Pool, params *build.Params, from, to build.Rules, workers []*client.Worker) {
+	before, after := take(from, params, pool, workers), take(to, params, pool, workers)
+	lost := map[string]bool{}
+	for class := range after.domains {
+		lost[class] = !after.getsBuilds(class) && (!from.Has(build.RuleOneClass) || before.getsBuilds(class))
+	}
+	for _, x := range workers {
+		w := build.Worker{Pool: x.Pool, Operator: x.Operator, Class: x.Class, Platforms: x.Platforms}
+		if lost[build.ToolClass(w.Class)] && w.In(pool) && w.Offers(build.PlatformHost) {
+			x.LeftOut = append(x.LeftOut, fmt.Sprintf("gets only builds with an image from pool %s, because too few %ss have its tools: give it the tools of the others", pool.Name, pool.Domain))
+		}
+	}
 }

@@ -39,3 +39,18 @@ func TestSays(t *testing.T) {
 		}
 	}
 }
+
+func TestASwitchOfRulesNamesTheClassThatLosesWork(t *testing.T) {
+	for tools, want := range map[string]int{"aaaaaaaaabbb": 3, "aaaaaabbbbbb": 0, "aaabb": 0, "aaa": 0} { // two workers had no builds before either
+		var workers []*client.Worker
+		for i, letter := range tools {
+			workers = append(workers, &client.Worker{Operator: fmt.Sprint(i), Class: fmt.Sprintf("linux/amd64/cpu/host-%c", letter), State: client.WorkerIdle, Platforms: []string{"host"}})
+		}
+		noteLosersOf(&build.Pool{Lane: build.LaneHouse}, new(build.DefaultParams()), build.RulesShared, build.NewestRules, workers)
+		for i, w := range workers {
+			if loses := len(w.LeftOut) > 0; loses != (i >= len(workers)-want) {
+				t.Errorf("%s: worker %d is left out for %q", tools, i, w.LeftOut)
+			}
+		}
+	}
+}
