@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/internal/ability"
 	"gavel/internal/node/watch"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
@@ -179,7 +180,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	r.Gauge("gavel_queued_builds", "Builds that wait for a worker, by pool.", []string{"pool"}, n.queuedByPool)
 	r.Gauge("gavel_queue_oldest_seconds", "Farm time since the submission of the oldest build that waits for a worker, by pool.", []string{"pool"}, n.oldestByPool)
 	r.Gauge("gavel_deferred_rebuilds", "Rebuilds behind provisional answers that are no ordinary assignments yet, by pool: idle ones wait for idle time, due ones are next.", []string{"pool", "state"}, n.backlogByPool)
-	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
+	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining and sick ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
 	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
 	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set watch.Set) {
 		if n.stores.Trouble() != nil {
@@ -272,22 +273,24 @@ func (n *node) workersByPool(set watch.Set) {
 		type kind struct{ pool, state string }
 		count := make(map[kind]int)
 		for _, w := range st.Workers() {
-			if removed := w.Draining && len(w.Platforms) == 0 || st.KeyRevoked(w.ID) || st.Presence(w.ID).Expired; !removed {
-				count[kind{w.Pool, workerState(w, st.Presence(w.ID).Gone)}]++
+			if !ability.Removed(st, w) {
+				count[kind{w.Pool, workerState(st, w)}]++
 			}
 		}
 		for _, p := range st.Pools() {
-			for _, state := range []string{"present", "draining", "absent"} {
+			for _, state := range []string{"present", "draining", "sick", "absent"} {
 				set(float64(count[kind{p.Name, state}]), p.Name, state)
 			}
 		}
 	})
 }
 
-func workerState(w *build.Worker, gone bool) string {
+func workerState(st *raftfsm.State, w *build.Worker) string {
 	switch {
-	case w.Absent || gone:
+	case w.Absent || st.Presence(w.ID).Gone:
 		return "absent"
+	case ability.Sick(st, w) != "":
+		return "sick"
 	case w.Draining:
 		return "draining"
 	}

@@ -45,6 +45,8 @@ func TestMetrics(t *testing.T) {
 	}
 	for name, want := range map[string]float64{
 		"gavel_raft_leader": 1, `gavel_builds{state="queued"}`: 0, `gavel_queued_builds{pool="house"}`: 0, `gavel_workers{pool="house",state="present"}`: 0,
+		`gavel_workers{pool="house",state="sick"}`: 0, `gavel_sick_workers{pool="house",part="disk"}`: 0,
+		`gavel_pool_can_build{pool="house",answer="no"}`: 1, `gavel_pool_can_build{pool="house",answer="yes"}`: 0,
 	} {
 		if got, there := values[name]; !there || got != want {
 			t.Errorf("%s is %v (%t), want %v", name, got, there, want)

@@ -82,7 +82,7 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 		return build.Refuse(build.CodeMalformed, "a declared size needs rules %d or newer (gavel cluster rules)", build.RuleDeclaredSize.Since())
 	}
 	if !s.groupKeys.ready() {
-		return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
+		return keyMissing()
 	}
 	pool, out := s.poolFor(requester, t.Pool, grace)
 	if out.Code != build.Done {
@@ -97,15 +97,47 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	return build.Acceptable(s.reading(pool), requester, s.participants.operatorOf(requester), t)
 }
 
-// poolFor returns the named pool if the requester may submit to that pool. If grace is set, the requester
-// may also be a CI job that has ended.
-func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, build.Outcome) {
+func keyMissing() build.Outcome {
+	return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
+}
+
+// Prospect is CheckSubmit for no requester in particular, and also says whether the build could begin. It visits all
+// workers of the pool, and changes nothing.
+func (s *State) Prospect(t *build.Terms) build.Prospect {
+	pool, out := s.openPool(t.Pool)
+	if out.Code != build.Done {
+		return build.Prospect{Obstacle: out}
+	}
+	p := s.reading(pool).Prospect(t)
+	switch full := s.roomForBuild(); {
+	case !s.groupKeys.ready():
+		p.Obstacle, p.WaitMillis = keyMissing(), 0
+	case full.Code != build.Done:
+		p.Obstacle, p.WaitMillis = full, 0
+	case p.Obstacle.Code == build.Done && s.groupKeys.draining():
+		p.Obstacle, p.WaitMillis = build.Refuse(build.CodeNotReady, "the coordinators are changing their group key"), t.DeadlineMillis-s.now
+	}
+	return p
+}
+
+// openPool returns the named pool if it takes new builds.
+func (s *State) openPool(name string) (*build.Pool, build.Outcome) {
 	pool, ok := s.markets.pool(name)
 	if !ok {
 		return nil, build.Refuse(build.CodeRefused, "there is no pool %q", name)
 	}
 	if closed, _ := s.PoolStanding(name); closed {
 		return nil, build.Refuse(build.CodeNotAllowed, "pool %q is closed and takes no new builds: choose another with --pool (gavel pool list shows them)", name)
+	}
+	return pool, build.Outcome{}
+}
+
+// poolFor returns the named pool if the requester may submit to that pool. If grace is set, the requester
+// may also be a CI job that has ended.
+func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, build.Outcome) {
+	pool, out := s.openPool(name)
+	if out.Code != build.Done {
+		return nil, out
 	}
 	if j, ok := s.jobs.job(requester); (j.Ended || ok && s.wall >= j.UntilWallMillis) && !grace {
 		return nil, build.Refuse(build.CodeNotAllowed, "the key of this CI job has ended and can submit no more builds: a longer job needs a rule with a longer --lifetime (gavel ci add)")

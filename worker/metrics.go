@@ -66,6 +66,16 @@ func (m metrics) watch(w *worker, inputs func() int64) {
 			set(0)
 		}
 	})
+	r.Gauge("gavel_worker_sick", "1 for the part whose failure keeps the worker from taking work, otherwise 0.", []string{"part"}, func(set watch.Set) {
+		failed := w.health().sickness
+		for part := build.SickDisk; part <= build.SickSandbox; part++ {
+			if part == failed {
+				set(1, part.String())
+			} else {
+				set(0, part.String())
+			}
+		}
+	})
 	r.Gauge("gavel_worker_cache_bytes", "Size of what the worker keeps: inputs of builds, and outputs that may still be asked for.", []string{"kind"}, func(set watch.Set) {
 		set(float64(inputs()), "inputs")
 		set(float64(w.kept.used.Load()), "outputs")

@@ -45,7 +45,7 @@ func TestMetrics(t *testing.T) {
 	values := read()
 	for name, want := range map[string]float64{
 		`gavel_worker_builds_total{outcome="done"}`: 1, `gavel_worker_builds_total{outcome="failed"}`: 1, `gavel_worker_builds_total{outcome="given-up"}`: 1,
-		"gavel_worker_sandbox_start_seconds_count": 2, "gavel_worker_slots": 3, "gavel_worker_busy_slots": 0, "gavel_worker_connected": 0,
+		"gavel_worker_sandbox_start_seconds_count": 2, "gavel_worker_slots": 3, "gavel_worker_busy_slots": 0, "gavel_worker_connected": 0, `gavel_worker_sick{part="engine"}`: 0,
 		`gavel_worker_cache_bytes{kind="inputs"}`: 7,
 	} {
 		if got, there := values[name]; !there || got != want {

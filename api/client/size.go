@@ -15,9 +15,7 @@ import (
 )
 
 const (
-	// firstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
-	// because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
-	firstGuess = time.Minute
+	firstGuess = sizing.FirstGuess
 	// shortGuess is the run time that Order.Terms declares by default. It is short because callers of Order.Terms build many small actions.
 	shortGuess = time.Second
 	// earlierAsked is how many earlier builds of a command are used to estimate its run time.

@@ -104,6 +104,7 @@ const (
 	isLeased    = "leased to somebody else"
 	hasNoStake  = "too little free stake"
 	isDraining  = "draining, so not taking new work"
+	isSick      = "sick (gavel worker list)"
 	isAbsent    = "absent, not answering the farm"
 	isSuspended = "suspended for wrong results (gavel worker list)"
 	isYours     = "owned by the requester's own operator"
@@ -111,7 +112,7 @@ const (
 	isRareKind  = "on a kind of machine that too few workers have, so not allowed to take staked work (gavel worker list)"
 )
 
-var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isAbsent, isSuspended, isYours, hasNoImage, isRareKind}
+var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isSick, isAbsent, isSuspended, isYours, hasNoImage, isRareKind}
 
 // hindrance returns the reason why a worker cannot take a build now, or "" if there is none.
 func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account) string {
@@ -128,6 +129,8 @@ func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account)
 	switch {
 	case w.Absent:
 		return isAbsent
+	case failedPart(w) != "":
+		return isSick
 	case w.Draining:
 		return isDraining
 	case w.Suspended && b.House:

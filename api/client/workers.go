@@ -14,6 +14,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/protocol/sickness"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -27,8 +28,10 @@ type Worker struct {
 	Pool     string `json:"pool"`
 	Class    string `json:"class"`
 	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
-	// suspended, or removed.
-	State     string   `json:"state"`
+	// sick, suspended, or removed.
+	State string `json:"state"`
+	// Sick is the part that has failed on a sick worker: disk, engine, sandbox, or unknown if the worker only offers no platform.
+	Sick      string   `json:"sick,omitempty"`
 	Busy      uint32   `json:"busy"` // the number of assignments for which the worker has not sent a result yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
@@ -84,16 +87,30 @@ const (
 	WorkerBusy      = "busy"
 	WorkerDraining  = "draining"
 	WorkerAbsent    = "absent"
+	WorkerSick      = "sick"
 	WorkerSuspended = "suspended"
 	WorkerRemoved   = "removed"
 )
 
+// failedPart returns Worker.Sick. A coordinator of an earlier release does not say that a worker is sick.
+func failedPart(w *gavelv1.Worker) string {
+	switch {
+	case w.Absent:
+		return ""
+	case w.Sick == "" && !w.Draining && len(w.Platforms) == 0:
+		return sickness.Unknown
+	}
+	return w.Sick
+}
+
 func workerState(w *gavelv1.Worker) string {
 	switch {
-	case w.Draining && len(w.Platforms) == 0:
+	case w.Draining && len(w.Platforms) == 0 && w.Sick == "":
 		return WorkerRemoved
 	case w.Absent:
 		return WorkerAbsent
+	case failedPart(w) != "":
+		return WorkerSick
 	case w.Draining:
 		return WorkerDraining
 	case w.Suspended:
@@ -121,7 +138,7 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 		}
 		out = append(out, &Worker{
 			ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
-			State: workerState(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
+			State: workerState(w), Sick: failedPart(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
 			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
 			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
 			DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
@@ -177,11 +194,14 @@ func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 // Drain stops w from taking new work, or lets w take work again if drain is false. f must sign with w's key; see Itself.
 func (f *Farm) Drain(ctx context.Context, w *Worker, drain bool) error {
 	platforms := w.Platforms
-	if !drain && len(platforms) == 0 {
-		return refusal.Because(fmt.Errorf("%s was removed: restart the worker's process before you resume it", w.Name))
+	if !drain && len(platforms) == 0 && w.State != WorkerSick {
+		return refusal.Because(fmt.Errorf("%s offers no platform, because it was removed or is sick: repair and restart the worker's process before you resume it", w.Name))
 	}
 	if !drain && w.DrainedByAdmin {
 		return refusal.Because(fmt.Errorf("the admin has drained %s, so only the admin's key can resume the worker", w.Name))
+	}
+	if !drain && len(platforms) == 0 {
+		return nil // its owner has not drained it, and an empty offer could replace the one with which it comes back
 	}
 	_, err := f.Do(ctx, build.TypeUpdate, &build.Update{Platforms: platforms, MinFee: escrow.Credits(w.minFee), Draining: drain})
 	return err

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/ability"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -111,7 +112,8 @@ func (d *demand) sum(now time.Time) map[string]uint64 {
 }
 
 // SlotsWanted returns how many slots each pool could use now. It counts the pool's builds and the actions queued at
-// the front ends of all reachable coordinators.
+// the front ends of all reachable coordinators. A pool that wants any slots also wants those of its sick workers
+// again, because an autoscaler counts their machines as running.
 func (s *Server) SlotsWanted(ctx context.Context) (wanted map[string]uint64) {
 	queued := s.demand.sum(s.now())
 	for _, answer := range s.askPeers(ctx, &gavelv1.StatusRequest{Queued: true}) {
@@ -119,6 +121,13 @@ func (s *Server) SlotsWanted(ctx context.Context) (wanted map[string]uint64) {
 			queued[pool] += min(n, maxReporting*maxSources*maxReportedSlots)
 		}
 	}
-	s.FSM.Read(func(st *raftfsm.State) { wanted = st.SlotsWanted(queued) })
+	s.FSM.Read(func(st *raftfsm.State) {
+		wanted = st.SlotsWanted(queued)
+		for _, w := range st.Workers() {
+			if wanted[w.Pool] > 0 && !w.Absent && ability.Sick(st, w) != "" {
+				wanted[w.Pool] += uint64(w.Slots)
+			}
+		}
+	})
 	return wanted
 }

@@ -13,6 +13,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/ability"
 	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -55,7 +56,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 			info.GroupKey, info.Ready = key[:], leader != ""
 		}
 		for _, p := range poolsInOrder(st) {
-			shown := showPool(p, st.Workers(), st.Suspended)
+			shown := showPool(st, p)
 			showProfile(st, p, shown)
 			shown.Closed, _ = st.PoolStanding(p.Name)
 			showMachines(st, p, shown)
@@ -88,12 +89,12 @@ func (s *Server) addressOf(coordinator build.ID) string {
 }
 
 // showMachines adds two facts about a pool to out: how many domains have each kind of machine, and the smallest
-// and largest memory size among the workers. It skips absent and draining workers.
+// and largest memory size among the workers. It skips the workers that take no work.
 func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 	out.KindDomains = map[string]uint32{}
-	counted := map[[2]string]bool{}
+	counted, works := map[[2]string]bool{}, ability.Working(st, p)
 	for _, w := range st.Workers() {
-		if !w.In(p) || w.Absent || w.Draining {
+		if !works(w) {
 			continue
 		}
 		if pair := [2]string{st.Kind(w.ID), w.DomainIn(p)}; pair[0] != "" && !counted[pair] {
@@ -106,23 +107,25 @@ func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 	}
 }
 
-func showPool(p *build.Pool, workers []*build.Worker, suspended func(build.ID) bool) *gavelv1.Pool {
+// showPool describes a pool and the workers that take its work. Abilities says whether they suffice for a build.
+func showPool(st *raftfsm.State, p *build.Pool) *gavelv1.Pool {
+	workers, works := st.Workers(), ability.Working(st, p)
 	out := &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Shares: p.Shares, Reserve: int64(p.Batch.Reserve), Metered: p.Batch.Metered, Rules: wire.Encode(p)}
 	domains, working, platforms := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
-		if !w.In(p) || w.Absent || w.Draining {
+		if !works(w) {
 			continue
 		}
 		out.Workers, out.Slots = out.Workers+1, out.Slots+w.Slots
 		domains[w.DomainIn(p)] = true
-		if p.Lane != build.LaneHouse || !suspended(w.ID) {
+		if p.Lane != build.LaneHouse || !st.Suspended(w.ID) {
 			working[w.DomainIn(p)] = true
 		}
 		for _, root := range w.Platforms {
 			platforms[root] = true
 		}
 	}
-	out.Domains, out.Tools = uint32(len(domains)), p.Tools(workers, suspended)
+	out.Domains, out.Tools = uint32(len(domains)), p.Tools(workers, st.Suspended)
 	out.Suspended = uint32(len(domains) - len(working))
 	for root := range platforms {
 		out.Platforms = append(out.Platforms, root)
@@ -205,7 +208,7 @@ func leasedTo(w *build.Worker) []byte {
 
 // Cluster asks every coordinator for its status. A coordinator that does not answer
 // within a second is listed as unreachable.
-func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavelv1.ClusterResponse, error) {
+func (s *Server) Cluster(ctx context.Context, in *gavelv1.ClusterRequest) (*gavelv1.ClusterResponse, error) {
 	if _, err := s.Caller(ctx); err != nil {
 		return nil, err
 	}
@@ -230,6 +233,9 @@ func (s *Server) Cluster(ctx context.Context, _ *gavelv1.ClusterRequest) (*gavel
 		s.addMembership(p.ID, out.Nodes[1+i])
 	}
 	slices.SortFunc(out.Nodes, func(a, b *gavelv1.NodeStatus) int { return compareNames(a.Name, b.Name) })
+	if in.GetAbilities() { // a follower goes on naming a dead leader for a while, so the leader's own answer counts
+		out.Abilities = s.abilities("", slices.ContainsFunc(out.Nodes, func(n *gavelv1.NodeStatus) bool { return n.State == "leader" }))
+	}
 	return out, nil
 }
 

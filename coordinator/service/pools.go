@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/ability"
+	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -36,6 +38,42 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	return out, nil
 }
 
+// Abilities says whether the named pool can build. For "" it answers for all pools, the default one first.
+func (s *Server) Abilities(pool string) []*gavelv1.PoolAbility {
+	return s.abilities(pool, s.Consensus.Status().Leader.Name != "")
+}
+
+// abilities locks the state for one pool at a time, so that a farm with many pools and workers goes on meanwhile.
+func (s *Server) abilities(only string, led bool) (all []*gavelv1.PoolAbility) {
+	outage := ""
+	if !led {
+		outage = "no coordinator leads"
+	} else if s.aboutStore(StoreHealth.Outage) != "" {
+		outage = "the farm's store is full or unavailable"
+	}
+	var names []string
+	s.FSM.Read(func(st *raftfsm.State) {
+		for _, p := range poolsInOrder(st) {
+			if only == "" || only == p.Name {
+				names = append(names, p.Name)
+			}
+		}
+	})
+	for _, name := range names {
+		s.FSM.Read(func(st *raftfsm.State) {
+			if p, ok := st.Pool(name); ok {
+				all = append(all, ability.Of(st, p))
+			}
+		})
+	}
+	for _, a := range all {
+		if outage != "" && a.CanBuild != poolsize.Closed {
+			a.CanBuild, a.Why, a.Needs, a.WaitMillis = poolsize.No, outage, nil, 0
+		}
+	}
+	return all
+}
+
 // showMarket returns a pool with its market. If older is true, it omits the fields that a client cannot decode if
 // its release predates rules version 9.
 func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView {
@@ -45,7 +83,7 @@ func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView 
 		rules.Settings, rules.Lease.Deposit = build.Settings{}, false
 		public.Resale, public.Candle.Rent = build.Resale{}, 0
 	}
-	v := &gavelv1.PoolView{Pool: showPool(p, st.Workers(), st.Suspended), Rules: wire.Encode(&rules), Market: wire.Encode(public), Names: map[string]string{}}
+	v := &gavelv1.PoolView{Pool: showPool(st, p), Rules: wire.Encode(&rules), Market: wire.Encode(public), Names: map[string]string{}}
 	v.Pool.Closed, _ = st.PoolStanding(p.Name)
 	showProfile(st, p, v.Pool)
 	v.IsDefault = poolsInOrder(st)[0].Name == p.Name
@@ -83,8 +121,9 @@ func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 			return
 		}
 		var seen []string
+		works := ability.Working(st, pools[i])
 		for _, w := range st.Workers() {
-			if d := w.DomainIn(pools[i]); len(seen) < most && w.In(pools[i]) && !w.Absent && !w.Draining && !slices.Contains(seen, d) {
+			if d := w.DomainIn(pools[i]); len(seen) < most && works(w) && !slices.Contains(seen, d) {
 				seen = append(seen, d)
 			}
 		}

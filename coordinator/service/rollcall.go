@@ -9,6 +9,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/ability"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -216,9 +217,8 @@ func showPresence(st *raftfsm.State, w *build.Worker, out *gavelv1.Worker) {
 	out.Held, out.TwinWallMillis = p.Held, p.TwinWallMillis
 	if p.Gone {
 		out.Absent, out.Draining = true, p.Drains || p.Held
-	} else if !p.Expired {
-		out.Sick = p.Sickness.String()
 	}
+	out.Sick = ability.Sick(st, w)
 	if (p.Held || p.Expired) && !out.SeatsHidden {
 		out.Needing = uint32(st.Needing(w.ID))
 	}

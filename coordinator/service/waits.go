@@ -8,6 +8,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/coordinator/internal/ability"
+	"gavel/internal/protocol/sickness"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -106,7 +108,7 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sigh
 	census := st.Census(pool)
 	names, free := map[hindrance][]string{}, 0
 	for _, w := range st.Workers() {
-		if !w.In(pool) || w.Draining && len(w.Platforms) == 0 || st.Presence(w.ID).Expired {
+		if !w.In(pool) || ability.Removed(st, w) {
 			continue
 		}
 		why := hinders(st, pool, market, b, w, seen)
@@ -180,11 +182,14 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	private := pool.Lane == build.LaneHouse
 	account, _ := st.Ledger().Account(w.ID)
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
+	sick := ability.Sick(st, w)
 	switch {
 	case w.Absent || st.Presence(w.ID).Gone:
 		return hindrance{"absent, not answering the farm", true}
-	case st.Presence(w.ID).Sickness != build.Healthy:
-		return hindrance{"sick, with a failed " + st.Presence(w.ID).Sickness.String() + " (gavel worker list)", true}
+	case sick == sickness.Unknown:
+		return hindrance{"sick, and offering no platform (gavel worker list)", true}
+	case sick != "":
+		return hindrance{"sick, with a failed " + sick + " (gavel worker list)", true}
 	case w.Draining:
 		return hindrance{"draining, so not taking new work", true}
 	case private && st.Suspended(w.ID):

@@ -27,6 +27,7 @@ func (w *Window) marketPage(v *visit) (*view, error) {
 		if pools[i], err = readPool(raw, all.FarmMillis); err != nil {
 			return nil, err
 		}
+		pools[i].Able = showAbilities(w.Farm.Abilities(raw.Pool.Name))
 	}
 	recent, _, err := w.Farm.Settled(0, maxDraws)
 	if err != nil {

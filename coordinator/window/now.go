@@ -12,6 +12,7 @@ import (
 type nowPage struct {
 	Info                          *gavelv1.InfoResponse
 	Cluster                       *gavelv1.ClusterResponse
+	Pools                         []shownAbility
 	Runs                          []run // the latest of the reader's team, of Bazel and of gavel run
 	Stages                        []stage
 	Queue                         []shownBuild
@@ -114,9 +115,10 @@ func (w *Window) fillRecent(v *visit, p *nowPage) error {
 }
 
 func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
-	if p.Cluster, err = w.Farm.Cluster(v.Context(), &gavelv1.ClusterRequest{}); err != nil {
+	if p.Cluster, err = w.Farm.Cluster(v.Context(), &gavelv1.ClusterRequest{Abilities: true}); err != nil {
 		return err
 	}
+	p.Pools, _ = firstRows(showAbilities(p.Cluster.Abilities))
 	for _, n := range p.Cluster.Nodes {
 		if n.State != "unreachable" {
 			p.Answering++
@@ -127,9 +129,14 @@ func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
 		return err
 	}
 	for _, m := range all {
-		if !m.Absent {
-			p.Present, p.Slots, p.Engaged = p.Present+1, p.Slots+m.Slots, p.Engaged+min(m.Engaged, m.Slots)
+		if m.Absent {
+			continue
 		}
+		slots := m.Slots
+		if m.Sick != "" { // it only ends what it has
+			slots = min(m.Engaged, m.Slots)
+		}
+		p.Present, p.Slots, p.Engaged = p.Present+1, p.Slots+slots, p.Engaged+min(m.Engaged, m.Slots)
 	}
 	p.AllWorkers = len(all)
 	p.Workers, p.Unlisted = firstRows(all)

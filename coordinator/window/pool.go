@@ -25,7 +25,8 @@ type poolMarket struct {
 	*gavelv1.PoolView
 	Rules  build.Pool
 	Market build.Market
-	now    int64 // farm time
+	Able   []shownAbility // the pool's own
+	now    int64          // farm time
 }
 
 func readPool(v *gavelv1.PoolView, now int64) (*poolMarket, error) {
@@ -189,6 +190,7 @@ func (w *Window) poolPage(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.Able = showAbilities(w.Farm.Abilities(name))
 	page, _, err := w.Farm.Settled(0, listRows)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/buildindex"
+	"gavel/internal/protocol/sickness"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -28,6 +29,17 @@ type shownWorker struct {
 
 // Understaked reports whether the worker lacks the stake for a build with default terms.
 func (m shownWorker) Understaked() bool { return m.StakeNeeded > 0 && m.Stake < m.StakeNeeded }
+
+// FailedPart returns the part that has failed on a sick worker, or "" if the worker has not said it.
+func (m shownWorker) FailedPart() string {
+	if m.Sick == sickness.Unknown {
+		return ""
+	}
+	return m.Sick
+}
+
+// Sickness says why a sick worker takes no work.
+func (m shownWorker) Sickness() string { return sickness.Says(m.Sick) }
 
 // registered returns the workers of the farm state, by name.
 func (w *Window) registered(v *visit) (all []shownWorker, _ error) {

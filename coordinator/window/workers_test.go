@@ -19,3 +19,18 @@ func TestWrongDirectAnswersAreRejectedResults(t *testing.T) {
 		}
 	}
 }
+
+func TestASickWorkerIsNotShownAsDraining(t *testing.T) {
+	m := shownWorker{Worker: &gavelv1.Worker{Name: "w-3", Draining: true, Sick: "engine"}, Record: new(buildindex.Worker)}
+	if text := rendered(t, "worker", "main", &workerPage{shownWorker: m}); !strings.Contains(text, "sick: engine") || strings.Contains(text, "draining") {
+		t.Errorf("the worker's page:\n%s", text)
+	}
+}
+
+func TestTheFrontPageSaysWhyAPoolCannotBuild(t *testing.T) {
+	pools := showAbilities([]*gavelv1.PoolAbility{{Pool: "a", CanBuild: "yes"}, {Pool: "b", CanBuild: "no", Why: "too <few>"}})
+	text := rendered(t, "now", "main", &nowPage{Info: &gavelv1.InfoResponse{Ready: true}, Cluster: new(gavelv1.ClusterResponse), Pools: pools})
+	if !strings.Contains(text, "pool a · can build") || !strings.Contains(text, "Pool b cannot build: too &lt;few&gt;.") {
+		t.Errorf("the front page:\n%s", text)
+	}
+}

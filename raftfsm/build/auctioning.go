@@ -43,8 +43,8 @@ func (b *Build) lockEscrow(e *Env) {
 	}
 }
 
-// Acceptable checks a submission. If the submission is refused, the outcome says why.
-func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
+// checkTerms is the part of Acceptable that depends neither on the requester nor on workers.
+func (e *Env) checkTerms(t *Terms) Outcome {
 	if err := t.validateUnder(e.Rules, e.Params, e.Pool); err != nil {
 		return Refuse(CodeRefused, "%v", err)
 	}
@@ -53,6 +53,14 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	}
 	if e.Pool.Lane == LaneBatch && t.DeadlineMillis < e.Now+e.Pool.Batch.EpochMillis {
 		return Refuse(CodeRefused, "the deadline is %d ms ahead, but an epoch of pool %q takes %d ms: set the deadline at least one epoch ahead", t.DeadlineMillis-e.Now, e.Pool.Name, e.Pool.Batch.EpochMillis)
+	}
+	return Outcome{}
+}
+
+// Acceptable checks a submission. If the submission is refused, the outcome says why.
+func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
+	if out := e.checkTerms(t); out.Code != Done {
+		return out
 	}
 	a, ok := e.Ledger.Account(requester)
 	if !ok {

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -723,7 +723,7 @@ type Pool struct {
 	Lane             string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease", "lottery" or "rate"
 	Domain           string                 `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
 	Class            string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
-	Workers          uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // registered and present
+	Workers          uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // that take work: present, healthy, not draining, and with the sandbox profile
 	Domains          uint32                 `protobuf:"varint,6,opt,name=domains,proto3" json:"domains,omitempty"`    // independent parties among them
 	Platforms        []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"` // roots offered, sorted
 	Shares           string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
@@ -3669,6 +3669,7 @@ func (x *KeyEvent) GetIndex() uint64 {
 
 type ClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Abilities     bool                   `protobuf:"varint,770,opt,name=abilities,proto3" json:"abilities,omitempty"` // also say whether each pool can build, for which the coordinator visits each pool's workers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3703,11 +3704,19 @@ func (*ClusterRequest) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
+func (x *ClusterRequest) GetAbilities() bool {
+	if x != nil {
+		return x.Abilities
+	}
+	return false
+}
+
 type ClusterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Leader        string                 `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Nodes         []*NodeStatus          `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Abilities     []*PoolAbility         `protobuf:"bytes,770,rep,name=abilities,proto3" json:"abilities,omitempty"` // if asked for, the default pool first; earlier releases leave them out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3763,6 +3772,109 @@ func (x *ClusterResponse) GetNodes() []*NodeStatus {
 	return nil
 }
 
+func (x *ClusterResponse) GetAbilities() []*PoolAbility {
+	if x != nil {
+		return x.Abilities
+	}
+	return nil
+}
+
+// PoolAbility says what becomes of a build with default terms that is submitted to a pool now. The requester has the
+// credits, and owns no worker.
+type PoolAbility struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// "yes": the build is taken, and begins when a worker is free. "waits": it is taken, and cannot begin.
+	// "no": it is refused. "closed": the admin has closed the pool.
+	CanBuild      string   `protobuf:"bytes,2,opt,name=can_build,json=canBuild,proto3" json:"can_build,omitempty"`
+	Needs         []string `protobuf:"bytes,3,rep,name=needs,proto3" json:"needs,omitempty"`                              // with "yes", what the build must have: "image", "ticket" or "lease"
+	Why           string   `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`                                  // the reason for any other answer, for people
+	WaitMillis    int64    `protobuf:"varint,5,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"` // with "waits": for how long at most
+	Domains       uint32   `protobuf:"varint,6,opt,name=domains,proto3" json:"domains,omitempty"`                         // that could serve the build; of the smallest class, if classes of tools build apart
+	Suspended     uint32   `protobuf:"varint,7,opt,name=suspended,proto3" json:"suspended,omitempty"`                     // of the domains, those whose workers are all suspended
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolAbility) Reset() {
+	*x = PoolAbility{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolAbility) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolAbility) ProtoMessage() {}
+
+func (x *PoolAbility) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolAbility.ProtoReflect.Descriptor instead.
+func (*PoolAbility) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *PoolAbility) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *PoolAbility) GetCanBuild() string {
+	if x != nil {
+		return x.CanBuild
+	}
+	return ""
+}
+
+func (x *PoolAbility) GetNeeds() []string {
+	if x != nil {
+		return x.Needs
+	}
+	return nil
+}
+
+func (x *PoolAbility) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *PoolAbility) GetWaitMillis() int64 {
+	if x != nil {
+		return x.WaitMillis
+	}
+	return 0
+}
+
+func (x *PoolAbility) GetDomains() uint32 {
+	if x != nil {
+		return x.Domains
+	}
+	return 0
+}
+
+func (x *PoolAbility) GetSuspended() uint32 {
+	if x != nil {
+		return x.Suspended
+	}
+	return 0
+}
+
 type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// With one of these, the answer has only the field of the same name.
@@ -3774,7 +3886,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3786,7 +3898,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3799,7 +3911,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StatusRequest) GetConnected() bool {
@@ -3848,7 +3960,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3972,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +3985,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4038,7 +4150,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4162,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4175,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 type WorkersResponse struct {
@@ -4075,7 +4187,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4087,7 +4199,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4100,7 +4212,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -4141,14 +4253,14 @@ type Worker struct {
 	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"`                // that this coordinator remembers, oldest first
 	Sandbox           *Sandbox               `protobuf:"bytes,610,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                // as it has registered; left out if it has stated none
 	LeftOut           []string               `protobuf:"bytes,611,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // as in Assignments
-	Sick              string                 `protobuf:"bytes,770,opt,name=sick,proto3" json:"sick,omitempty"`                      // "disk", "engine" or "sandbox" if the worker says that this part has failed; it then counts as draining
+	Sick              string                 `protobuf:"bytes,770,opt,name=sick,proto3" json:"sick,omitempty"`                      // "disk", "engine" or "sandbox" if the worker says that this part has failed, and it then counts as draining; "unknown" if it only offers no platform
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4160,7 +4272,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4173,7 +4285,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Worker) GetId() []byte {
@@ -4397,7 +4509,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4409,7 +4521,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4422,7 +4534,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Sandbox) GetProfiles() []string {
@@ -4452,7 +4564,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4576,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4589,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -4518,7 +4630,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4530,7 +4642,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4543,7 +4655,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WorkRequest) GetTakesInputs() bool {
@@ -4589,7 +4701,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4601,7 +4713,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4614,7 +4726,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -4760,7 +4872,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4772,7 +4884,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4785,7 +4897,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Standing) GetIndex() uint64 {
@@ -4863,7 +4975,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +4987,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +5000,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -4976,7 +5088,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4988,7 +5100,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5001,7 +5113,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -5065,7 +5177,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5077,7 +5189,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5090,7 +5202,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -5188,7 +5300,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5200,7 +5312,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5213,7 +5325,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -5345,7 +5457,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5357,7 +5469,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5370,7 +5482,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -5427,7 +5539,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5439,7 +5551,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5452,7 +5564,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -5693,7 +5805,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5705,7 +5817,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5718,7 +5830,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -5768,7 +5880,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +5892,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +5905,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -5833,7 +5945,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5845,7 +5957,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5858,7 +5970,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -5879,7 +5991,7 @@ type GiveReasonRequest struct {
 
 func (x *GiveReasonRequest) Reset() {
 	*x = GiveReasonRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5891,7 +6003,7 @@ func (x *GiveReasonRequest) String() string {
 func (*GiveReasonRequest) ProtoMessage() {}
 
 func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5904,7 +6016,7 @@ func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
 func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GiveReasonRequest) GetBuild() []byte {
@@ -5936,7 +6048,7 @@ type GiveReasonResponse struct {
 
 func (x *GiveReasonResponse) Reset() {
 	*x = GiveReasonResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5948,7 +6060,7 @@ func (x *GiveReasonResponse) String() string {
 func (*GiveReasonResponse) ProtoMessage() {}
 
 func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5961,7 +6073,7 @@ func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
 func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 type ReadLogRequest struct {
@@ -5975,7 +6087,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5987,7 +6099,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6000,7 +6112,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -6036,7 +6148,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6160,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6173,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -6105,7 +6217,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6117,7 +6229,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6130,7 +6242,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -6177,7 +6289,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6301,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6314,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -6226,7 +6338,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6350,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6363,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -6305,7 +6417,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6429,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6442,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -6351,7 +6463,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6363,7 +6475,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6376,7 +6488,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -6408,7 +6520,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6420,7 +6532,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6433,7 +6545,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 type AttestationsResponse struct {
@@ -6456,7 +6568,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6468,7 +6580,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6481,7 +6593,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -6567,7 +6679,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6579,7 +6691,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6592,7 +6704,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Attestation) GetName() string {
@@ -6652,7 +6764,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6664,7 +6776,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6677,7 +6789,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Image) GetNames() []string {
@@ -6774,7 +6886,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6786,7 +6898,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6799,7 +6911,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -6830,7 +6942,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6842,7 +6954,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6855,7 +6967,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -6909,7 +7021,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6921,7 +7033,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6934,7 +7046,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -6953,7 +7065,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6965,7 +7077,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6978,7 +7090,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -6997,7 +7109,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7009,7 +7121,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7022,7 +7134,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -7041,7 +7153,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7053,7 +7165,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7066,7 +7178,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -7089,7 +7201,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7213,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7226,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -7143,7 +7255,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7267,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7280,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -7194,7 +7306,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7206,7 +7318,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7219,7 +7331,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -7240,7 +7352,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7252,7 +7364,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7265,7 +7377,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -7298,7 +7410,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7310,7 +7422,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7323,7 +7435,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -7343,7 +7455,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7355,7 +7467,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7368,7 +7480,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -7397,7 +7509,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7409,7 +7521,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7422,7 +7534,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -7466,7 +7578,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7478,7 +7590,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7491,7 +7603,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -7537,7 +7649,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7549,7 +7661,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7562,7 +7674,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 type VouchRequest struct {
@@ -7578,7 +7690,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7590,7 +7702,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7603,7 +7715,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -7652,7 +7764,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7664,7 +7776,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7677,7 +7789,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -7710,7 +7822,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7722,7 +7834,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7735,7 +7847,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -7756,7 +7868,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7768,7 +7880,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8164,12 +8276,23 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"farmMillis\x12\x1f\n" +
 	"\vwall_millis\x18\a \x01(\x03R\n" +
 	"wallMillis\x12\x14\n" +
-	"\x05index\x18\b \x01(\x04R\x05index\"\x10\n" +
-	"\x0eClusterRequest\"i\n" +
+	"\x05index\x18\b \x01(\x04R\x05index\"/\n" +
+	"\x0eClusterRequest\x12\x1d\n" +
+	"\tabilities\x18\x82\x06 \x01(\bR\tabilities\"\x9f\x01\n" +
 	"\x0fClusterResponse\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
-	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\"G\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\x124\n" +
+	"\tabilities\x18\x82\x06 \x03(\v2\x15.gavel.v1.PoolAbilityR\tabilities\"\xbf\x01\n" +
+	"\vPoolAbility\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x1b\n" +
+	"\tcan_build\x18\x02 \x01(\tR\bcanBuild\x12\x14\n" +
+	"\x05needs\x18\x03 \x03(\tR\x05needs\x12\x10\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12\x1f\n" +
+	"\vwait_millis\x18\x05 \x01(\x03R\n" +
+	"waitMillis\x12\x18\n" +
+	"\adomains\x18\x06 \x01(\rR\adomains\x12\x1c\n" +
+	"\tsuspended\x18\a \x01(\rR\tsuspended\"G\n" +
 	"\rStatusRequest\x12\x1d\n" +
 	"\tconnected\x18\xf0\x01 \x01(\bR\tconnected\x12\x17\n" +
 	"\x06queued\x18\xf1\x01 \x01(\bR\x06queued\"\xb5\x06\n" +
@@ -8582,7 +8705,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -8626,71 +8749,72 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*KeyEvent)(nil),              // 39: gavel.v1.KeyEvent
 	(*ClusterRequest)(nil),        // 40: gavel.v1.ClusterRequest
 	(*ClusterResponse)(nil),       // 41: gavel.v1.ClusterResponse
-	(*StatusRequest)(nil),         // 42: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 43: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 44: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 45: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 46: gavel.v1.Worker
-	(*Sandbox)(nil),               // 47: gavel.v1.Sandbox
-	(*SmallKind)(nil),             // 48: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 49: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 50: gavel.v1.Assignments
-	(*Standing)(nil),              // 51: gavel.v1.Standing
-	(*Loss)(nil),                  // 52: gavel.v1.Loss
-	(*Attendance)(nil),            // 53: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 54: gavel.v1.AskDuty
-	(*Auction)(nil),               // 55: gavel.v1.Auction
-	(*ValueStep)(nil),             // 56: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 57: gavel.v1.Lease
-	(*Upload)(nil),                // 58: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 59: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 60: gavel.v1.AppendLogResponse
-	(*GiveReasonRequest)(nil),     // 61: gavel.v1.GiveReasonRequest
-	(*GiveReasonResponse)(nil),    // 62: gavel.v1.GiveReasonResponse
-	(*ReadLogRequest)(nil),        // 63: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 64: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 65: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 66: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 67: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 68: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 69: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 70: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 71: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 72: gavel.v1.Attestation
-	(*Image)(nil),                 // 73: gavel.v1.Image
-	(*ImageLayer)(nil),            // 74: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 75: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 76: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 77: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 78: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 79: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 80: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 81: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 82: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 83: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 84: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 85: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 86: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 87: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 88: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 89: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 90: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 91: gavel.v1.ArchivedResponse
-	nil,                           // 92: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 93: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 94: gavel.v1.RowChecks.Row
-	nil,                           // 95: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 96: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 97: gavel.v1.ValidatorDraw
+	(*PoolAbility)(nil),           // 42: gavel.v1.PoolAbility
+	(*StatusRequest)(nil),         // 43: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 44: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 45: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 46: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 47: gavel.v1.Worker
+	(*Sandbox)(nil),               // 48: gavel.v1.Sandbox
+	(*SmallKind)(nil),             // 49: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 50: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 51: gavel.v1.Assignments
+	(*Standing)(nil),              // 52: gavel.v1.Standing
+	(*Loss)(nil),                  // 53: gavel.v1.Loss
+	(*Attendance)(nil),            // 54: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 55: gavel.v1.AskDuty
+	(*Auction)(nil),               // 56: gavel.v1.Auction
+	(*ValueStep)(nil),             // 57: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 58: gavel.v1.Lease
+	(*Upload)(nil),                // 59: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 60: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 61: gavel.v1.AppendLogResponse
+	(*GiveReasonRequest)(nil),     // 62: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 63: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 64: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 65: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 66: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 67: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 68: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 69: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 70: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 71: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 72: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 73: gavel.v1.Attestation
+	(*Image)(nil),                 // 74: gavel.v1.Image
+	(*ImageLayer)(nil),            // 75: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 76: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 77: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 78: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 79: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 80: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 81: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 82: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 83: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 84: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 85: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 86: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 87: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 88: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 89: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 90: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 91: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 92: gavel.v1.ArchivedResponse
+	nil,                           // 93: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 94: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 95: gavel.v1.RowChecks.Row
+	nil,                           // 96: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 97: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 98: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
 	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	92, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	93, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
 	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
 	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	93, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	94, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
 	27, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
 	28, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
 	26, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
@@ -8701,109 +8825,110 @@ var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
 	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
 	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	97, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
-	56, // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	94, // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	98, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	57, // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	95, // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
 	19, // 20: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
 	33, // 21: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
 	38, // 22: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
 	39, // 23: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	43, // 24: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	95, // 25: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	96, // 26: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
-	46, // 27: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	48, // 28: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	52, // 29: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	47, // 30: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	47, // 31: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	55, // 32: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	57, // 33: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	58, // 34: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	54, // 35: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	53, // 36: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	47, // 37: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	51, // 38: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	52, // 39: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	56, // 40: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 41: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 42: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	72, // 43: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	74, // 44: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	74, // 45: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	73, // 46: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	73, // 47: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	86, // 48: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 49: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	47, // 50: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,  // 51: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 52: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 53: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 54: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 55: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 56: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 57: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	44, // 58: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 59: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	49, // 60: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	59, // 61: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	63, // 62: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	65, // 63: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	67, // 64: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	61, // 65: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
-	34, // 66: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 67: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 68: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	75, // 69: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	76, // 70: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	78, // 71: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	80, // 72: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	82, // 73: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	84, // 74: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	87, // 75: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	89, // 76: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	69, // 77: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	42, // 78: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 79: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 80: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 81: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 82: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 83: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 84: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 85: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 86: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 87: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 88: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 89: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	45, // 90: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 91: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	50, // 92: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	60, // 93: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	64, // 94: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	66, // 95: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	68, // 96: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	62, // 97: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
-	35, // 98: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 99: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	71, // 100: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	73, // 101: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	77, // 102: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	79, // 103: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	81, // 104: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	83, // 105: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	85, // 106: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	88, // 107: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	90, // 108: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	70, // 109: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	43, // 110: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	91, // 111: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 112: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 113: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 114: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	83, // [83:115] is the sub-list for method output_type
-	51, // [51:83] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	44, // 24: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	42, // 25: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
+	96, // 26: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	97, // 27: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	47, // 28: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	49, // 29: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	53, // 30: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	48, // 31: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	48, // 32: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	56, // 33: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	58, // 34: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	59, // 35: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	55, // 36: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	54, // 37: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	48, // 38: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	52, // 39: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	53, // 40: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	57, // 41: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11, // 42: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11, // 43: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	73, // 44: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	75, // 45: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	75, // 46: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	74, // 47: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	74, // 48: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	87, // 49: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,  // 50: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	48, // 51: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,  // 52: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16, // 53: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18, // 54: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18, // 55: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29, // 56: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31, // 57: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	40, // 58: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	45, // 59: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12, // 60: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	50, // 61: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	60, // 62: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	64, // 63: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	66, // 64: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	68, // 65: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	62, // 66: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	34, // 67: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	36, // 68: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18, // 69: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	76, // 70: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	77, // 71: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	79, // 72: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	81, // 73: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	83, // 74: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	85, // 75: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	88, // 76: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	90, // 77: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	70, // 78: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	43, // 79: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18, // 80: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,  // 81: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,  // 82: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,  // 83: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,  // 84: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17, // 85: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19, // 86: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19, // 87: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30, // 88: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32, // 89: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	41, // 90: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	46, // 91: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13, // 92: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	51, // 93: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	61, // 94: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	65, // 95: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	67, // 96: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	69, // 97: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	63, // 98: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	35, // 99: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	37, // 100: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	72, // 101: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	74, // 102: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	78, // 103: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	80, // 104: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	82, // 105: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	84, // 106: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	86, // 107: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	89, // 108: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	91, // 109: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	71, // 110: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	44, // 111: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	92, // 112: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,  // 113: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,  // 114: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,  // 115: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	84, // [84:116] is the sub-list for method output_type
+	52, // [52:84] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -8813,14 +8938,14 @@ func file_gavel_v1_gavel_proto_init() {
 	}
 	file_gavel_v1_draw_proto_init()
 	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[53].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[54].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   96,
+			NumMessages:   97,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

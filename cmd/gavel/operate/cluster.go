@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,6 +51,8 @@ type ClusterReport struct {
 	Nodes    []clusterNodeReport `json:"nodes"`
 	// Changing says what a change of members waits for; empty if none is under way.
 	Changing string `json:"changing"`
+	// Pools says for each pool whether it can build, and why not.
+	Pools []poolsize.Ability `json:"pools"`
 	// Decides says for each pool what it can decide if results differ.
 	Decides []poolsize.Decides `json:"decides"`
 	// StatesDiffer says that two coordinators have different state hashes after the same entry.
@@ -101,6 +104,7 @@ var observerRole = connect.Role{KeyFlag: cli.KeyFlag, Dial: cluster.Connect}
 
 func clusterStatusCommand() *cobra.Command {
 	var wait, check bool
+	var pool string
 	c := connect.Command(&cobra.Command{
 		Use:   "status",
 		Short: "show the cluster's id, its leader, and how far each coordinator is",
@@ -108,6 +112,7 @@ func clusterStatusCommand() *cobra.Command {
 coordinator is.
 
   gavel cluster status --farm farm --json
+  gavel cluster status --farm farm --check --can-build default
 
 People who verify or audit this farm need the id (--cluster) and the group key
 (--group-key). For each coordinator you see the index of the last entry that it
@@ -120,14 +125,21 @@ same hash. Then come its standing and its address:
   removing   was removed, and counts until the next group key
   leaving    serves only the builds that began with it
 
-A line for each pool says what it can and cannot decide if results differ, with
-the workers that take work now.
+A line for each pool says what becomes of a build without flags: the pool can
+build, or builds wait, or it cannot build, and why. The farm answers by the rule
+that admits builds. Another line says what the pool can decide if results differ.
 
 Each fault has a line too. The exit status is 1 if the coordinators' states
-differ, and with --check if there is any fault. With --wait it waits up to 30s
-for a coordinator to start, and with both flags as long for faults to end.`,
+differ, with --check if a coordinator has any fault, and with --can-build unless
+that pool can build. With --wait it waits up to 30s for a coordinator to start,
+and as long again for these checks to pass.`,
 		Args: cli.Wants(),
 	}, observerRole, "print JSON", func(ctx context.Context, call *connect.Call) error {
+		if call.Command.Flags().Changed("can-build") {
+			if err := cli.CheckName("a pool", pool); err != nil {
+				return err
+			}
+		}
 		giveUp := time.Now().Add(startPatience)
 		f, err := call.Connect(ctx)
 		if wait && errors.Is(err, api.ErrNoCluster) {
@@ -147,43 +159,89 @@ for a coordinator to start, and with both flags as long for faults to end.`,
 				return err
 			}
 		}
-		answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
-		for giveUp = time.Now().Add(startPatience); err == nil && wait && check; {
-			if faults, _ := cluster.Faults(answer); len(faults) == 0 || time.Now().After(giveUp) || !retry.Pause(ctx, connectPause) {
+		r, err := askCluster(ctx, f)
+		for giveUp = time.Now().Add(startPatience); err == nil && wait; {
+			pending := check && len(r.Faults) > 0 || r.cannotBuild(pool) != nil
+			if !pending || time.Now().After(giveUp) || !retry.Pause(ctx, connectPause) {
 				break
 			}
-			answer, err = f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+			r, err = askCluster(ctx, f)
 		}
 		if err != nil {
-			return fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
+			return err
 		}
-		info, err := f.Info(ctx)
-		if err != nil {
-			return fmt.Errorf("asking for the cluster's keys: %w", refusal.Plain(err))
-		}
-		id := f.Cluster() // connect has checked that this cluster answers
-		r := ClusterReport{
-			Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
-			LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
-			Changing: cluster.Changing(answer.Nodes), Warnings: cluster.Warnings(answer),
-		}
-		for _, p := range info.Pools {
-			r.Decides = append(r.Decides, poolsize.Of(p, build.Rules(r.Rules)))
-		}
-		for _, n := range answer.Nodes {
-			r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
-		}
-		r.Faults, r.StatesDiffer = cluster.Faults(answer)
 		if call.JSON {
 			err = json.NewEncoder(call.Term.Out).Encode(r)
 		} else {
 			err = r.write(call.Term)
 		}
-		return cmp.Or(err, r.failure(check))
+		return cmp.Or(err, r.failure(check), r.cannotBuild(pool))
 	})
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until no change is under way and the farm takes builds")
 	c.Flags().BoolVar(&check, "check", false, "end with 1 if a coordinator has any fault")
+	c.Flags().StringVar(&pool, "can-build", "", "end with 1 unless this `POOL` can build now")
 	return c
+}
+
+// askCluster asks for Info first, because the coordinator catches up with the leader for that.
+func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
+	info, err := f.Info(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("asking for the cluster's keys: %w", refusal.Plain(err))
+	}
+	answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{Abilities: true})
+	if err != nil {
+		return nil, fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
+	}
+	id := f.Cluster() // connect has checked that this cluster answers
+	r := &ClusterReport{
+		Cluster: hex.EncodeToString(id[:]), GroupKey: hex.EncodeToString(info.GroupKey),
+		LogURL: info.LogUrl, Leader: answer.Leader, Term: answer.Term, Rules: max(info.Rules, uint32(build.RulesFirst)), Nodes: []clusterNodeReport{},
+		Changing: cluster.Changing(answer.Nodes), Warnings: cluster.Warnings(answer),
+	}
+	r.addPools(info, answer.Abilities)
+	for _, n := range answer.Nodes {
+		r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
+	}
+	r.Faults, r.StatesDiffer = cluster.Faults(answer)
+	return r, nil
+}
+
+// addPools fills Pools and Decides, in the same order. A coordinator of an earlier release sends no abilities, and
+// its counts are no evidence that a pool can build.
+func (r *ClusterReport) addPools(info *gavelv1.InfoResponse, abilities []*gavelv1.PoolAbility) {
+	for _, p := range info.Pools {
+		a := &gavelv1.PoolAbility{
+			Pool: p.Name, CanBuild: poolsize.Unknown, Domains: p.Domains, Suspended: p.Suspended,
+			Why: info.Node + " runs an earlier release, which does not say it",
+		}
+		if at := slices.IndexFunc(abilities, func(a *gavelv1.PoolAbility) bool { return a.Pool == p.Name }); at >= 0 {
+			a = abilities[at]
+		} else if p.Closed {
+			a.CanBuild = poolsize.Closed
+		}
+		counted := &gavelv1.Pool{Name: p.Name, Lane: p.Lane, Domain: p.Domain, Domains: a.Domains, Suspended: a.Suspended}
+		r.Pools = append(r.Pools, poolsize.AbilityOf(a))
+		r.Decides = append(r.Decides, poolsize.Of(counted, build.Rules(r.Rules)))
+	}
+}
+
+// cannotBuild returns why --can-build fails for a pool. It is nil if the pool can build, or if none is named.
+func (r *ClusterReport) cannotBuild(pool string) error {
+	if pool == "" {
+		return nil
+	}
+	var names []string
+	for _, a := range r.Pools {
+		if a.Pool == pool && a.CanBuild == poolsize.Yes {
+			return nil
+		}
+		if a.Pool == pool {
+			return &cli.Exit{Code: client.ExitFailed, Err: errors.New(cli.Visible(a.Says))}
+		}
+		names = append(names, a.Pool)
+	}
+	return cli.Usage("there is no pool %q on this farm: the pools are %s", pool, cli.Visible(strings.Join(names, ", ")))
 }
 
 // failure returns why the command ends with 1, or nil.
@@ -233,8 +291,18 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 	for _, warning := range r.Warnings {
 		term.Print("warning: %s", warning)
 	}
-	for _, d := range r.Decides {
-		term.Print("%s", d.Says)
+	for i, a := range r.Pools {
+		switch a.CanBuild {
+		case poolsize.No:
+			term.Print("%s", term.Paint(cli.Red, a.Says))
+		case poolsize.Waits, poolsize.Unknown:
+			term.Print("%s", term.Paint(cli.Yellow, a.Says))
+		default:
+			term.Print("%s", a.Says)
+		}
+		if a.CanBuild != poolsize.Closed {
+			term.Print("%s", r.Decides[i].Says)
+		}
 	}
 	if r.Changing != "" {
 		term.Print("under way: %s", r.Changing)

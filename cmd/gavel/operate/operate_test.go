@@ -9,6 +9,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -56,6 +57,25 @@ func TestADeadLeaderDoesNotLead(t *testing.T) {
 	} {
 		if got := (&ClusterReport{Leader: leader, Term: 3, Nodes: nodes}).leadership(); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestCanBuildPassesOnlyOnTheFarmsWord(t *testing.T) {
+	info := &gavelv1.InfoResponse{Node: "c1", Pools: []*gavelv1.Pool{{Name: "default", Lane: "spot", Domain: "operator", Domains: 9}}}
+	for answer, passes := range map[string]bool{poolsize.Yes: true, poolsize.Waits: false, poolsize.No: false, poolsize.Closed: false, poolsize.Unknown: false} {
+		abilities := []*gavelv1.PoolAbility{{Pool: "default", CanBuild: answer, Domains: 5}}
+		counted := 5
+		if answer == poolsize.Unknown { // a coordinator of an earlier release
+			abilities, counted = nil, 9
+		}
+		r := new(ClusterReport)
+		r.addPools(info, abilities)
+		if r.Pools[0].CanBuild != answer || r.Decides[0].Independent != counted || (r.cannotBuild("default") == nil) != passes {
+			t.Errorf("%s: --can-build gives %v for %+v", answer, r.cannotBuild("default"), r)
+		}
+		if r.failure(true) != nil || r.cannotBuild("") != nil || r.cannotBuild("other") == nil {
+			t.Errorf("%s: --check alone fails, or a pool that does not exist passes", answer)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/cmd/gavel/joining"
+	"gavel/internal/protocol/sickness"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -40,9 +41,10 @@ func workerListCommand() *cobra.Command {
 		Short: "list the farm's workers and what they do",
 		Long: `Lists the workers that have registered, with their operators and machines, and
 what they do: idle, busy, draining (it takes no new work), absent (stopped, or
-silent), suspended (it sent wrong results: see gavel worker reinstate) or
-understaked (it lacks the stake for a build with default terms: see gavel worker
-stake). "1/2" means that one of its two slots is busy.
+silent), sick (its disk, engine or sandbox has failed), suspended (it sent wrong
+results: see gavel worker reinstate) or understaked (it lacks the stake for a
+build with default terms: see gavel worker stake). "1/2" means that one of its
+two slots is busy.
 Since rules 11 a worker states its sandbox profiles and its release. Lines below
 the list say who lacks the profile of a pool. The last column is its kind of
 machine, if it has one.
@@ -74,7 +76,10 @@ operator and the build's requester see that work here.
 			if x.Understaked && x.State == client.WorkerIdle {
 				state.Text = "understaked"
 			}
-			if x.Suspended {
+			if x.Sick != "" && x.Sick != sickness.Unknown {
+				state.Text += ":" + x.Sick // one word, so that the columns stay where scripts look for them
+			}
+			if x.Suspended || x.Sick != "" {
 				state.Colour = cli.Red
 			} else if state.Text != client.WorkerIdle && x.State != client.WorkerBusy {
 				state.Colour = cli.Yellow
@@ -88,6 +93,9 @@ operator and the build's requester see that work here.
 		for _, x := range shown {
 			if x.Understaked && x.State == client.WorkerIdle {
 				term.Say("%s has a stake of %s credits, and a build with default terms needs %s. Its owner adds some with gavel worker stake", cli.Visible(x.Name), escrow.Credits(x.Stake), escrow.Credits(x.StakeNeeded))
+			}
+			if x.Sick != "" {
+				term.Say("%s", sickLine(x))
 			}
 			if at := time.UnixMilli(x.TwinWallMillis); time.Since(at) < 24*time.Hour {
 				term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
@@ -105,6 +113,11 @@ operator and the build's requester see that work here.
 	}))
 	c.Flags().BoolVar(&all, "all", false, "also list removed workers")
 	return c
+}
+
+// sickLine says why a sick worker takes no work, and what to do.
+func sickLine(w *client.Worker) string {
+	return cli.Visible(fmt.Sprintf("%s is sick: %s. Its log says why. It comes back by itself after the repair", w.Name, sickness.Says(w.Sick)))
 }
 
 func workerDrainCommand() *cobra.Command {
@@ -147,6 +160,10 @@ The admin's key works too. Then only the admin can undo the drain.`,
 		if undo {
 			if err := letWork(ctx, f, w, stake); err != nil {
 				return err
+			}
+			if w.Sick != "" {
+				term.Say("%s is not drained, but takes no work yet. %s", w.Name, sickLine(w))
+				return nil
 			}
 			term.Say("%s takes work again", w.Name)
 			return nil

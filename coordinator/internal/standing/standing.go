@@ -17,13 +17,12 @@ import (
 	"sync"
 	"time"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/ability"
 	"gavel/internal/base/durable"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/raftfsm/wire"
 )
 
 const (
@@ -225,10 +224,7 @@ func (b *Book) Needed(st *raftfsm.State, w *build.Worker) escrow.Credits {
 	}
 	if b.needed[pool.Name] == 0 {
 		b.needed[pool.Name] = 1 // a pool with prices takes no worker without any stake
-		order := client.Order{Validators: client.DefaultValidators}
-		order.Action.Root, order.Action.TimeoutMillis = build.PlatformHost, client.DefaultTimeout.Milliseconds()
-		shown := &gavelv1.Pool{Name: pool.Name, Lane: pool.Lane.String(), Reserve: int64(pool.Batch.Reserve), Metered: pool.Batch.Metered, Rules: wire.Encode(pool)}
-		if t, _, err := order.Terms(&gavelv1.InfoResponse{Rules: uint32(st.Rules()), Pools: []*gavelv1.Pool{shown}}, build.ID{}); err == nil {
+		if t, err := ability.DefaultTerms(st, pool); err == nil {
 			b.needed[pool.Name] = max(1, st.StakeFor(pool, t))
 		}
 	}

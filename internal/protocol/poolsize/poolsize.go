@@ -1,5 +1,6 @@
-// Package poolsize says what a pool of a given size can decide if results differ, and whether its absent
-// workers are worth waiting for. It never decides a build itself. Its words are the same in gavel up and in gavel cluster.
+// Package poolsize puts into words whether a pool can build, and what a pool of a given size can decide if results
+// differ. It also says whether absent workers are worth waiting for. It never decides a build itself. Its words are the
+// same in commands and pages.
 package poolsize
 
 import (
@@ -16,7 +17,7 @@ const UsualValidators = 2
 // Decides says what a pool can decide if the results of a build with the usual validators differ.
 type Decides struct {
 	Pool string `json:"pool"`
-	// Independent counts the machines, or operators, that take work. Suspended ones are not among them.
+	// Independent counts the machines, or operators, that could serve a default build. Suspended ones are not among them.
 	Independent int `json:"independent"`
 	// By is nothing (no build is verified), comparison (a difference is only noticed), majority or panel.
 	By   string `json:"by"`
@@ -28,10 +29,7 @@ func Of(p *gavelv1.Pool, rules build.Rules) Decides {
 	const panel = 1 + UsualValidators + 3
 	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
 	d := Decides{Pool: p.Name, Independent: n}
-	none := "no build can be verified, so all are refused"
-	if rules.Has(build.RuleBuildsAwaitWorkers) {
-		none = "no build can be verified now. Builds wait if enough stopped or invited workers may come, and are refused otherwise"
-	}
+	const none = "too few to verify a build"
 	switch {
 	case n >= panel:
 		d.By, d.Says = "panel", "a panel decides if results differ, and can find a worker guilty"

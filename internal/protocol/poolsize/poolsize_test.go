@@ -15,10 +15,8 @@ func TestPoolDecides(t *testing.T) {
 		domains, suspended uint32
 		by, says           string
 	}{
-		{build.LaneHouse, build.NewestRules, 0, 0, "nothing", "0 machines: no build"},
-		{build.LaneSpot, build.NewestRules, 0, 0, "nothing", "Builds wait if"},
-		{build.LaneHouse, build.RulesGuarded, 0, 0, "nothing", "all are refused"},
-		{build.LaneHouse, build.NewestRules, 1, 0, "nothing", "1 machine: no build"},
+		{build.LaneHouse, build.NewestRules, 0, 0, "nothing", "0 machines: too few"},
+		{build.LaneHouse, build.NewestRules, 1, 0, "nothing", "1 machine: too few"},
 		{build.LaneHouse, build.NewestRules, 2, 0, "comparison", "not which is right"},
 		{build.LaneHouse, build.NewestRules, 3, 0, "majority", "outvotes one"},
 		{build.LaneHouse, build.NewestRules, 3, 1, "majority", "2 machines and 1 suspended"},

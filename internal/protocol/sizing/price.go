@@ -2,6 +2,7 @@ package sizing
 
 import (
 	"fmt"
+	"time"
 
 	"gavel/api/refusal"
 	"gavel/api/words"
@@ -15,6 +16,10 @@ type credits = escrow.Credits
 
 // FlatPrice is the maximum price in a flat pool, if an order names none.
 const FlatPrice = 10 * escrow.One
+
+// FirstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
+// because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
+const FirstGuess = time.Minute
 
 // Caps are the amounts that a user has named for one build. nil lets an amount follow from the size.
 type Caps struct{ Price, Budget *credits }

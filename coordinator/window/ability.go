@@ -1,0 +1,39 @@
+package window
+
+import (
+	"strings"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/poolsize"
+)
+
+// shownAbility says whether a pool can build.
+type shownAbility struct{ poolsize.Ability }
+
+func showAbilities(all []*gavelv1.PoolAbility) (shown []shownAbility) {
+	for _, a := range all {
+		shown = append(shown, shownAbility{poolsize.AbilityOf(a)})
+	}
+	return shown
+}
+
+// Troubled reports whether an open pool cannot build now.
+func (a shownAbility) Troubled() bool {
+	return a.CanBuild == poolsize.No || a.CanBuild == poolsize.Waits
+}
+
+// Tone returns the class of the answer's colour.
+func (a shownAbility) Tone() string {
+	return map[string]string{poolsize.Yes: "good", poolsize.Waits: "warn", poolsize.No: "bad"}[a.CanBuild]
+}
+
+// Sentence returns the answer with its reason.
+func (a shownAbility) Sentence() string { return strings.ToUpper(a.Says[:1]) + a.Says[1:] + "." }
+
+// Short returns the answer for a badge.
+func (a shownAbility) Short() string {
+	if len(a.Needs) > 0 {
+		return "can build: needs " + strings.Join(a.Needs, ", ")
+	}
+	return map[string]string{poolsize.Yes: "can build", poolsize.Waits: "builds wait", poolsize.No: "cannot build", poolsize.Closed: "closed"}[a.CanBuild]
+}
