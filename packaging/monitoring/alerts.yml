@@ -85,6 +85,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} gets no checkpoint signed for the new leaves of its log."
+      # Only the leader's answer counts. A pool that has scaled to zero lets builds wait, which is no fault while none does.
+      - alert: GavelPoolCannotBuild
+        expr: |
+          max by (job, pool) (gavel_pool_can_build{answer=~"no|waits"} == 1 and on (job, instance) gavel_raft_leader == 1)
+          and on (job, pool) (gavel_pool_can_build{answer="no"} == 1 and on (job, instance) gavel_raft_leader == 1
+            or gavel_workers{state="sick"} > 0 or gavel_queued_builds > 0)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Pool {{ $labels.pool }} cannot build. gavel cluster status says why."
       - alert: GavelQueueSlow
         expr: max by (job, pool) (gavel_queue_oldest_seconds) > 300
         for: 5m
@@ -103,6 +113,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} runs, but has no connection to the farm."
+      # The coordinators also know the workers that Prometheus does not scrape, and those of earlier releases.
+      - alert: GavelWorkerSick
+        expr: |
+          gavel_worker_sick == 1
+          or (max by (job, pool, part) (gavel_sick_workers) > 0 unless on (job) gavel_worker_sick == 1)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ or $labels.instance (print "A worker of pool " $labels.pool) }} is sick and takes no work. Failed part: {{ $labels.part }}.'
       - alert: GavelWorkerGivesUp
         expr: increase(gavel_worker_builds_total{outcome="given-up"}[1h]) > 3
         labels: {severity: warning}

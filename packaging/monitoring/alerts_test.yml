@@ -249,3 +249,48 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, job: gavel}
             exp_annotations: {summary: "The nodes of gavel have run different versions for a day."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_raft_leader{job="gavel",instance="a"}', values: 1x20}
+      - {series: 'gavel_raft_leader{job="gavel",instance="cut-off"}', values: 0x20}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="refusing",answer="no"}', values: 0x4 1x15}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="ailing",answer="waits"}', values: 0x4 1x15}
+      - {series: 'gavel_workers{job="gavel",instance="a",pool="ailing",state="sick"}', values: 0x4 1x15}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="stopped",answer="waits"}', values: 1x20}
+      - {series: 'gavel_queued_builds{job="gavel",instance="a",pool="stopped"}', values: 0x4 2x15}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="elastic",answer="waits"}', values: 1x20}
+      - {series: 'gavel_queued_builds{job="gavel",instance="a",pool="elastic"}', values: 0x20}
+      - {series: 'gavel_workers{job="gavel",instance="a",pool="elastic",state="sick"}', values: 0x20}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="cut-off",pool="elastic",answer="no"}', values: 1x20}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="large",answer="yes"}', values: 1x20}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="large",answer="no"}', values: 0x20}
+      - {series: 'gavel_workers{job="gavel",instance="a",pool="large",state="sick"}', values: 1x20}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="cut-off",pool="large",answer="no"}', values: 1x20}
+      - {series: 'gavel_pool_can_build{job="gavel",instance="a",pool="old",answer="closed"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: GavelPoolCannotBuild, eval_time: 9m}
+      - alertname: GavelPoolCannotBuild
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gavel, pool: refusing}
+            exp_annotations: {summary: "Pool refusing cannot build. gavel cluster status says why."}
+          - exp_labels: {severity: critical, job: gavel, pool: ailing}
+            exp_annotations: {summary: "Pool ailing cannot build. gavel cluster status says why."}
+          - exp_labels: {severity: critical, job: gavel, pool: stopped}
+            exp_annotations: {summary: "Pool stopped cannot build. gavel cluster status says why."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_worker_sick{job="gavel",instance="w",part="disk"}', values: 0x4 1x15}
+      - {series: 'gavel_worker_sick{job="gavel",instance="w",part="engine"}', values: 0 1 0x18}
+      - {series: 'gavel_sick_workers{job="gavel",instance="a",pool="default",part="disk"}', values: 0x4 1x15}
+      - {series: 'gavel_sick_workers{job="gavel-sellers",instance="a",pool="default",part="engine"}', values: 0x4 1x15}
+      - {series: 'gavel_sick_workers{job="gavel-sellers",instance="b",pool="default",part="engine"}', values: 0x4 1x15}
+    alert_rule_test:
+      - {alertname: GavelWorkerSick, eval_time: 6m}
+      - alertname: GavelWorkerSick
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: w, part: disk}
+            exp_annotations: {summary: "w is sick and takes no work. Failed part: disk."}
+          - exp_labels: {severity: warning, job: gavel-sellers, pool: default, part: engine}
+            exp_annotations: {summary: "A worker of pool default is sick and takes no work. Failed part: engine."}
