@@ -2,6 +2,7 @@ package service
 
 import (
 	"encoding/hex"
+	"iter"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/protocol/profiles"
@@ -16,11 +17,22 @@ func leftOut(st *raftfsm.State, w *build.Worker) (out []string) {
 			continue
 		}
 		p, _ := st.Profile(pool.Name)
-		if why := profiles.LeftOut(st.Sandbox(w.ID), w.Platforms, pool.Name, pool.Lane, p); why != "" {
+		if why := profiles.LeftOut(st.Sandbox(w.ID), w.Platforms, pool.Name, pool.Lane, p, offerings(st, pool)); why != "" {
 			out = append(out, why)
 		}
 	}
 	return out
+}
+
+// offerings yields what the workers of a pool offer.
+func offerings(st *raftfsm.State, pool *build.Pool) iter.Seq[build.Offering] {
+	return func(yield func(build.Offering) bool) {
+		for _, w := range st.Workers() {
+			if w.In(pool) && !w.Absent && !w.Draining && !yield(build.Offering{Sandbox: st.Sandbox(w.ID), Platforms: w.Platforms}) {
+				return
+			}
+		}
+	}
 }
 
 func showProfile(st *raftfsm.State, pool *build.Pool, shown *gavelv1.Pool) {

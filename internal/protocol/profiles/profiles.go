@@ -4,6 +4,7 @@ package profiles
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -47,23 +48,29 @@ func Read(m *gavelv1.Sandbox) build.Sandbox {
 }
 
 // LeftOut says which builds a worker does not get from a pool with the profile p, and what to change. It returns ""
-// if the worker gives p on all of its platforms.
-func LeftOut(s build.Sandbox, platforms []string, pool string, lane build.Lane, p build.Profile) string {
+// if the worker gives p on all of its platforms. members are the pool's workers. LeftOut advises another profile only if
+// none of them would lose work, so the farm accepts the advice.
+func LeftOut(s build.Sandbox, platforms []string, pool string, lane build.Lane, p build.Profile, members iter.Seq[build.Offering]) string {
 	switch {
 	case s.GivesAll(p, platforms, lane):
 		return ""
 	case len(s.Profiles) == 0:
 		return fmt.Sprintf("gets no builds from pool %s, because its release states no sandbox profile: upgrade it", pool)
-	case !slices.ContainsFunc(s.Profiles, func(own build.Profile) bool { return own.Number == p.Number }):
-		return fmt.Sprintf("gets no builds from pool %s, which has the sandbox profile %v: install a release that gives it, or the admin types gavel pool set %[1]s --sandbox-profile %[3]v", pool, p, s.Profiles[0])
 	}
-	builds, remedy := "builds", "run it as root"
-	if lane == build.LaneHouse {
+	builds, remedy, other := "builds", "run it as root", build.Profile{Number: p.Number, OneUser: !p.OneUser}
+	if p.OneUser {
+		remedy = "run it with the sandbox native, or with docker and the newest release"
+	}
+	if !slices.ContainsFunc(s.Profiles, func(own build.Profile) bool { return own.Number == p.Number }) {
+		remedy, other = "install a release that gives it", s.Profiles[0]
+	} else if lane == build.LaneHouse {
 		builds = "builds with an image"
 	}
-	if p.OneUser {
-		remedy = "give it the native sandbox"
+	why := fmt.Sprintf("gets no %s from pool %s, which has the sandbox profile %v: %s", builds, pool, p, remedy)
+	for m := range members {
+		if m.GivesAll(p, m.Platforms, lane) && !m.GivesAll(other, m.Platforms, lane) {
+			return why
+		}
 	}
-	return fmt.Sprintf("gets no %s from pool %s, which has the sandbox profile %v: %s, or the admin types gavel pool set %[2]s --sandbox-profile %[5]v",
-		builds, pool, p, remedy, build.Profile{Number: p.Number, OneUser: !p.OneUser})
+	return fmt.Sprintf("%s, or the admin types gavel pool set %s --sandbox-profile %v", why, pool, other)
 }

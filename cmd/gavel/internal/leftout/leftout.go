@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/sizing"
@@ -39,10 +40,17 @@ func serves(w *client.Worker, pool *build.Pool) bool {
 // workers will take this one into account.
 func Foretell(ctx context.Context, f *client.Farm, self client.Worker, s build.Sandbox) *client.Worker {
 	info, _ := f.Info(ctx) // the running worker logs the same
+	workers, _ := f.Workers(ctx)
 	for _, pool := range info.GetPools() {
 		p, _ := build.ParseProfile(pool.SandboxProfile)
 		rules := sizing.Rules(pool)
-		if why := profiles.LeftOut(s, self.Platforms, pool.Name, rules.Lane, p); why != "" && serves(&self, rules) && !pool.ProfileOpen && !pool.Closed {
+		var members []build.Offering
+		for _, w := range workers {
+			if serves(w, rules) && w.State != client.WorkerDraining {
+				members = append(members, build.Offering{Sandbox: profiles.Read(&gavelv1.Sandbox{Profiles: w.Profiles}), Platforms: w.Platforms})
+			}
+		}
+		if why := profiles.LeftOut(s, self.Platforms, pool.Name, rules.Lane, p, slices.Values(members)); why != "" && serves(&self, rules) && !pool.ProfileOpen && !pool.Closed {
 			self.LeftOut = append(self.LeftOut, why)
 		}
 	}

@@ -2,6 +2,7 @@ package leftout
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func TestSaysWhoIsLeftOutAndWhatToChange(t *testing.T) {
 	}{{"root", []build.Profile{{Number: 1}}}, {"ann", []build.Profile{{Number: 1, OneUser: true}}}, {"bob", []build.Profile{{Number: 1, OneUser: true}}}, {"old", nil}, {"new", []build.Profile{{Number: 2}}}} {
 		shown := &client.Worker{Name: w.name}
 		stated := profiles.Read(profiles.Show(build.Sandbox{Profiles: w.gives}))
-		if why := profiles.LeftOut(stated, []string{build.PlatformHost, build.PlatformImages}, "p", build.LaneSpot, build.Profile{Number: 1}); why != "" {
+		if why := profiles.LeftOut(stated, []string{build.PlatformHost, build.PlatformImages}, "p", build.LaneSpot, build.Profile{Number: 1}, slices.Values([]build.Offering{})); why != "" {
 			shown.LeftOut = []string{why}
 		}
 		workers = append(workers, shown)
@@ -33,6 +34,21 @@ func TestSaysWhoIsLeftOutAndWhatToChange(t *testing.T) {
 	} {
 		if !strings.Contains(out.String(), want) || strings.Count(out.String(), "\n") != 3 {
 			t.Errorf("want three lines, with %q:\n%s", want, &out)
+		}
+	}
+}
+
+// Earlier, a worker with only profile 1 among workers without root got the advice to set profile 1, and the farm refused that.
+func TestAdvisesNoProfileThatTakesWorkFromOthers(t *testing.T) {
+	owners, oneUser, images := build.Profile{Number: 1}, build.Profile{Number: 1, OneUser: true}, []string{build.PlatformImages}
+	for _, c := range []struct {
+		others  []build.Profile
+		advised bool
+	}{{[]build.Profile{oneUser}, false}, {[]build.Profile{owners, oneUser}, true}} {
+		members := slices.Values([]build.Offering{{Sandbox: build.Sandbox{Profiles: c.others}, Platforms: images}})
+		why := profiles.LeftOut(build.Sandbox{Profiles: []build.Profile{owners}}, images, "p", build.LaneHouse, oneUser, members)
+		if !strings.Contains(why, "sandbox native") || strings.Contains(why, "gavel pool set") != c.advised {
+			t.Errorf("among workers with %v: %s", c.others, why)
 		}
 	}
 }

@@ -85,7 +85,7 @@ func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map
 		}
 		p := build.CommonProfile(members, rules.Lane)
 		for i, w := range heard {
-			if why := profiles.LeftOut(members[i].Sandbox, w.Platforms, pool.Name, rules.Lane, p); why != "" {
+			if why := profiles.LeftOut(members[i].Sandbox, w.Platforms, pool.Name, rules.Lane, p, slices.Values(members)); why != "" {
 				w.LeftOut = append(w.LeftOut, why)
 			}
 		}
