@@ -16,6 +16,7 @@ import (
 	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
+	"gavel/sandbox"
 	"gavel/verify/typed"
 	"gavel/worker/engine"
 )
@@ -71,10 +72,14 @@ type Config struct {
 	// Runtime is an OCI runtime. For the "docker" sandbox, give a runtime that the Docker engine
 	// knows, such as "runc". For the "oci" sandbox, give a program on this machine, such as "crun".
 	Runtime string `json:"runtime,omitempty"`
-	// SpareContainer makes the sandbox "docker" keep one started container for the next
+	// KeepSpare makes the sandbox "docker" keep one started container for the next
 	// build of the same kind. Such a build starts several times faster. An idle worker then
-	// shows a container in docker ps.
-	SpareContainer bool `json:"spare_container,omitempty"`
+	// shows a container in docker ps. The default is true.
+	KeepSpare *bool `json:"spare_container,omitempty"`
+	// DockerImages lists images that you have put into the Docker engine yourself, and in which the farm's
+	// builds may run. Every customer can read their files. Give ids, as "docker image ls --no-trunc" prints them.
+	// Images of "gavel image add" need no entry.
+	DockerImages []string `json:"docker_images,omitempty"`
 	// ImageBytes limits the size of the images that the worker keeps, unpacked or in the
 	// Docker engine. The default is 32 GiB.
 	ImageBytes int64 `json:"image_bytes,omitempty"`
@@ -157,6 +162,11 @@ type Config struct {
 	// Host is the program that runs the worker.
 	Host daemon.Host `json:"-"`
 
+	// SpareContainer sets KeepSpare to true.
+	//
+	// Deprecated: that is the default. Set KeepSpare to turn the spare off.
+	SpareContainer bool `json:"-"`
+
 	notes []string // remarks on the configuration file, to be logged
 
 	// Misbehave makes the worker cheat, as gavel up --misbehave does. It works only on a simulated farm.
@@ -207,6 +217,9 @@ func (c Config) withDefaults() Config {
 	c.Sandbox = typed.Word(c.Sandbox)
 	if c.Sandbox == "" {
 		c.Sandbox = SandboxNative
+	}
+	if c.SpareContainer {
+		c.KeepSpare = new(true)
 	}
 	if c.Slots == 0 {
 		c.Slots = 1
@@ -263,8 +276,10 @@ func (c Config) validate() error {
 		return typed.At("sandbox", "is %q, want one of %s%s", c.Sandbox, strings.Join(Sandboxes, ", "), typed.Meant(c.Sandbox, Sandboxes))
 	case c.Runtime != "" && engine.ShowsTools(c.Sandbox):
 		return typed.At("runtime", "is %q, which needs the sandbox %q or %q", c.Runtime, SandboxDocker, SandboxOCI)
-	case c.SpareContainer && c.Sandbox != SandboxDocker:
+	case c.KeepSpare != nil && *c.KeepSpare && c.Sandbox != SandboxDocker:
 		return typed.At("spare_container", "is true, which needs the sandbox %q", SandboxDocker)
+	case len(c.DockerImages) > 0 && c.Sandbox != SandboxDocker:
+		return typed.At("docker_images", "is set, which needs the sandbox %q", SandboxDocker)
 	case c.ImageBytes < 1<<20:
 		return typed.At("image_bytes", "is %d, which is too small for images; want at least 1 MiB, %d", c.ImageBytes, 1<<20)
 	case c.Price != nil && c.PricePerSecond != nil:
@@ -289,6 +304,11 @@ func (c Config) validate() error {
 			return typed.At("cluster", "is wrong: %v", err)
 		}
 	}
+	for _, id := range c.DockerImages {
+		if id == sandbox.HostRoot || !sandbox.ValidRoot(id) {
+			return typed.At("docker_images", "has %q, want an image's id: sha256: and 64 hexadecimal digits, as docker image ls --no-trunc prints it", id)
+		}
+	}
 	for _, e := range c.Endpoints {
 		if !strings.Contains(e, ":") || strings.HasPrefix(e, "http://") || strings.HasPrefix(e, "https://") {
 			return typed.At("endpoints", "has %q, want HOST:PORT, such as 127.0.0.1:7300", e)
@@ -307,6 +327,9 @@ func (c Config) validate() error {
 	}
 	return errors.Join(c.validateRate(), c.log().Validate(), c.watch().Validate())
 }
+
+// keepsSpare reports whether a Docker sandbox keeps a spare container.
+func (c Config) keepsSpare() bool { return c.KeepSpare == nil || *c.KeepSpare }
 
 func (c Config) log() daemon.Log {
 	return daemon.Log{Path: c.LogFile, Format: c.LogFormat, Level: c.LogLevel, Limit: maxLogFileBytes}

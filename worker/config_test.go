@@ -55,23 +55,26 @@ func TestStoreSizeSetsTheBoundsThatAreNotGiven(t *testing.T) {
 
 func TestConfigRefusals(t *testing.T) {
 	for name, c := range map[string]struct{ from, to, say string }{
-		"unknown key":   {`"name"`, `"nome":"x","name"`, "nome"},
-		"store size":    {`"w1"`, `"w1","store_size":"much"`, "such as 200GB"},
-		"no name":       {`"w1"`, `""`, `"name" is missing`},
-		"no endpoints":  {`["h:1"]`, `[]`, "endpoints"},
-		"negative rate": {`"price":"1.25"`, `"rate":"-1"`, "negative"},
-		"two rates":     {`"price":"1.25"`, `"rate":"1","machine_cost":{"cost_per_hour":1}`, "both set"},
-		"no cost":       {`"price":"1.25"`, `"machine_cost":{"cores":4}`, "want more than 0"},
-		"overused":      {`"price":"1.25"`, `"machine_cost":{"cost_per_hour":1,"use_percent":101}`, "1 to 100"},
-		"malformed":     {`"1.25"`, `"1.2.5"`, "amount of credits"},
-		"two prices":    {`"1.25"`, `"1","price_per_second":"1"`, "both set"},
-		"sandbox":       {`"w1"`, `"w1","sandbox":"chroot"`, "chroot"},
-		"spare":         {`"w1"`, `"w1","spare_container":true`, "needs the sandbox"},
-		"runtime":       {`"w1"`, `"w1","runtime":"runsc"`, "needs the sandbox"},
-		"slots":         {`"w1"`, `"w1","slots":-1`, "slots"},
-		"cluster":       {`"w1"`, `"w1","cluster":"farm"`, "64 hexadecimal digits"},
-		"cache":         {`"w1"`, `"w1","cache_bytes":5`, "too small"},
-		"more behind":   {`"1.25"}`, `"1.25"} {}`, "more after"},
+		"unknown key":    {`"name"`, `"nome":"x","name"`, "nome"},
+		"store size":     {`"w1"`, `"w1","store_size":"much"`, "such as 200GB"},
+		"no name":        {`"w1"`, `""`, `"name" is missing`},
+		"no endpoints":   {`["h:1"]`, `[]`, "endpoints"},
+		"negative rate":  {`"price":"1.25"`, `"rate":"-1"`, "negative"},
+		"two rates":      {`"price":"1.25"`, `"rate":"1","machine_cost":{"cost_per_hour":1}`, "both set"},
+		"no cost":        {`"price":"1.25"`, `"machine_cost":{"cores":4}`, "want more than 0"},
+		"overused":       {`"price":"1.25"`, `"machine_cost":{"cost_per_hour":1,"use_percent":101}`, "1 to 100"},
+		"malformed":      {`"1.25"`, `"1.2.5"`, "amount of credits"},
+		"two prices":     {`"1.25"`, `"1","price_per_second":"1"`, "both set"},
+		"sandbox":        {`"w1"`, `"w1","sandbox":"chroot"`, "chroot"},
+		"spare":          {`"w1"`, `"w1","spare_container":true`, "needs the sandbox"},
+		"images, native": {`"w1"`, `"w1","docker_images":["sha256:` + strings.Repeat("a", 64) + `"]`, "needs the sandbox"},
+		"image's name":   {`"w1"`, `"w1","sandbox":"docker","docker_images":["debian:12"]`, "want an image's id"},
+		"host as image":  {`"w1"`, `"w1","sandbox":"docker","docker_images":["host"]`, "want an image's id"},
+		"runtime":        {`"w1"`, `"w1","runtime":"runsc"`, "needs the sandbox"},
+		"slots":          {`"w1"`, `"w1","slots":-1`, "slots"},
+		"cluster":        {`"w1"`, `"w1","cluster":"farm"`, "64 hexadecimal digits"},
+		"cache":          {`"w1"`, `"w1","cache_bytes":5`, "too small"},
+		"more behind":    {`"1.25"}`, `"1.25"} {}`, "more after"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := strings.Replace(goodConfig, c.from, c.to, 1)
@@ -166,4 +169,13 @@ func FuzzConfig(f *testing.F) {
 			t.Fatal("accepted what is not valid")
 		}
 	})
+}
+
+func TestSpareContainerIsTheDefault(t *testing.T) {
+	for key, want := range map[string]bool{``: true, `"spare_container": true,`: true, `"spare_container": false,`: false} {
+		c, err := parseConfig([]byte(strings.Replace(releasedConfig, `"spare_container": true,`, key, 1)))
+		if err != nil || c.keepsSpare() != want {
+			t.Errorf("with %q: %v, %v", key, c.keepsSpare(), err)
+		}
+	}
 }

@@ -140,6 +140,9 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	if j.from != nil {
 		s.blobs = j.from
 	}
+	if s.images != nil && !j.Direct { // a direct answer may not download an image
+		s.runner = refetchingRunner{s.runner, s.images}
+	}
 	if j.idle != nil {
 		s.runner = yieldingRunner{s.runner, j.idle.low}
 	}
@@ -162,13 +165,13 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		}
 	}
 	if a.Rows() > 0 { // a shift never uses warm caches
-		if err := s.images.ensure(ctx, a.Root); err != nil {
+		if err := s.images.provide(ctx, a.Root, runner.profile); err != nil {
 			return nil, err
 		}
 		return s.shift(ctx, j, a, runner, small)
 	}
 	asked := time.Now()
-	if err := s.images.ensure(ctx, a.Root); err != nil {
+	if err := s.images.provide(ctx, a.Root, runner.profile); err != nil {
 		return nil, err
 	}
 	fetching := time.Since(asked)

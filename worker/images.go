@@ -17,8 +17,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// imageFetcher copies images from the farm's store into this worker's sandbox. It copies each image
-// only once.
+// imageFetcher copies images from the farm's store into this worker's sandbox. It copies an image
+// again only if the image has left the sandbox.
 type imageFetcher struct {
 	// find asks the farm for the config and layers of an image.
 	find  func(ctx context.Context, root string) (*gavelv1.Image, error)
@@ -76,6 +76,47 @@ func (f *imageFetcher) ensure(ctx context.Context, root string) error {
 	}
 	f.log.Info("image fetched", "image", root, "bytes", size, "ms", time.Since(began).Milliseconds())
 	return nil
+}
+
+// provide is ensure, and also lets the sandbox prepare the image for a profile. The time of a command then includes neither.
+func (f *imageFetcher) provide(ctx context.Context, root string, p sandbox.Profile) error {
+	if f == nil || root == sandbox.HostRoot {
+		return nil
+	}
+	if err := f.ensure(ctx, root); err != nil {
+		return err
+	}
+	preparer, ok := f.taker.(interface {
+		PrepareImage(context.Context, string, sandbox.Profile) error
+	})
+	if !ok {
+		return nil
+	}
+	// A refusal is left to the run, which fetches an image that has left meanwhile.
+	if err := preparer.PrepareImage(ctx, root, p); !errors.Is(err, sandbox.ErrRefused) {
+		return err
+	}
+	return nil
+}
+
+// refetchingRunner fetches an image again that has left the sandbox since the worker looked for it. A sandbox refuses such
+// a run before its command starts, so it is safe to repeat.
+type refetchingRunner struct {
+	sandbox.Runner
+	images *imageFetcher
+}
+
+// Run implements sandbox.Runner. It repeats any refused run in an image once, because another run may have fetched the
+// image already.
+func (r refetchingRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
+	res, err := r.Runner.Run(ctx, s)
+	if s.Root == sandbox.HostRoot || !errors.Is(err, sandbox.ErrRefused) {
+		return res, err
+	}
+	if err := r.images.ensure(ctx, s.Root); err != nil {
+		return sandbox.Result{}, err
+	}
+	return r.Runner.Run(ctx, s)
 }
 
 // image looks up an image by name in the farm. The worker trusts only the name. The

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -122,5 +123,47 @@ func TestImagesThatCannotBeHad(t *testing.T) {
 	f, _, _ := imageFarm(t, &imageTaker{})
 	if err := f.ensure(t.Context(), "sha256:"+strings.Repeat("1", 64)); err == nil {
 		t.Error("an image that the farm does not know")
+	}
+}
+
+// losingTaker loses its images just before so many runs, as an engine does under docker rmi.
+type losingTaker struct {
+	imageTaker
+	losses, ran int
+	prepared    []sandbox.Profile
+}
+
+func (s *losingTaker) PrepareImage(_ context.Context, _ string, p sandbox.Profile) error {
+	s.prepared = append(s.prepared, p)
+	return nil
+}
+
+func (s *losingTaker) Run(_ context.Context, spec sandbox.Spec) (sandbox.Result, error) {
+	if s.losses > 0 {
+		s.losses, s.roots = s.losses-1, nil
+	}
+	if !slices.Contains(s.roots, spec.Root) {
+		return sandbox.Result{}, sandbox.ErrRefused
+	}
+	s.ran++
+	return sandbox.Result{Status: sandbox.Exited}, nil
+}
+
+// Earlier, a worker gave a build up if its image left the engine between the worker's look and the container's creation.
+func TestAnImageThatLeavesIsFetchedAgain(t *testing.T) {
+	for losses, want := range []struct {
+		fetched, ran int
+		err          error
+	}{{1, 1, nil}, {2, 1, nil}, {2, 0, sandbox.ErrRefused}} {
+		to, profile := &losingTaker{losses: losses}, sandbox.Profile{Number: 1, OneUser: true}
+		f, root, _ := imageFarm(t, &to.imageTaker)
+		f.taker = to
+		if err := f.provide(t.Context(), root, profile); err != nil || !slices.Equal(to.prepared, []sandbox.Profile{profile}) {
+			t.Fatalf("prepared for %v: %v", to.prepared, err)
+		}
+		_, err := refetchingRunner{to, f}.Run(t.Context(), sandbox.Spec{Root: root})
+		if !errors.Is(err, want.err) || len(to.took) != want.fetched || to.ran != want.ran {
+			t.Errorf("%d losses: fetched %d times, ran %d times, %v; want %+v", losses, len(to.took), to.ran, err, want)
+		}
 	}
 }

@@ -203,7 +203,8 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 
 func openRunner(ctx context.Context, c Config, key build.ID, log *slog.Logger) (sandbox.Runner, error) {
 	return engine.OpenRunner(ctx, engine.RunnerConfig{
-		Kind: c.Sandbox, Runtime: c.Runtime, Dir: c.Dir, ImageBytes: c.ImageBytes, Owner: sandboxOwner(c.Dir, key, log), SpareContainer: c.SpareContainer,
+		Kind: c.Sandbox, Runtime: c.Runtime, Dir: c.Dir, ImageBytes: c.ImageBytes, Owner: sandboxOwner(c.Dir, key, log),
+		SpareContainer: c.keepsSpare(), DockerImages: strings.Join(c.DockerImages, " "),
 	})
 }
 

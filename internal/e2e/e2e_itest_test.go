@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/founding"
 	"gavel/internal/testkit/cheat"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
@@ -305,6 +306,10 @@ func playDockerFarm(t *testing.T) {
 		t.Fatalf("making an image: %v", err)
 	}
 	f := farmtest.New(t, "--sandbox", "docker", "--misbehave", "8=forge")
+	if code, _, stderr := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--image", id, t.TempDir(), "--", "true"); code != client.ExitUsage {
+		t.Errorf("an image that only the engine has: %d %s", code, stderr)
+	}
+	f.Restart(func(s *founding.Settings) { s.DockerImages = []string{id} })
 	if r := f.Submit(farmtest.Honest, "--image", id).Report(client.ExitDone); r.Verdict != "judged" || r.Winner != "worker-8" {
 		t.Errorf("report: %+v", r)
 	}

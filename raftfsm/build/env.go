@@ -319,6 +319,8 @@ func (e *Env) platformHint(platform string) string {
 		return " (these workers run images only: name one with --image; gavel image list shows the farm's)"
 	case host:
 		return " (these workers run no images)"
+	case e.Rules.Has(RuleHealth):
+		return " (no worker takes images now: gavel worker list shows their states)"
 	}
 	return " (load it into the workers' engine: docker load or docker import; its id is what docker image inspect -f '{{.Id}}' prints)"
 }

@@ -11,7 +11,7 @@ func Order(s sandbox.Spec, cpus []uint32) pid1.Order {
 	v := s.Surroundings()
 	o := pid1.Order{
 		Dir: s.Dir(), Argv: s.Argv, Env: sandbox.Environment(s),
-		Umask: v.Umask, CPUs: cpus, FixedAddresses: v.FixedAddresses, Apart: s.Apart(),
+		Umask: v.Umask, CPUs: cpus, FixedAddresses: v.FixedAddresses, Apart: s.Apart(), OneUser: s.Profile.OneUser,
 	}
 	if c := v.Clock; c != nil {
 		o.Clock, o.Time = true, clock.Setting{StartSeconds: c.StartSeconds, StepSeconds: c.StepSeconds}

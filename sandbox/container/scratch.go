@@ -43,9 +43,12 @@ type Tree struct {
 // TreeOf returns the build directory for s, whose limits must be complete. base is the
 // machine's id of the container's user 0.
 func TreeOf(s sandbox.Spec, base int) Tree {
-	v := s.Surroundings()
+	v, root := s.Surroundings(), base
+	if s.Profile.OneUser { // the command's user owns what root would
+		root += v.UID
+	}
 	return Tree{
-		InputDir: s.InputDir, Bytes: s.Limits.DiskBytes, Epoch: s.FileEpoch(), Owner: base + v.UID, Root: base, Hostname: v.Hostname, OnDisk: s.OnDisk,
+		InputDir: s.InputDir, Bytes: s.Limits.DiskBytes, Epoch: s.FileEpoch(), Owner: base + v.UID, Root: root, Hostname: v.Hostname, OnDisk: s.OnDisk,
 		Copied: v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs, Reversed: v.ReverseOrder,
 	}
 }

@@ -25,6 +25,9 @@ const (
 // hiddenSys is what an engine hides of /sys by default. A container's own list replaces the engine's.
 var hiddenSys = []string{"/sys/firmware", "/sys/devices/virtual/powercap"}
 
+// readonlyProc is what an engine makes read-only by default. A container's own list replaces the engine's.
+var readonlyProc = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
+
 // files are one run's directories on this machine.
 type files struct {
 	scratch container.Scratch
@@ -88,6 +91,12 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 			PidsLimit:  &pids,
 			NanoCPUs:   min(s.Limits.Quota()*1e6, int64(r.cpus)*1e9),
 		},
+	}
+	if s.Profile.OneUser {
+		for dir := range h.Tmpfs {
+			h.Tmpfs[dir] += fmt.Sprintf(",uid=%d,gid=%[1]d", s.Surroundings().UID)
+		}
+		h.ReadonlyPaths = append(slices.Clone(readonlyProc), "/dev")
 	}
 	if tmp, onDisk := f.scratch.Tmp(); onDisk {
 		delete(h.Tmpfs, "/tmp")

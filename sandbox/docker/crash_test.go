@@ -59,7 +59,7 @@ func runAndHang(args []string) error {
 	if len(args) != 5 {
 		return fmt.Errorf("want scratch, owner, init, image, input; got %q", args)
 	}
-	r, err := New(context.Background(), Config{ScratchDir: args[0], Owner: args[1], Init: args[2]})
+	r, err := New(context.Background(), Config{ScratchDir: args[0], Owner: args[1], Init: args[2], Images: args[3]})
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func runForEver(args []string) error {
 	if len(args) != 5 {
 		return fmt.Errorf("want scratch, owner, init, image, input; got %q", args)
 	}
-	r, err := New(context.Background(), Config{ScratchDir: args[0], Owner: args[1], Init: args[2]})
+	r, err := New(context.Background(), Config{ScratchDir: args[0], Owner: args[1], Init: args[2], Images: args[3]})
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func runForEver(args []string) error {
 func TestKilledWorkerLeavesNoSpare(t *testing.T) {
 	observer := newRunner(t)
 	closing(t, observer)
-	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile}
+	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
 	for i := range 6 {
 		worker := exec.Command(os.Args[0], crashLoop, c.ScratchDir, c.Owner, c.Init, busybox, t.TempDir())
 		worker.Stderr = os.Stderr
@@ -165,7 +165,7 @@ func TestKilledWorkerLeavesNothing(t *testing.T) {
 func killWorker(t *testing.T, root string) {
 	observer := newRunner(t) // with another owner, only to look
 	closing(t, observer)
-	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile}
+	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
 	worker := exec.Command(os.Args[0], crashWorker, c.ScratchDir, c.Owner, c.Init, root, t.TempDir())
 	worker.Stderr = os.Stderr
 	out, err := worker.StdoutPipe()

@@ -1,6 +1,7 @@
 // Package docker is the sandbox.Runner that runs each command in a container of this
-// machine's Docker engine. Spec.Root is the id of an image. The package never pulls or
-// builds images, and never shows the engine's socket to a command. It uses only the layers
+// machine's Docker engine. Spec.Root is the id of an image that the runner took, or that
+// its Config lists: it never runs a command in another. The package never pulls
+// images, and never shows the engine's socket to a command. It uses only the layers
 // of an image: the image's variables, entry point, user, volumes and health check have no
 // effect. Every container, volume and mount that it makes is marked with its owner. When
 // the same owner starts again, it removes what a killed worker left.
@@ -37,12 +38,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
+	"gavel/sandbox/rootfs"
 	"gavel/sandbox/seccomp/profile"
 )
 
@@ -57,6 +58,9 @@ type Config struct {
 	// ScratchDir is an absolute path of a directory for mounts. It is made if it does not
 	// exist, and only one Runner can use it at a time.
 	ScratchDir string
+	// Images has the ids of images that a person has put into the engine, and in which commands may run. Beside them,
+	// the runner uses only images that it took. Spaces separate the ids, so that a Config stays comparable.
+	Images string
 	// ImageBytes limits how much of the engine's disk the images that this owner took may
 	// use. Layers that several images share count for each of them. 0 means no limit.
 	ImageBytes int64
@@ -157,6 +161,9 @@ func (c Config) check() error {
 	return nil
 }
 
+// lists returns whether Images has an id.
+func (c Config) lists(id string) bool { return slices.Contains(strings.Fields(c.Images), id) }
+
 func (r *Runner) open(ctx context.Context) error {
 	if err := r.survey(ctx); err != nil {
 		return err
@@ -175,8 +182,8 @@ func (r *Runner) open(ctx context.Context) error {
 	if err := place.Sweep(); err != nil {
 		return container.Unavailable(fmt.Errorf("removing an earlier worker's leftovers from the scratch directory: %w", err))
 	}
-	if err := r.adoptOrphans(ctx); err != nil {
-		return container.Unavailable(fmt.Errorf("tagging the images that an earlier worker loaded: %w", err))
+	if err := rootfs.Remove(r.copyDir()); err != nil {
+		return container.Unavailable(fmt.Errorf("removing an earlier worker's incomplete copy of an image: %w", err))
 	}
 	if r.shown, err = place.CPUs(); err != nil {
 		return container.Unavailable(err)
@@ -187,29 +194,6 @@ func (r *Runner) open(ctx context.Context) error {
 	}
 	r.initPath = path
 	return nil
-}
-
-// Roots lists the engine's images by their ids. If the engine keeps images in containerd,
-// images that a runner took are listed by their gavel names instead.
-func (r *Runner) Roots(ctx context.Context) ([]string, error) {
-	var roots []string
-	err := r.retry(ctx, "listing images", func(ctx context.Context) error {
-		list, err := r.engine.ImageList(ctx, image.ListOptions{})
-		roots = roots[:0]
-		for _, i := range list {
-			if slices.ContainsFunc(i.RepoTags, func(tag string) bool { return strings.HasSuffix(tag, ":trial") }) {
-				continue
-			}
-			root := i.ID
-			if named, taken := rootOfTags(i.RepoTags); taken && r.containerd {
-				root = named
-			}
-			roots = append(roots, root)
-		}
-		return err
-	})
-	slices.Sort(roots)
-	return slices.Compact(roots), err
 }
 
 // Describe returns the owner that inputs must have, and notes on what this engine does not

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/system"
 	"github.com/docker/docker/client"
 
@@ -49,6 +50,10 @@ func (r *Runner) survey(ctx context.Context) error {
 	if err != nil {
 		return container.Unavailable(r.unreachableSentence(err))
 	}
+	// Without an answer the engine counts as Docker's. Try fails if it is not.
+	if version, _ := r.engine.ServerVersion(ctx); isPodman(version) {
+		return container.Unavailable(fmt.Errorf("the engine at %s is Podman %s, which accepts neither gavel's filter of system calls nor its mounts through Docker's API; use --sandbox oci, which needs only Podman's crun or runc, or --sandbox native", r.engine.DaemonHost(), version.Version))
+	}
 	if err := checkEngine(info, r.config.Runtime); err != nil {
 		return container.Unavailable(err)
 	}
@@ -59,7 +64,7 @@ func (r *Runner) survey(ctx context.Context) error {
 		Name:     "docker",
 		InputUID: sandbox.UID,
 		InputGID: sandbox.UID,
-		Profiles: []sandbox.Profile{{Number: 1}},
+		Profiles: []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}},
 		Notes:    weaknesses(info),
 	}
 	return nil
@@ -77,6 +82,11 @@ func (r *Runner) unreachableSentence(err error) error {
 		return fmt.Errorf("the Docker engine at %s does not answer in time; read its log, or restart it: %w", host, err)
 	}
 	return fmt.Errorf("asking the Docker engine at %s for its properties: %w", host, err)
+}
+
+// isPodman returns whether an engine is Podman's imitation of Docker.
+func isPodman(v types.Version) bool {
+	return slices.ContainsFunc(v.Components, func(c types.ComponentVersion) bool { return c.Name == "Podman Engine" })
 }
 
 // checkEngine returns an error if the engine cannot run commands at all.

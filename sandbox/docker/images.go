@@ -19,7 +19,7 @@ type imageFacts struct {
 	volumes []string
 }
 
-// image looks an image up in the cache or the engine.
+// image looks an image up in the cache or the engine. It refuses images that Roots hides.
 func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 	facts, known := r.images.Get(id)
 	if known {
@@ -49,25 +49,16 @@ func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 	return facts, nil
 }
 
-// inspect finds an image by its name. An engine that keeps images in containerd has other
-// ids; there, images that a runner took are found by their tags.
-func (r *Runner) inspect(ctx context.Context, root string) (image.InspectResponse, error) {
-	found, err := r.engine.ImageInspect(ctx, root)
-	if !cerrdefs.IsNotFound(err) || !r.containerd {
-		return found, err
-	}
-	held, listErr := r.taken(ctx)
-	if listErr != nil {
-		return found, listErr
-	}
-	for _, h := range held {
-		if h.root == root {
-			return r.engine.ImageInspect(ctx, h.id)
-		}
+// inspect finds an image by this owner's tag, or by its id if the configuration lists that.
+func (r *Runner) inspect(ctx context.Context, name string) (image.InspectResponse, error) {
+	found, err := r.engine.ImageInspect(ctx, r.tag(name))
+	if cerrdefs.IsNotFound(err) && r.config.lists(name) {
+		return r.engine.ImageInspect(ctx, name)
 	}
 	return found, err
 }
 
+// unknownImage says the same about an image that the engine lacks and about one that Roots hides.
 func unknownImage(id string) error {
-	return container.Refuse("this worker's Docker engine has no image %s; add it with docker load, or list the engine's images with docker image ls --no-trunc", id)
+	return container.Refuse("this worker's Docker engine has no image %s for builds; add it to the farm with gavel image add, or list it under docker_images in the worker's configuration", id)
 }

@@ -75,7 +75,7 @@ func makeImage(args ...string) (string, error) {
 // test.
 func newRunner(t testing.TB, change ...func(*Config)) *Runner {
 	t.Helper()
-	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile}
+	c := Config{ScratchDir: t.TempDir(), Owner: "itest-" + container.NewRunID(), Init: initFile, Images: busybox + " " + stubborn}
 	for _, f := range change {
 		f(&c)
 	}
@@ -157,7 +157,7 @@ func TestDockerContract(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}
-	for _, w := range part.Some(t, 1, []way{{"as usual", keepsContract}, {"with spares", sparesKeepContract}, {"by another runtime", otherRuntimeKeepsContract}}) {
+	for _, w := range part.Some(t, 1, []way{{"as usual", keepsContract}, {"with spares", sparesKeepContract}, {"with one user", oneUserKeepsContract}, {"by another runtime", otherRuntimeKeepsContract}}) {
 		t.Run(w.name, w.run)
 	}
 }

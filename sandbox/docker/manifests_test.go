@@ -108,9 +108,6 @@ func (e *manifestEngine) list(w http.ResponseWriter, r *http.Request) {
 	answer := []image.Summary{}
 	for id, tags := range e.held() {
 		slices.Sort(tags)
-		if filter := r.URL.Query().Get("filters"); strings.Contains(filter, tagPrefix) && !strings.Contains(strings.Join(tags, " "), tagPrefix) {
-			continue
-		}
 		answer = append(answer, image.Summary{ID: id, RepoTags: tags, Size: 1000})
 	}
 	json.NewEncoder(w).Encode(answer)
@@ -166,8 +163,7 @@ func TestImagesKeptByManifest(t *testing.T) {
 		t.Errorf("loaded %d times, tags %v", e.loads, e.tags)
 	}
 	roots, err := r.Roots(ctx)
-	want := []string{img.Root(), e.tags["somebody:else"]}
-	slices.Sort(want)
+	want := []string{img.Root()}
 	if err != nil || !slices.Equal(roots, want) {
 		t.Errorf("roots %q, %v; want %q", roots, err, want)
 	}
@@ -226,18 +222,64 @@ func TestImagesAreLetGo(t *testing.T) {
 	}
 }
 
-func TestRootOfTags(t *testing.T) {
+// Earlier, a worker offered every image of its engine, and a customer could read the files of a seller's private one.
+func TestOnlyTakenAndListedImagesAreUsed(t *testing.T) {
+	e, r := startManifestEngine(t)
+	id := func(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
+	private, listed, otherFarms, absent := id("1"), id("2"), id("3"), id("4")
+	e.tags["a:private"], e.tags["a:listed"] = private, listed
+	e.tags[repository("another")+":"+strings.Repeat("3", 64)] = otherFarms
+	e.tags[r.trialTag()], e.tags[r.tag(id("5")+oneUserSuffix)] = id("6"), id("7")
+	r.config.Images = listed + " " + absent
+	if roots, err := r.Roots(t.Context()); err != nil || !slices.Equal(roots, []string{listed}) {
+		t.Errorf("roots %q, %v", roots, err)
+	}
+	if facts, err := r.image(t.Context(), listed); err != nil || facts.id != listed {
+		t.Errorf("the listed image: %+v, %v", facts, err)
+	}
+	for _, hidden := range []string{private, otherFarms, absent, id("5"), id("6"), id("7")} {
+		for _, p := range []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}} {
+			if _, err := r.imageFor(t.Context(), hidden, p); !errors.Is(err, sandbox.ErrRefused) {
+				t.Errorf("%s under profile %v: %v", hidden, p, err)
+			}
+		}
+	}
+}
+
+func TestNameOfTag(t *testing.T) {
 	hex := strings.Repeat("a", 64)
-	for tags, want := range map[string]string{
+	for tag, want := range map[string]string{
 		"":                                    "",
-		"busybox:latest":                      "",
+		"busybox:" + hex:                      "",
 		"gavel-image/00:" + hex:               "sha256:" + hex,
-		"x:y gavel-image/0123456789ab:" + hex: "sha256:" + hex,
-		"gavel-image/00:latest":               "",
+		"gavel-image/00:" + hex + "-one-user": "sha256:" + hex + "-one-user",
+		"gavel-image/00:trial":                "",
 		"gavel-image/00":                      "",
 	} {
-		if got, ok := rootOfTags(strings.Fields(tags)); got != want || ok != (want != "") {
-			t.Errorf("%q: %q, %v", tags, got, ok)
+		if got := nameOfTag(tag); got != want {
+			t.Errorf("%q: %q", tag, got)
 		}
+	}
+}
+
+// Earlier, gavel doctor said "full" about Podman, and the worker gave every build up. The answers are a part of Podman 4.3.1's.
+func TestPodmanIsRefusedWithTheReason(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := http.NewServeMux()
+	m.HandleFunc("/_ping", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.41") })
+	m.HandleFunc("/{v}/info", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"OSType":"linux"}`) })
+	m.HandleFunc("/{v}/version", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"Components":[{"Name":"Podman Engine","Version":"4.3.1"}],"Version":"4.3.1"}`)
+	})
+	server := &http.Server{Handler: m}
+	go server.Serve(l)
+	defer server.Close()
+	_, err = New(t.Context(), Config{Host: "unix://" + socket, Owner: "me", ScratchDir: t.TempDir()})
+	if !errors.Is(err, sandbox.ErrUnavailable) || !strings.Contains(err.Error(), "is Podman 4.3.1") {
+		t.Error(err)
 	}
 }

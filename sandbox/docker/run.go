@@ -38,7 +38,8 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 	}
 	defer r.running.Done()
 	defer r.use(s.Root)()
-	facts, err := r.image(ctx, s.Root)
+	defer r.use(imageName(s.Root, s.Profile))()
+	facts, err := r.imageFor(ctx, s.Root, s.Profile)
 	if err != nil {
 		return sandbox.Result{}, err
 	}
@@ -123,6 +124,7 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 		p.command(order, course)
 	case cerrdefs.IsNotFound(err):
 		r.images.Remove(s.Root)
+		r.images.Remove(imageName(s.Root, s.Profile))
 		return unknownImage(s.Root)
 	case cerrdefs.IsInvalidArgument(err):
 		// The Spec or the machine may be at fault, so the error wraps both ErrRefused and ErrUnavailable. Try tells them apart.

@@ -17,18 +17,24 @@ import (
 // kind is everything on which a container's config depends. Two Specs of the same kind can
 // use the same spare.
 type kind struct {
-	root   string
-	limits sandbox.Limits // without the limits of time and log, which the engine does not know
-	cpus   string         // the directory with the CPU files
+	root    string
+	profile sandbox.Profile
+	limits  sandbox.Limits // without the limits of time and log, which the engine does not know
+	cpus    string         // the directory with the CPU files
 }
 
 // kindOf returns the kind of s, whose limits must be complete. ok is false if s needs a
 // container of its own: for a variation, a disk, a low priority, or the machine's network, whose resolv.conf
 // may change while a spare waits.
 func kindOf(s sandbox.Spec, shown string) (kind, bool) {
-	k := kind{root: s.Root, limits: s.Limits, cpus: shown}
+	k := kind{root: s.Root, profile: s.Profile, limits: s.Limits, cpus: shown}
 	k.limits.TimeMillis, k.limits.LogBytes = 0, 0
 	return k, s.Yield == nil && !s.OnDisk && !s.Network && s.Variation == sandbox.Variation{}
+}
+
+// spec returns the Spec for which a spare of this kind is made.
+func (k kind) spec() sandbox.Spec {
+	return sandbox.Spec{Root: k.root, Profile: k.profile, Limits: k.limits}
 }
 
 // A spare is a container that was started ahead. Its PID 1 waits for an order, and its
@@ -91,7 +97,7 @@ func (r *Runner) startAhead(k kind, facts imageFacts) (_ *process, err error) {
 			err = errors.Join(err, p.abandon())
 		}
 	}()
-	s := sandbox.Spec{Root: k.root, Limits: k.limits}
+	s := k.spec()
 	if err := p.scratch.MakeAhead(container.TreeOf(s, 0)); err != nil {
 		return nil, err
 	}
@@ -261,10 +267,10 @@ func (r *Runner) dropSpare() {
 
 // dropSpareOf ends the spare if it uses this image, and returns when its container is
 // removed.
-func (r *Runner) dropSpareOf(ctx context.Context, root string) error {
+func (r *Runner) dropSpareOf(ctx context.Context, name string) error {
 	r.mu.Lock()
 	s := r.spare
-	if s == nil || s.kind.root != root {
+	if s == nil || imageName(s.kind.root, s.kind.profile) != name {
 		r.mu.Unlock()
 		return nil
 	}

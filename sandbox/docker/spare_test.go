@@ -28,6 +28,7 @@ func TestKindOf(t *testing.T) {
 		}, true},
 		"other time":      {func(s *sandbox.Spec) { s.Limits.TimeMillis, s.Limits.LogBytes = 1, 1 }, true},
 		"other image":     {func(s *sandbox.Spec) { s.Root = "sha256:01" }, false},
+		"other profile":   {func(s *sandbox.Spec) { s.Profile.OneUser = true }, false},
 		"other memory":    {func(s *sandbox.Spec) { s.Limits.MemoryBytes++ }, false},
 		"other CPU time":  {func(s *sandbox.Spec) { s.Limits.CPUMillis++ }, false},
 		"other processes": {func(s *sandbox.Spec) { s.Limits.Pids++ }, false},
@@ -50,14 +51,15 @@ func TestKindOf(t *testing.T) {
 // A Spec may differ from that of its spare only in what the engine is not told.
 func TestSpareIsMadeOfItsKindOnly(t *testing.T) {
 	for name, c := range map[string]sandbox.Spec{
-		"plain": {Root: "sha256:00", Limits: sandbox.Limits{}.WithDefaults()},
+		"plain":    {Root: "sha256:00", Limits: sandbox.Limits{}.WithDefaults()},
+		"one user": {Root: "sha256:00", Profile: sandbox.Profile{Number: 1, OneUser: true}, Limits: sandbox.Limits{}.WithDefaults()},
 		"rich": {
 			Root: "sha256:00", Argv: []string{"cc"}, Env: []string{"K=V"}, WorkDir: "d", InputDir: "/i", OutputDir: "/o",
 			Outputs: []string{"x"}, SourceDateEpoch: 7, Limits: sandbox.Limits{TimeMillis: 5, LogBytes: 6, CPUMillis: 1500}.WithDefaults(),
 		},
 	} {
 		k, _ := kindOf(c, "/cpus/2")
-		ahead := sandbox.Spec{Root: k.root, Limits: k.limits}
+		ahead := k.spec()
 		r := &Runner{config: Config{Owner: "me"}, cpus: 4}
 		facts := imageFacts{id: "sha256:00", volumes: []string{"/data"}}
 		place := files{container.Scratch{Dir: "/runs/abc"}, k.cpus}

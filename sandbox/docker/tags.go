@@ -7,10 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/image"
-
-	"gavel/sandbox/rootfs"
 )
 
 // tagPrefix begins the tags that runners give to images that they took: "gavel-image/", a
@@ -19,67 +16,76 @@ import (
 // is removed.
 const tagPrefix = "gavel-image/"
 
+// foundPrefix begins the tag of an image that a person had in the engine without a tag, when a runner took it. No runner
+// removes this tag, so no runner deletes the person's image.
+const foundPrefix = "gavel-found:"
+
 // repository returns the first part of an owner's tags, before the colon.
 func repository(owner string) string {
 	sum := sha256.Sum256([]byte(owner))
 	return fmt.Sprintf("%s%x", tagPrefix, sum[:6])
 }
 
-// tag returns this owner's tag for an image.
-func (r *Runner) tag(root string) string {
-	return repository(r.config.Owner) + ":" + strings.TrimPrefix(root, "sha256:")
+// tag returns this owner's tag for an image. name is a root, or the name of its copy for one user.
+func (r *Runner) tag(name string) string {
+	return repository(r.config.Owner) + ":" + strings.TrimPrefix(name, "sha256:")
 }
 
-// held is an image in this engine that a runner of any owner took.
+// nameOfTag returns the name of the image that has a tag of any runner, or "" for another tag.
+func nameOfTag(tag string) string {
+	rest, ours := strings.CutPrefix(tag, tagPrefix)
+	_, name, _ := strings.Cut(rest, ":")
+	if !ours || len(strings.TrimSuffix(name, oneUserSuffix)) != sha256.Size*2 {
+		return ""
+	}
+	return "sha256:" + name
+}
+
+// list returns all images of the engine.
+func (r *Runner) list(ctx context.Context) (all []image.Summary, err error) {
+	err = r.retry(ctx, "listing images", func(ctx context.Context) (err error) {
+		all, err = r.engine.ImageList(ctx, image.ListOptions{})
+		return err
+	})
+	return all, err
+}
+
+// held is an image that this owner took.
 type held struct {
-	root  string // the image's name in gavel
-	id    string // the engine's id
-	bytes int64  // including layers that it shares with other images
-	tags  []string
+	name  string
+	bytes int64 // including layers that it shares with other images
 }
 
-// taken lists the images that have a runner's tag.
-func (r *Runner) taken(ctx context.Context) ([]held, error) {
-	list, err := r.engine.ImageList(ctx, image.ListOptions{Filters: filters.NewArgs(filters.Arg("reference", tagPrefix+"*:*"))})
-	if err != nil {
-		return nil, err
-	}
-	var found []held
-	for _, i := range list {
-		if root, ok := rootOfTags(i.RepoTags); ok {
-			found = append(found, held{root: root, id: i.ID, bytes: i.Size, tags: i.RepoTags})
-		}
-	}
-	return found, nil
-}
-
-// rootOfTags returns an image's name, which it finds in a runner's tag.
-func rootOfTags(tags []string) (root string, ok bool) {
-	for _, t := range tags {
-		if rest, ours := strings.CutPrefix(t, tagPrefix); ours {
-			if _, hex, ok := strings.Cut(rest, ":"); ok && len(hex) == sha256.Size*2 {
-				return "sha256:" + hex, true
+// own returns the images that have a tag of this owner.
+func (r *Runner) own(all []image.Summary) (mine []held) {
+	for _, i := range all {
+		for _, tag := range i.RepoTags {
+			if name := nameOfTag(tag); name != "" && tag == r.tag(name) {
+				mine = append(mine, held{name, i.Size})
 			}
 		}
 	}
-	return "", false
+	return mine
 }
 
-// orphans lists images that a runner loaded but did not tag as its own before it ended.
-// They have only the archive's tag.
-func (r *Runner) orphans(ctx context.Context) (roots []string, err error) {
-	list, err := r.engine.ImageList(ctx, image.ListOptions{Filters: filters.NewArgs(filters.Arg("reference", "gavel"))})
+// Roots lists the images that this owner took, and those of Config.Images that the engine has. It hides all others,
+// because they may be private to the machine's owner or to another farm.
+func (r *Runner) Roots(ctx context.Context) ([]string, error) {
+	all, err := r.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, i := range list {
-		for _, t := range i.RepoTags {
-			hex, ok := strings.CutPrefix(t, "gavel:")
-			root := "sha256:" + hex
-			if ok && len(hex) == sha256.Size*2 && rootfs.DockerTag(root) == t && !slices.Contains(roots, root) {
-				roots = append(roots, root)
-			}
+	var roots []string
+	for _, h := range r.own(all) {
+		if !strings.HasSuffix(h.name, oneUserSuffix) {
+			roots = append(roots, h.name)
 		}
 	}
-	return roots, nil
+	for _, i := range all {
+		if r.config.lists(i.ID) {
+			roots = append(roots, i.ID)
+		}
+	}
+	slices.Sort(roots)
+	return slices.Compact(roots), nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -16,90 +17,101 @@ import (
 	"gavel/sandbox/rootfs"
 )
 
-// TakeImage loads an image into the engine, unless the engine has it. If Config.ImageBytes
+// TakeImage loads an image into the engine and tags it as this owner's. If Config.ImageBytes
 // needs that, it removes other images that this owner took, those first that were not used
 // for the longest time.
+//
+// It reads the layers even if a person has put the same image into the engine. Otherwise the
+// config of a private image would be enough to run commands in it.
 func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, error) {
 	if err := r.enter(); err != nil {
 		return "", err
 	}
 	defer r.running.Done()
+	root := img.Root()
+	if err := r.take(ctx, root, func(load func(sandbox.Image) error) error { return load(img) }); err != nil {
+		return "", err
+	}
+	return root, nil
+}
+
+// take gives this owner the image with a name. If no runner has that image, take calls provide, which must call load with it.
+func (r *Runner) take(ctx context.Context, name string, provide func(load func(sandbox.Image) error) error) error {
 	select { // one at a time, so that each counts the images of the others
 	case r.takes <- struct{}{}:
 	case <-ctx.Done():
-		return "", ctx.Err()
+		return ctx.Err()
 	}
 	defer func() { <-r.takes }()
+	r.touch(name)
+	if shared, err := r.share(ctx, name); err != nil || shared {
+		return err
+	}
+	return provide(func(img sandbox.Image) error { return r.add(ctx, name, img) })
+}
 
-	root := img.Root()
-	here, err := r.here(ctx, root)
+// share tags an image for this owner if any runner has loaded it, so that it stays when the other owner removes it.
+func (r *Runner) share(ctx context.Context, name string) (bool, error) {
+	all, err := r.list(ctx)
 	if err != nil {
-		return "", err
+		return false, err
 	}
-	r.touch(root)
-	if here {
-		return root, nil
+	orphan := rootfs.DockerTag(name) // an earlier release loaded images under this tag, and may have been killed then
+	i := slices.IndexFunc(all, func(i image.Summary) bool {
+		return slices.ContainsFunc(i.RepoTags, func(tag string) bool { return tag == orphan || nameOfTag(tag) == name })
+	})
+	if i < 0 {
+		return false, nil
 	}
+	err = r.retry(ctx, "tagging image "+name, func(ctx context.Context) error {
+		if err := r.engine.ImageTag(ctx, all[i].ID, r.tag(name)); err != nil {
+			return err
+		}
+		return r.untag(ctx, orphan)
+	})
+	if cerrdefs.IsNotFound(err) { // its owner removed it just now
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// add makes room for an image, and loads it under this owner's tag for name.
+func (r *Runner) add(ctx context.Context, name string, img sandbox.Image) error {
 	var size int64
 	for _, l := range img.Layers {
 		size += max(l.Size, 0)
 	}
 	if r.config.ImageBytes > 0 && size > r.config.ImageBytes {
-		return "", container.Unavailable(fmt.Errorf("image %s takes %d bytes, but this worker keeps at most %d bytes of images; raise that limit, or use a smaller image", root, size, r.config.ImageBytes))
+		return container.Unavailable(fmt.Errorf("image %s takes %d bytes, but this worker keeps at most %d bytes of images; raise that limit, or use a smaller image", name, size, r.config.ImageBytes))
 	}
-	if err := r.makeRoom(ctx, size, root); err != nil {
-		return "", err
-	}
-	if _, err := r.load(ctx, img, rootfs.DockerTag(root)); err != nil {
-		return "", err
-	}
-	if err := r.adopt(ctx, root); err != nil {
-		return "", err
-	}
-	return root, r.makeRoom(ctx, 0, root) // the size of the unpacked image is known only now
-}
-
-// here returns whether the engine has an image. If another owner took it, here tags it for
-// this owner, too, so that it stays when the other owner removes it. An image that a person
-// loaded is used but never tagged, because removing gavel's tag could then delete the
-// person's image.
-func (r *Runner) here(ctx context.Context, root string) (bool, error) {
-	found := image.InspectResponse{}
-	err := r.retry(ctx, "looking for image "+root, func(ctx context.Context) (err error) {
-		found, err = r.inspect(ctx, root)
+	if err := r.makeRoom(ctx, size, name); err != nil {
 		return err
-	})
-	switch {
-	case cerrdefs.IsNotFound(err):
-		return false, nil
-	case err != nil:
-		return false, err
 	}
-	if _, taken := rootOfTags(found.RepoTags); taken || slices.Contains(found.RepoTags, rootfs.DockerTag(root)) {
-		err := r.adopt(ctx, root)
-		if cerrdefs.IsNotFound(err) { // its owner removed it just now
-			return false, nil
+	// A known image without a tag is this runner's own: somebody has removed the tag while a container used the image.
+	if known := r.images.Remove(name); !known {
+		if err := r.keepFound(ctx, img.Root()); err != nil {
+			return err
 		}
-		return err == nil, err
 	}
-	return true, nil
+	if _, err := r.load(ctx, img, r.tag(name)); err != nil {
+		return err
+	}
+	return r.makeRoom(ctx, 0, name) // the size of the unpacked image is known only now
 }
 
-// adopt tags an image as this owner's, and removes the tag with which it was loaded.
-func (r *Runner) adopt(ctx context.Context, root string) error {
-	return r.retry(ctx, "tagging image "+root, func(ctx context.Context) error {
-		found, err := r.inspect(ctx, root)
-		if cerrdefs.IsNotFound(err) {
-			found, err = r.engine.ImageInspect(ctx, rootfs.DockerTag(root))
-		}
-		if err != nil {
+// keepFound tags an image for good if the engine has it without a tag; see foundPrefix.
+func (r *Runner) keepFound(ctx context.Context, id string) error {
+	err := r.retry(ctx, "looking for image "+id, func(ctx context.Context) error {
+		found, err := r.engine.ImageInspect(ctx, id)
+		if err != nil || len(found.RepoTags) > 0 {
 			return err
 		}
-		if err := r.engine.ImageTag(ctx, found.ID, r.tag(root)); err != nil {
-			return err
-		}
-		return r.untag(ctx, rootfs.DockerTag(root))
+		return r.engine.ImageTag(ctx, id, foundPrefix+strings.TrimPrefix(id, "sha256:"))
 	})
+	if cerrdefs.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 func (r *Runner) untag(ctx context.Context, tag string) error {
@@ -117,34 +129,31 @@ func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 	if r.config.ImageBytes == 0 {
 		return nil
 	}
-	var mine []held
-	err := r.retry(ctx, "listing images", func(ctx context.Context) error {
-		all, err := r.taken(ctx)
-		mine = slices.DeleteFunc(all, func(h held) bool { return !slices.Contains(h.tags, r.tag(h.root)) })
-		return err
-	})
+	all, err := r.list(ctx)
 	if err != nil {
 		return err
 	}
+	mine := r.own(all)
 	total := more
 	for _, h := range mine {
 		total += h.bytes
 	}
-	slices.SortFunc(mine, func(a, b held) int { return cmp.Compare(r.lastUse(a.root), r.lastUse(b.root)) })
+	slices.SortFunc(mine, func(a, b held) int { return cmp.Compare(r.lastUse(a.name), r.lastUse(b.name)) })
 	for _, h := range mine {
 		if total <= r.config.ImageBytes {
 			return nil
 		}
-		if h.root == keep || !r.letGo(h.root) {
+		if h.name == keep || !r.letGo(h.name) {
 			continue
 		}
-		if err := r.dropSpareOf(ctx, h.root); err != nil {
+		if err := r.dropSpareOf(ctx, h.name); err != nil {
 			return container.Unavailable(err)
 		}
-		if err := r.untag(ctx, r.tag(h.root)); err == nil {
+		err := r.retry(ctx, "removing image "+h.name, func(ctx context.Context) error { return r.untag(ctx, r.tag(h.name)) })
+		if err == nil {
 			total -= h.bytes
 		} else if !cerrdefs.IsConflict(err) { // another container needs the image
-			return container.Unavailable(fmt.Errorf("removing image %s: %w", h.root, err))
+			return err
 		}
 	}
 	if more > 0 && total > r.config.ImageBytes {
@@ -158,12 +167,10 @@ func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 func (r *Runner) dropImages() error {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	all, err := r.taken(ctx)
-	for _, h := range all {
-		if tag := r.tag(h.root); slices.Contains(h.tags, tag) {
-			if untagErr := r.untag(ctx, tag); !cerrdefs.IsConflict(untagErr) {
-				err = errors.Join(err, untagErr)
-			}
+	all, err := r.list(ctx)
+	for _, h := range r.own(all) {
+		if untagErr := r.untag(ctx, r.tag(h.name)); !cerrdefs.IsConflict(untagErr) {
+			err = errors.Join(err, untagErr)
 		}
 	}
 	if err != nil {
@@ -211,19 +218,4 @@ func (r *Runner) letGo(root string) bool {
 	r.images.Remove(root)
 	delete(r.uses, root)
 	return true
-}
-
-// adoptOrphans tags the images that an earlier worker loaded but did not tag.
-func (r *Runner) adoptOrphans(ctx context.Context) error {
-	var roots []string
-	err := r.retry(ctx, "listing images", func(ctx context.Context) (err error) {
-		roots, err = r.orphans(ctx)
-		return err
-	})
-	for _, root := range roots {
-		if adoptErr := r.adopt(ctx, root); !cerrdefs.IsNotFound(adoptErr) { // another worker may have tagged it already
-			err = errors.Join(err, adoptErr)
-		}
-	}
-	return err
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	cerrdefs "github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/image"
 
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/sandboxtest"
@@ -111,7 +112,6 @@ func TestTwoOwnersTakeOneImage(t *testing.T) {
 	if got := tags(t, b, root); !slices.Equal(got, []string{b.tag(root)}) {
 		t.Errorf("tags %q", got)
 	}
-	// An image that a person loaded can be used, but no owner removes it.
 	if _, err := a.TakeImage(context.Background(), sandbox.Image{Config: []byte("{}")}); !errors.Is(err, sandbox.ErrRefused) {
 		t.Errorf("error %v of an image without a platform", err)
 	}
@@ -186,8 +186,8 @@ func TestTakingAnImageWithAWrongLayer(t *testing.T) {
 	}
 }
 
-// If a worker is killed between loading and tagging an image, nobody would remove that
-// image. So the next worker takes it as its own.
+// If a worker of an earlier release was killed between loading and tagging an image, nobody would
+// remove that image. So the next worker that needs it takes it as its own.
 func TestLoadedImageIsAdopted(t *testing.T) {
 	before := newRunner(t)
 	closing(t, before)
@@ -230,7 +230,7 @@ func TestImagesAreDroppedWhenAskedFor(t *testing.T) {
 	}
 }
 
-// A worker runs in any image that the engine has, also in one that only a rebuild has tagged.
+// A worker may list an image that only a rebuild has tagged.
 func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
 	worker := newRunner(t)
 	closing(t, worker)
@@ -240,6 +240,7 @@ func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
 		worker.dropSpare()
 		worker.removals.Wait()
 	})
+	worker.config.Images = used
 	s, _ := shell(t, used, "true")
 	mustRun(t, worker, s)
 	waiting(t, worker) // the spare uses the image
@@ -252,5 +253,45 @@ func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
 	s, log := shell(t, used, "cat /of-this-test")
 	if res := mustRun(t, worker, s); res.ExitCode != 0 || log.String() != "used\n" {
 		t.Errorf("%+v, log %q", res, log)
+	}
+}
+
+// An image that a person has loaded becomes usable when the farm has it too, and outlives the runner's tag.
+func TestTakingAnImageThatWasThereAlready(t *testing.T) {
+	for name, tagged := range map[string]bool{"with a tag": true, "without a tag": false} {
+		t.Run(name, func(t *testing.T) {
+			person, r, img := newRunner(t), newRunner(t, func(c *Config) { c.DropImages = true }), unique(t, "a person's")
+			closing(t, person)
+			closing(t, r)
+			tag := "gavel-test:" + container.NewRunID()
+			if _, err := person.load(t.Context(), img, tag); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { person.engine.ImageRemove(context.Background(), img.Root(), image.RemoveOptions{Force: true}) })
+			if !tagged { // the tag moves to another image
+				if err := errors.Join(person.engine.ImageTag(t.Context(), busybox, tag), person.untag(t.Context(), tag)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			onlyConfig := sandbox.Image{Config: img.Config, Layers: slices.Clone(img.Layers)}
+			onlyConfig.Layers[0].Open = func(context.Context) (io.ReadCloser, error) { return nil, io.ErrUnexpectedEOF }
+			if _, err := r.TakeImage(t.Context(), onlyConfig); err == nil {
+				t.Error("the image was taken without its layers")
+			}
+			s, _ := shell(t, img.Root(), "true")
+			if _, err := r.Run(t.Context(), s); !errors.Is(err, sandbox.ErrRefused) {
+				t.Errorf("before it is taken: %v", err)
+			}
+			if _, err := r.TakeImage(t.Context(), img); err != nil || !slices.Contains(tags(t, r, img.Root()), r.tag(img.Root())) {
+				t.Errorf("tags %q, %v", tags(t, r, img.Root()), err)
+			}
+			mustRun(t, r, s)
+			if err := r.Close(); err != nil {
+				t.Fatal(err)
+			}
+			if got := tags(t, person, img.Root()); len(got) != 1 || got[0] == r.tag(img.Root()) {
+				t.Errorf("the person's image is left with the tags %q", got)
+			}
+		})
 	}
 }

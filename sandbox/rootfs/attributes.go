@@ -67,7 +67,7 @@ func (u *unpacker) setFile(fd int, a attributes) error {
 		}
 	}
 	if u.oneUser {
-		mode |= 0o400
+		mode |= oneUserFileMode
 	}
 	if err := u.setXattrs(procPath(fd), a.xattrs); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (u *unpacker) setDirectory(fd int, a attributes, ino uint64, existed bool) 
 		}
 	}
 	if u.oneUser {
-		mode |= 0o700
+		mode |= oneUserDirMode
 	}
 	if err := unix.Chmod(at, mode); err != nil {
 		return fmt.Errorf("setting the mode: %w", err)

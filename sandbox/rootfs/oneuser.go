@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,6 +17,12 @@ import (
 
 // oneUserSuffix ends the name of an image's copy in which all files belong to the command's user.
 const oneUserSuffix = "-one-user"
+
+// With one user, files and directories get these permissions too, so that the user may read them all.
+const (
+	oneUserFileMode = 0o400
+	oneUserDirMode  = 0o700
+)
 
 // AcquireForOneUser is Acquire for a sandbox with only one user. It returns the files as a process without root would
 // have unpacked them, and they belong to sandbox.UID. The first call copies the image, and the copy counts against
@@ -52,8 +59,38 @@ func copyForOneUser(ctx context.Context, from string, st *staging, opts Options)
 	}
 	defer u.close()
 	u.oneUser = true
+	if err := walkForOneUser(ctx, from, u.entry); err != nil {
+		return err
+	}
+	return u.finish()
+}
+
+// WriteLayerForOneUser writes the unpacked image in dir to w as one layer. Its files have the owners, modes and attributes
+// that AcquireForOneUser gives them.
+func WriteLayerForOneUser(ctx context.Context, w io.Writer, dir string) error {
+	tw := tar.NewWriter(w)
+	err := walkForOneUser(ctx, dir, func(h *tar.Header, content io.Reader) error {
+		h.Format, h.Mode = tar.FormatPAX, h.Mode&0o7777|oneUserFileMode // other formats round times to seconds
+		if h.Typeflag == tar.TypeDir {
+			h.Mode |= oneUserDirMode
+		}
+		delete(h.PAXRecords, paxAttribute+capability)
+		if err := tw.WriteHeader(h); err != nil || h.Typeflag != tar.TypeReg {
+			return err
+		}
+		_, err := io.Copy(tw, content)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return tw.Close()
+}
+
+// walkForOneUser calls entry for each file in the directory from, as if sandbox.UID owned it.
+func walkForOneUser(ctx context.Context, from string, entry func(*tar.Header, io.Reader) error) error {
 	first := map[uint64]string{} // the first name of each file that has several, by inode
-	err = filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
+	return filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -70,15 +107,11 @@ func copyForOneUser(ctx context.Context, from string, st *staging, opts Options)
 			defer f.Close()
 			content.inner = f
 		}
-		if err = u.entry(h, content); content.err != nil {
+		if err = entry(h, content); content.err != nil {
 			return content.err
 		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	return u.finish()
 }
 
 // headerOf returns the entry that makes the file at path again under the given name.

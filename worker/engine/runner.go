@@ -49,6 +49,8 @@ type RunnerConfig struct {
 	DropImages bool
 	// SpareContainer makes the kind docker keep one started container for the next build.
 	SpareContainer bool
+	// DockerImages has the ids of the engine's own images in which the kind docker may run commands, separated by spaces.
+	DockerImages string
 }
 
 // OpenRunner starts a sandbox. Call it early in a process: it may start copies of the
@@ -57,7 +59,9 @@ func OpenRunner(ctx context.Context, c RunnerConfig) (sandbox.Runner, error) {
 	scratch, images := filepath.Join(c.Dir, "sandbox"), filepath.Join(c.Dir, "images")
 	switch c.Kind {
 	case Docker:
-		return docker.New(ctx, docker.Config{Runtime: c.Runtime, ScratchDir: scratch, ImageBytes: c.ImageBytes, NoSpare: !c.SpareContainer, DropImages: c.DropImages, Owner: c.Owner})
+		return docker.New(ctx, docker.Config{
+			Runtime: c.Runtime, ScratchDir: scratch, Images: c.DockerImages, ImageBytes: c.ImageBytes, NoSpare: !c.SpareContainer, DropImages: c.DropImages, Owner: c.Owner,
+		})
 	case trial.Sandbox:
 		return process.New(scratch)
 	case OCI:

@@ -262,6 +262,9 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 		Sandbox: kind, Runtime: runtime, LogFile: filepath.Join(d.Node(name), "log"),
 		LogFormat: s.LogFormat, LogLevel: s.LogLevel, MetricsListen: s.metricsOf(s.Coordinators + i - 1), MetricsRemote: s.MetricsRemote,
 	}
+	if kind == worker.SandboxDocker {
+		c.DockerImages, c.KeepSpare = s.DockerImages, s.KeepSpare
+	}
 	cheat.Set(&c, s.Misbehave[i])
 	for _, port := range s.GRPCPorts {
 		c.Endpoints = append(c.Endpoints, Address(s.Host, port))

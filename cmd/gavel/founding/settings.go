@@ -42,6 +42,10 @@ type Settings struct {
 	Sandbox string `json:"sandbox"`
 	// Runtime is the OCI runtime of the sandboxes "docker" and "oci".
 	Runtime string `json:"runtime,omitempty"`
+	// DockerImages is docker_images of the workers with the sandbox "docker".
+	DockerImages []string `json:"docker_images,omitempty"`
+	// KeepSpare is spare_container of the workers with the sandbox "docker".
+	KeepSpare *bool `json:"spare_container,omitempty"`
 	// Treasury says what happens to the treasury's income: "keep" (the default), "burn" or "smooth".
 	Treasury string `json:"treasury,omitempty"`
 	// Treasurer is --treasurer until the farm is made.

@@ -228,6 +228,9 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 		Coordinators: demoCoordinators, Workers: demoWorkers, Sandbox: kind, Listen: "127.0.0.1:0",
 		Misbehave: map[int]string{demoForger: cheat.Forge}, Stake: map[int]worker.Amount{demoForger: worker.Amount(stake)},
 	}
+	if f.image != "" {
+		s.DockerImages = []string{f.image}
+	}
 	if d.up, err = openFarm(ctx, d.place.farm, s, func(string) bool { return true }, d.screen.warn); err != nil {
 		return err
 	}

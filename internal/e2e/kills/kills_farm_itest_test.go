@@ -50,6 +50,9 @@ func newKillFarm(t *testing.T, kind string, engine *ownEngine) *killFarm {
 	}
 	t.Cleanup(func() { k.nothingAfterwards(t) }) // after the farm's own
 	k.Farm = farmtest.NewWrapped(t, append([]string{"env"}, k.surroundings()...), "--sandbox", kind)
+	if kind == "docker" { // a spare is left on purpose; package docker tests what becomes of it
+		k.Restart(func(s *founding.Settings) { s.KeepSpare = new(false) })
+	}
 	t.Cleanup(k.retire) // before the farm's own
 	for _, n := range k.File().Nodes {
 		if n.Role != "worker" {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"testing"
 
+	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
 	"gavel/raftfsm/build"
@@ -67,4 +68,20 @@ func Call(ctx context.Context, args ...string) (code int, stdout, stderr string)
 	var out, err bytes.Buffer
 	code = commands.Run(ctx, args, &out, &err)
 	return code, out.String(), err.String()
+}
+
+// Restart stops the farm, changes its up.json, and starts it again.
+func (f *Farm) Restart(change func(*founding.Settings)) {
+	f.T.Helper()
+	f.Stop()
+	dir := farmdir.Dir(f.Dir)
+	s, err := founding.ReadSettings(dir)
+	if err != nil {
+		f.T.Fatal(err)
+	}
+	change(s)
+	if err := farmdir.WriteJSON(dir.Settings(), s); err != nil {
+		f.T.Fatal(err)
+	}
+	f.Start()
 }

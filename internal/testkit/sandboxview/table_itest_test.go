@@ -19,16 +19,17 @@ const (
 
 // Each row of the table names where its facts differ.
 const (
-	anyRun     = "any two runs"
-	machines   = "machines"
-	noRoot     = "without root"
-	ownTools   = "`host` without root"
-	lowLimit   = "low hard limits"
-	onDisk     = "no disk"
-	oldKernel  = "before Linux 6.6"
-	docker     = "docker"
-	oci        = "oci"
-	containers = "two containers"
+	anyRun      = "any two runs"
+	machines    = "machines"
+	noRoot      = "without root"
+	ownTools    = "`host` without root"
+	lowLimit    = "low hard limits"
+	onDisk      = "no disk"
+	oldKernel   = "before Linux 6.6"
+	docker      = "docker"
+	dockerAlone = "docker with one user"
+	oci         = "oci"
+	containers  = "two containers"
 )
 
 // allowance is one name of facts in the table, with its row's first column.
@@ -54,7 +55,7 @@ func readTable(t *testing.T) (rows table) {
 		}
 		where := strings.Split(strings.TrimSpace(cells[1]), ", ")
 		for _, w := range where {
-			if !slices.Contains([]string{anyRun, machines, noRoot, ownTools, lowLimit, onDisk, oldKernel, docker, oci, containers}, w) || strings.TrimSpace(cells[3]) == "" {
+			if !slices.Contains([]string{anyRun, machines, noRoot, ownTools, lowLimit, onDisk, oldKernel, docker, dockerAlone, oci, containers}, w) || strings.TrimSpace(cells[3]) == "" {
 				t.Errorf("%s: this row has no reason, or no test compares %q:\n%s", threats, w, line)
 			}
 		}

@@ -81,6 +81,7 @@ func TestBuildsSeeOnlyTheListedDifferences(t *testing.T) {
 			if p.OneUser {
 				try("without root", worker{kind: "native", user: aUser, groups: []uint32{aUser, 27}}, noRoot)
 				try("without groups, under low hard limits", worker{kind: "native", user: aUser, habits: "ulimit -n 1024"}, noRoot, lowLimit)
+				try("docker", worker{kind: "docker"}, docker, dockerAlone)
 				return
 			}
 			try("with other habits", root)

@@ -153,6 +153,11 @@ func surround(o Order) error {
 			return fmt.Errorf("turning address randomisation off: %w", errno)
 		}
 	}
+	if o.OneUser {
+		if err := showOneUser(); err != nil {
+			return err
+		}
+	}
 	return setLimits()
 }
 

@@ -1,6 +1,7 @@
 package pid1
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ type Order struct {
 	Time  clock.Setting
 	// Apart keeps the command's two streams apart; see Frames.
 	Apart bool
+	// OneUser answers the command's system calls as if no other user or group existed.
+	OneUser bool
 }
 
 // Terminate follows an Order on standard input at the command's time limit. PID 1 then sends SIGTERM to all processes,
@@ -44,6 +47,7 @@ var ErrOrder = errors.New("malformed request to the container's first process")
 // AppendOrder appends o's encoding to b: the length of the rest, Dir, the number of Argv
 // and each, the number of Env and each, Umask, the number of CPUs and each, FixedAddresses,
 // Clock and Apart as 0 or 1, and the start and step of Time, each as its high and its low half.
+// The number 1 follows only for OneUser, so that the init program of an earlier release reads all other orders.
 // Lengths and numbers take 4 bytes, big-endian. Strings follow their length.
 func AppendOrder(b []byte, o Order) []byte {
 	start := len(b)
@@ -68,6 +72,9 @@ func AppendOrder(b []byte, o Order) []byte {
 	}
 	for _, n := range []int64{o.Time.StartSeconds, o.Time.StepSeconds} {
 		b = binary.BigEndian.AppendUint64(b, uint64(n))
+	}
+	if o.OneUser {
+		b = binary.BigEndian.AppendUint32(b, 1)
 	}
 	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 	return b
@@ -96,6 +103,7 @@ func ReadOrder(r io.Reader) (Order, error) {
 	fixed, clocked, apart := d.number(), d.number(), d.number()
 	o.FixedAddresses, o.Clock, o.Apart = fixed == 1, clocked == 1, apart == 1
 	o.Time = clock.Setting{StartSeconds: d.long(), StepSeconds: d.long()}
+	d.rest, o.OneUser = bytes.CutPrefix(d.rest, []byte{0, 0, 0, 1})
 	if d.bad || len(d.rest) != 0 || len(o.Argv) == 0 {
 		return Order{}, fmt.Errorf("%w: the length fields are inconsistent, or the command is missing", ErrOrder)
 	}

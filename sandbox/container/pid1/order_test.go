@@ -26,6 +26,7 @@ func orders() *rapid.Generator[Order] {
 			CPUs:           rapid.SliceOfN(rapid.Uint32Range(0, maxCPUs-1), 0, 8).Draw(t, "cpus"),
 			FixedAddresses: rapid.Bool().Draw(t, "fixed addresses"),
 			Clock:          rapid.Bool().Draw(t, "clock"),
+			OneUser:        rapid.Bool().Draw(t, "one user"),
 			Time:           clock.Setting{StartSeconds: rapid.Int64().Draw(t, "start"), StepSeconds: rapid.Int64().Draw(t, "step")},
 		}
 	})

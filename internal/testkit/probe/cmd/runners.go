@@ -76,17 +76,15 @@ func openNativeImage(ctx context.Context, dir string) (sandbox.Runner, string, e
 }
 
 func openDocker(ctx context.Context, dir string) (sandbox.Runner, string, error) {
-	r, err := docker.New(ctx, docker.Config{ScratchDir: dir, Owner: owner()})
-	if err != nil {
-		return nil, "", err
-	}
 	script := exec.CommandContext(ctx, "testdata/images/busybox.sh")
 	script.Stderr = os.Stderr
 	id, err := script.Output()
 	if err != nil {
-		return nil, "", errors.Join(fmt.Errorf("making an image for docker: %w", err), r.Close())
+		return nil, "", fmt.Errorf("making an image for docker: %w", err)
 	}
-	return r, strings.TrimSpace(string(id)), nil
+	root := strings.TrimSpace(string(id))
+	r, err := docker.New(ctx, docker.Config{ScratchDir: dir, Owner: owner(), Images: root})
+	return r, root, err
 }
 
 func openOCI(ctx context.Context, dir, runtime string) (sandbox.Runner, string, error) {
