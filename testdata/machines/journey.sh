@@ -66,6 +66,8 @@ habits() {
 	habit first_worker as_root
 	habit first_worker in_shell 'umask 077'
 	habit third_worker earlier_release
+	habit docker_worker as_root
+	habit docker_worker own_engine
 	habit user home_in '/srv/My Home'
 	habit user in_shell 'umask 027'
 	habit user in_shell 'ulimit -n 1024'
@@ -87,6 +89,7 @@ coordinator() { grep -qx "$1" <<<"$(running coordinator)"; }
 no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
 third_worker() { [[ $(running 'worker --config' | sed -n 3p) == "$1" ]]; }
+docker_worker() { grep -qx "$1" <<<"$(running 'worker join .*--sandbox docker')"; }
 user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
 reader() { grep -qx "$1" <<<"$(running rebuild)"; }
 
@@ -100,6 +103,14 @@ as_root() { uid[$1]=0; }
 # earlier_release MACHINE: make long gives OLD. CI has no time to build it. An earlier release states no sandbox profile.
 # As the second worker it would leave the choice to root's worker, and later workers without root would get no builds with an image.
 earlier_release() { [[ -z ${OLD:-} ]] || cp --remove-destination "$OLD" "$WORK/$1/srv/bin/gavel"; }
+
+# own_engine MACHINE: starts a Docker engine there. It is no node, so it outlasts the worker, and ends with this script's namespaces.
+own_engine() {
+	command -v dockerd >/dev/null || fail "$page needs dockerd"
+	on "$1" sh -ec '[ ! -d /etc/docker ] || mount -t tmpfs none /etc/docker'
+	on "$1" dockerd --data-root /srv/docker --storage-driver vfs --bridge none --iptables=false --ip6tables=false &>"$WORK/logs/$1.engine" &
+	await "the engine of $1 answers" on "$1" docker version
+}
 
 # home_in MACHINE DIR: /srv/home stays as a link, for the set-up.
 home_in() {

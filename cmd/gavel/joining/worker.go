@@ -51,6 +51,7 @@ const diskShare = "50%"
 type newcomer struct {
 	dir, name, machine string
 	storeSize          string
+	sandbox            string // "" for native
 	price              cli.Credits
 	runs               bool // this process goes on as the worker
 }
@@ -73,6 +74,10 @@ and so does the worker. If it was interrupted, run it again. It never changes a
 worker.json that exists; docs/reference/CONFIGURATION.md lists its keys.
 A new one has a slot for each core of this machine that has 2 GiB of memory.
 
+With --sandbox docker the worker runs builds in containers of this machine's
+Docker engine. It needs root for both commands, as oci does, and gets only the
+builds that have an image.
+
 gavel worker --join-file does both steps in one, for containers.
 
 Workers with different --machine names validate each other, also if they run on
@@ -94,6 +99,7 @@ one machine. Attestations then say that they share a machine.`,
 	f.StringVar(&n.name, "name", "", "the worker's `NAME` (default: this machine's, with a part of the key's id)")
 	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; give the same to all workers on one machine (default: the worker's name)")
 	f.StringVar(&n.storeSize, "store-size", "", "the `SIZE` of the worker's caches and images together, such as 100GB (default "+diskShare+" of its disk)")
+	f.StringVar(&n.sandbox, "sandbox", "", "the `KIND` of sandbox: native, or as root docker or oci (default native)")
 	f.Var(&n.price, "price", "the price of a build, in credits (default: 1; none in a private pool)")
 	return c
 }
@@ -103,6 +109,9 @@ func (n *newcomer) check() error {
 		return err
 	}
 	if err := cli.CheckName("a machine", n.machine); err != nil && n.machine != "" {
+		return err
+	}
+	if err := n.checkSandbox(os.Geteuid()); err != nil {
 		return err
 	}
 	return client.CheckAmount("price", n.price.Value, 0, client.MaxAmount)
@@ -133,7 +142,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	}
 	c := worker.Config{
 		Name: cmp.Or(n.name, old.Name, defaultName(key.ID)), Dir: ".", KeyFile: keyName,
-		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Slots: machineSlots(), StoreSize: cmp.Or(n.storeSize, diskShare),
+		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Sandbox: n.sandbox, Slots: machineSlots(), StoreSize: cmp.Or(n.storeSize, diskShare),
 	}
 	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
 	if err := recoveryids.Accept(n.dir, v.Recovery); err != nil {
@@ -173,7 +182,12 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		}
 	}
 	if !n.runs {
-		foretell(ctx, term, f, &c)
+		c.Sandbox = cmp.Or(old.Sandbox, c.Sandbox, engine.Native)
+		if engine.ShowsTools(c.Sandbox) {
+			foretell(ctx, term, f, &c)
+		} else {
+			foretellContainers(ctx, term, f, &c)
+		}
 		term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
 	}
 	return nil

@@ -23,6 +23,8 @@ type Verdict struct {
 	Lines []string
 	// Runs are the machine's tools that run in a build.
 	Runs []string
+	// Profiles are the sandbox profiles that the sandbox gives.
+	Profiles []string
 }
 
 // Try tries a kind of sandbox below dir. If it does not start and orProcess is set, Try goes on with the sandbox process.
@@ -43,7 +45,7 @@ func Try(ctx context.Context, kind, dir string, orProcess bool) (*Verdict, error
 
 // verdict shortens a report. refused, unless nil, is the report about a full sandbox that has not started.
 func verdict(r, refused *report) *Verdict {
-	v := &Verdict{Sandbox: r.Sandbox, Runs: r.Runs}
+	v := &Verdict{Sandbox: r.Sandbox, Runs: r.Runs, Profiles: r.Profiles}
 	line := fmt.Sprintf("builds run in the sandbox %s, with %s isolation", r.Sandbox, r.Isolation)
 	switch {
 	case r.Isolation == none && refused != nil:

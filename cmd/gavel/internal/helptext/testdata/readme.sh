@@ -2,6 +2,8 @@
 excuse README 'make demo' 'it builds gavel and runs gavel demo, as long.sh does'
 excuse README 'make test' 'it would run the tests again'
 excuse README 'make install' 'it changes this machine; make installed tries it'
+excuse README 'gavel worker join' 'it needs root and an engine; the journey a-farm-for-years.md types it'
+excuse README 'gavel worker --config' 'it needs root and an engine; the journey a-farm-for-years.md types it'
 
 mkdir -p clone/testdata && cd clone
 cp -R "$REPOSITORY/testdata/projects" testdata && cp "$REPOSITORY/.gitignore" .
