@@ -171,6 +171,9 @@ The admin's key works too. Then only the admin can undo the drain.`,
 		if err := f.Drain(ctx, w, true); err != nil {
 			return cli.NotDone("nothing was changed", err)
 		}
+		if w.Sick != "" && len(w.Platforms) == 0 {
+			term.Say("%s is sick and offers no platform. Until it recovers, only gavel worker list --all shows it, and the drain cannot be undone", w.Name)
+		}
 		if detach {
 			term.Say("%s takes no new work", w.Name)
 			return nil

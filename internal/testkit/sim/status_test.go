@@ -59,8 +59,7 @@ func TestStatusSaysWhatBecomesOfABuild(t *testing.T) {
 		}()
 		c.open(dir)
 		c.play(olderRules)
-		c.asAdmin("cluster", "rules", "newest")
-		c.story = append(c.story, "the switch of rules")
+		c.switchRules()
 		c.play(build.NewestRules)
 		c.playImagesOnly()
 		for _, name := range slices.Sorted(maps.Keys(c.reached)) {
@@ -128,6 +127,7 @@ func (p *patient) boot() {
 		Name: p.name, Dir: filepath.Join(c.farm.dir, p.name), KeyFile: c.keyOf(p.name), Pool: p.pool, Operator: p.operator, Machine: "machine-" + p.name,
 		Stake: genuine.Amount(p.stake), Slots: 2, Sandbox: p.tools, MemoryBytes: memoryOf(usual), LogLevel: "error", Endpoints: []string{c.farm.nodes[0].address()},
 	}
+	config.Host.Version = "v-of-" + p.name
 	if p.pool == poolMarket {
 		config.Price = new(genuine.Amount(10_000))
 		config.Rate = config.Price
@@ -249,6 +249,17 @@ func (c *clinic) play(rules build.Rules) {
 			c.reached[cell(c.compare(ward.pools[moves%len(ward.pools)]).CanBuild)]++
 		}
 	}
+}
+
+// switchRules switches to the newest rules. The admin must first see the release of each worker.
+func (c *clinic) switchRules() {
+	said := c.mustRun("cluster", "rules", "newest", "--key", c.keyOf("admin"))
+	for _, w := range c.farm.workers {
+		if !strings.Contains(said.text, fmt.Sprintf("Workers of release v-of-%s: %[1]s\n", w.name)) {
+			c.t.Errorf("the switch of rules names no release for %s:\n%s", w.name, said.text)
+		}
+	}
+	c.story = append(c.story, "the switch of rules")
 }
 
 // move cures a worker, or lets one ail. The more of them ail, the likelier is a cure.
