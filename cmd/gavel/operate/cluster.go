@@ -300,7 +300,7 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 		default:
 			term.Print("%s", a.Says)
 		}
-		if a.CanBuild != poolsize.Closed {
+		if a.CanBuild != poolsize.Closed && a.CanBuild != poolsize.Unknown { // an earlier release also counts sick workers
 			term.Print("%s", r.Decides[i].Says)
 		}
 	}
