@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strconv"
 	"testing"
+	"time"
 
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/commands"
@@ -70,7 +71,8 @@ func Call(ctx context.Context, args ...string) (code int, stdout, stderr string)
 	return code, out.String(), err.String()
 }
 
-// Restart stops the farm, changes its up.json, and starts it again.
+// Restart stops the farm, changes its up.json, and starts it again. It returns when each worker has stated its new offer,
+// because the farm counts as ready with the former ones.
 func (f *Farm) Restart(change func(*founding.Settings)) {
 	f.T.Helper()
 	f.Stop()
@@ -83,5 +85,18 @@ func (f *Farm) Restart(change func(*founding.Settings)) {
 	if err := farmdir.WriteJSON(dir.Settings(), s); err != nil {
 		f.T.Fatal(err)
 	}
+	from := map[string]int64{}
+	for i := range s.Workers {
+		from[founding.WorkerName(i+1)] = f.LogEnd(founding.WorkerName(i + 1))
+	}
 	f.Start()
+	deadline := time.Now().Add(FarmPatience)
+	for name, end := range from {
+		for !f.Log(name, end).Works() {
+			if time.Now().After(deadline) {
+				f.T.Fatalf("%s has not come back", name)
+			}
+			time.Sleep(20 * time.Millisecond) // a poll of another process
+		}
+	}
 }
