@@ -87,8 +87,9 @@ func (r *Runner) add(ctx context.Context, name string, img sandbox.Image) error 
 	if err := r.makeRoom(ctx, size, name); err != nil {
 		return err
 	}
+	r.images.Remove(name + oneUserSuffix) // the copy may have lost its tag too
 	// A known image without a tag is this runner's own: somebody has removed the tag while a container used the image.
-	if known := r.images.Remove(name); !known {
+	if known := r.images.Remove(name); !known && name == img.Root() {
 		if err := r.keepFound(ctx, img.Root()); err != nil {
 			return err
 		}
