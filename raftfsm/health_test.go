@@ -139,3 +139,19 @@ func TestASickWorkerLosesItsHolder(t *testing.T) {
 		t.Errorf("the sick worker is %+v", worker)
 	}
 }
+
+// The judge once put a suspended worker that had given up behind the other suspended ones, and the farm did not.
+func TestSuspendedWorkersKeepTheirOrderAlsoIfTheyGaveUp(t *testing.T) {
+	for seed := range uint64(8) {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 5, replicas: 1, seed: seed})
+		f.suspendFirst(5)
+		p := &plot{tooledFarm: &tooledFarm{farm: f, lane: build.LaneHouse}}
+		id := p.awarded()
+		p.givesUp(id, f.build(id).Builder())
+		p.comeBack()
+		p.firstRunEnds(id)
+		if b := p.ends(id, honest); b.Verdict != build.Agreed { // the judge checks the transcript
+			t.Fatalf("the verdict is %v", b.Verdict)
+		}
+	}
+}

@@ -79,11 +79,11 @@ func (j *judge) gaveUpBuilding(worker build.ID) bool {
 	return false
 }
 
-// gaveUpLast returns a permutation with those workers at its end.
+// gaveUpLast returns a permutation with those workers at its end. Suspended workers keep their order among each other.
 func (j *judge) gaveUpLast(names []build.Candidate) []build.Candidate {
 	var front, back []build.Candidate
 	for _, c := range names {
-		if j.gaveUpBuilding(c.Worker) {
+		if j.gaveUpBuilding(c.Worker) && !slices.Contains(j.b.Suspended, c.Worker) {
 			back = append(back, c)
 		} else {
 			front = append(front, c)
