@@ -47,6 +47,7 @@ func (w *worker) watchHealth(ctx context.Context) {
 		}
 		if now.sickness == build.Healthy {
 			w.log.Info("the " + before.String() + " works again")
+			w.measureRoom() // a full disk had left room for no build
 		} else {
 			w.log.Error("this worker takes no work", "why", now.why)
 			w.freeRoom(ctx)
@@ -57,6 +58,8 @@ func (w *worker) watchHealth(ctx context.Context) {
 
 // showReady sets the worker's status to ready, or to waiting if it is sick.
 func (w *worker) showReady() {
+	w.showing.Lock()
+	defer w.showing.Unlock()
 	if why := w.health().why; why != nil {
 		w.progress.Set(daemon.Waiting, "it takes no work: "+why.Error())
 	} else if told, _ := w.hasTold(); told != 0 && !w.attendance.leaving.Load() {

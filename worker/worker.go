@@ -48,6 +48,7 @@ type worker struct {
 	metrics  metrics
 	disk     diskprobe.Probe
 	trials   trials
+	showing  sync.Mutex // held by showReady, so that an older health cannot replace a newer one
 
 	deferred   deferrals // used only by loop
 	leftOut    []string  // the farm's reasons that were logged last; used only by loop
