@@ -348,6 +348,7 @@ func (f *upFarm) awaitWorkers(ctx context.Context) error {
 		case <-p.ready:
 		case <-p.ended:
 		case <-late:
+			f.say("warning: %s takes no builds yet. gavel worker list shows each worker's state, and its log ends with:\n%s", p.Name, f.lastWords(p))
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
