@@ -129,3 +129,9 @@ func (v Variation) validate() error {
 	}
 	return nil
 }
+
+// VariesInputs reports whether the variation of s needs a copy of the inputs, in every runner.
+func (s Spec) VariesInputs() bool {
+	v := s.Surroundings()
+	return v.UID != UID || v.ReverseOrder || v.CopiedInputs
+}

@@ -3,6 +3,7 @@ package worker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -238,11 +239,23 @@ func (s *sandboxExecutor) memoryOf(ctx context.Context, j *Job, a *action.Action
 	if !s.copies && j.Vary == 0 {
 		return limit, nil
 	}
+	copied, err := s.copyBytes(ctx, a)
+	if errors.Is(err, errUnfit) && !s.copies {
+		return limit, nil // the fixed environment needs no copy, and rebuild makes none that is too large
+	}
+	return limit + copied, err
+}
+
+// copyBytes returns how much memory a copy of an action's inputs takes. The error wraps errUnfit if the worker has less.
+func (s *sandboxExecutor) copyBytes(ctx context.Context, a *action.Action) (int64, error) {
 	copied, err := s.blobs.CopyBytes(ctx, a.InputRoot)
 	if err != nil {
 		return 0, fmt.Errorf("listing the input tree: %w", err)
 	}
-	return limit + copied, nil
+	if copied > s.memory.mostCopy {
+		return 0, fmt.Errorf("%w: a copy of the inputs takes %d bytes of memory, but this worker has %d for it; upload less, or raise the worker's memory_bytes", errUnfit, copied, s.memory.mostCopy)
+	}
+	return copied, nil
 }
 
 // checkDependencies refuses an action that declares a package as a dependency but lacks it in its inputs. Otherwise this

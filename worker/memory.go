@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -14,11 +15,13 @@ import (
 
 // memory is the memory budget that all commands of this worker share. Each command reserves as much
 // as its memory limit, and a copy of its inputs if it gets one. Commands that do not fit wait in order of arrival, so that small ones cannot
-// starve a large one. A command that exceeds the whole budget runs alone.
+// starve a large one. A command that exceeds the whole budget runs alone, unless its copy exceeds mostCopy.
 type memory struct {
 	sem   *semaphore.Weighted
 	total int64
 	slots int64
+	// mostCopy is the largest copy of inputs that a command may get. No cgroup limits such a copy.
+	mostCopy int64
 
 	mu       sync.Mutex
 	rebuilds map[*idleTurn]bool // rebuilds in idle time that hold memory; guarded by mu
@@ -28,14 +31,18 @@ type memory struct {
 // budget is then at least the default memory limit times the number of slots, so that builds with
 // the default limit never wait.
 func newMemory(total int64, slots int) (*memory, error) {
+	mostCopy := total
 	if total == 0 {
 		var err error
 		if total, err = (load.Machine{}).FreeBytes(); err != nil {
 			return nil, fmt.Errorf("determining the memory available for builds: %w. Set memory_bytes in the worker's configuration", err)
 		}
 		total = max(total, int64(slots)*sandbox.DefaultLimits.MemoryBytes)
+		// A default budget may exceed the machine. Linux, too, gives a tmpfs half of the memory.
+		machine, _ := load.Machine{}.TotalBytes() // 0 means unknown
+		mostCopy = min(total, cmp.Or(machine/2, total))
 	}
-	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), rebuilds: map[*idleTurn]bool{}}, nil
+	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), mostCopy: mostCopy, rebuilds: map[*idleTurn]bool{}}, nil
 }
 
 // usualCopyBytes is the room for a copy of the inputs that each slot has in a default budget.

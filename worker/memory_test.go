@@ -1,6 +1,9 @@
 package worker
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -15,6 +18,8 @@ import (
 	"gavel/internal/base/inputcopy"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
+	"gavel/worker/engine"
+	"gavel/worker/load"
 )
 
 // Large commands wait for memory and are not passed by small ones, and one that is larger than
@@ -107,11 +112,69 @@ func TestCopiedInputsAreReserved(t *testing.T) {
 		vary   build.Dimensions
 		want   int64
 	}{{false, 0, 0}, {true, 0, copied}, {false, build.VaryUID, copied}} {
-		s, j := &sandboxExecutor{blobs: &content{fetcher: local, cache: cache}, copies: c.copies}, &Job{}
+		s, j := &sandboxExecutor{blobs: &content{fetcher: local, cache: cache}, copies: c.copies, memory: &memory{mostCopy: copied}}, &Job{}
 		j.Vary = c.vary
 		got, err := s.memoryOf(t.Context(), j, &action.Action{InputRoot: root})
 		if err != nil || got != sandbox.DefaultLimits.MemoryBytes+c.want {
 			t.Errorf("%+v: %d bytes, %v", c, got, err)
 		}
+	}
+}
+
+// hugeTree has a tree that names one blob of 100 MB 200 times.
+type hugeTree struct{ blobs }
+
+func (hugeTree) CopyBytes(context.Context, cas.Digest) (int64, error) { return 200 * 100e6, nil }
+
+// countingRunner counts its runs, which all succeed without outputs.
+type countingRunner struct {
+	sandbox.Runner
+	runs int
+}
+
+func (*countingRunner) Describe() sandbox.Description { return sandbox.Description{} }
+
+func (r *countingRunner) Run(context.Context, sandbox.Spec) (sandbox.Result, error) {
+	r.runs++
+	return sandbox.Result{Status: sandbox.Exited}, nil
+}
+
+// A copy that exceeded the whole budget ran alone, outside every cgroup, and could exhaust the machine.
+func TestNoCopyBeyondTheBudget(t *testing.T) {
+	budget, err := newMemory(8<<30, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := &action.Action{Root: sandbox.HostRoot, Argv: []string{"true"}, TimeoutMillis: 60_000}
+	s := &sandboxExecutor{blobs: hugeTree{}, memory: budget, copies: true, log: slog.New(slog.DiscardHandler)}
+	if _, err := s.memoryOf(t.Context(), &Job{}, a); !errors.Is(err, errUnfit) {
+		t.Errorf("with a sandbox that always copies: %v", err)
+	}
+	s.copies = false
+	for vary, runs := range map[build.Dimensions]bool{build.VaryUID: false, build.VaryOrder: false, build.VaryHostname: true} {
+		j, runner := &Job{Vary: vary, Dir: t.TempDir()}, &countingRunner{}
+		s.runner = runner
+		if got, err := s.memoryOf(t.Context(), j, a); err != nil || got != sandbox.DefaultLimits.MemoryBytes {
+			t.Errorf("varying %v reserves %d bytes, %v", vary, got, err)
+		}
+		f, err := s.explore(t.Context(), j, a, engine.Spec(a, t.TempDir(), j.Outputs()), &build.Manifest{Status: build.StatusExited})
+		if err != nil || runs != (runner.runs > 0) || !runs && f.Finding != build.FindUnfinished {
+			t.Errorf("varying %v: %d runs, %+v, %v", vary, runner.runs, f, err)
+		}
+	}
+}
+
+func TestDefaultCopyFitsTheMachine(t *testing.T) {
+	machine, err := load.Machine{}.TotalBytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := newMemory(0, 10_000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.allowCopies()
+	if m.mostCopy != machine/2 {
+		t.Errorf("a copy may take %d of %d bytes", m.mostCopy, machine)
 	}
 }

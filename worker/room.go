@@ -21,18 +21,25 @@ func (w *worker) measureRoom() {
 	if total, left, _ := hostos.Room(c.Dir); total > 0 && w.inputs != nil {
 		free = int64(left) + w.inputs.Bytes() - diskSpareBytes // cached trees make way
 	}
+	inputs := free / 2 // each input is there as a blob and in a tree
+	if w.mostCopy > 0 {
+		inputs = min(inputs, w.mostCopy/2) // a copy also takes whole pages and entries, which a build's terms do not count
+	}
 	was, limit := w.room(), min(c.CacheBytes, build.MaxRoomBytes)
 	now := build.Room{
-		InputBytes:  roomWithin(limit, free/2, was.InputBytes), // each input is there as a blob and in a tree
+		InputBytes:  roomWithin(limit, inputs, was.InputBytes),
 		ImageBytes:  uint64(min(c.ImageBytes, build.MaxRoomBytes)),
 		MemoryBytes: uint64(min(memory, build.MaxRoomBytes)),
 	}
 	if now == was {
 		return
 	}
-	if now.InputBytes < uint64(limit) {
+	switch {
+	case now.InputBytes < uint64(limit) && inputs < free/2:
+		w.log.Warn("its sandbox copies inputs to memory, so it gets only smaller builds; memory_bytes sets the room", "input_bytes", now.InputBytes)
+	case now.InputBytes < uint64(limit):
 		w.log.Warn("its disk has less room than its caches may take, so it gets only smaller builds", "input_bytes", now.InputBytes, "cache_bytes", c.CacheBytes)
-	} else {
+	default:
 		w.log.Info("pools with prices give it only builds that fit; store_size and memory_bytes set its room", "input_bytes", now.InputBytes, "image_bytes", now.ImageBytes, "memory_bytes", now.MemoryBytes)
 	}
 	w.measured.Store(&now)

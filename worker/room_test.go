@@ -3,6 +3,8 @@ package worker
 import (
 	"strings"
 	"testing"
+
+	"gavel/sandbox"
 )
 
 func TestRoomFollowsTheDiskWithoutFlapping(t *testing.T) {
@@ -25,6 +27,25 @@ func TestNoBidForInputsThatDoNotFit(t *testing.T) {
 		why, err := b.w.bidder.decide(call{platform: "host", inputBytes: size, slots: 1, reserve: 1 << 40, timeoutMillis: 1000}, new(bidRecord))
 		if err != nil || bids != (why == "") || !bids && !strings.Contains(why, "do not fit") {
 			t.Errorf("for %d bytes: %q, %v", size, why, err)
+		}
+	}
+}
+
+// copyingRunner is a sandbox before Linux 6.6.
+type copyingRunner struct{ sandbox.Runner }
+
+func (copyingRunner) Describe() sandbox.Description { return sandbox.Description{CopiesInputs: true} }
+
+func TestRoomForCopiedInputsFollowsMemory(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.CacheBytes, c.MemoryBytes = 64<<20, 16<<20 })
+	for runner, want := range map[sandbox.Runner]uint64{b.runner: 64 << 20, copyingRunner{b.runner}: 8 << 20} {
+		w := &worker{config: b.config, runner: runner, log: b.w.log}
+		if err := w.connect(b.cluster, b.stateDB, nil, b.farm, nil, b.w.workshop.attester, nil); err != nil {
+			t.Fatal(err)
+		}
+		w.measureRoom()
+		if got := w.room().InputBytes; got != want {
+			t.Errorf("%T has room for %d bytes, want %d", runner, got, want)
 		}
 	}
 }

@@ -229,7 +229,6 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 		return err
 	}
 	w.logStart()
-	w.measureRoom()
 	if w.kept, err = openKept(c.Dir, c.CacheBytes-c.answerBytes(), w.records, w.log); err != nil {
 		return err
 	}
@@ -242,10 +241,15 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 		return err
 	}
 	cluster := build.ID(info.Cluster)
-	return w.connect(cluster, w.records, from, farmClient{farm}, lodgerFor(ctx, cluster, founders, farm), &attester{
+	err = w.connect(cluster, w.records, from, farmClient{farm}, lodgerFor(ctx, cluster, founders, farm), &attester{
 		farm: cluster, simulated: info.Simulated, signer: signer, log: w.log,
 		self: &build.Worker{ID: self, Name: c.Name, Operator: c.Operator},
 	}, replace)
+	if err != nil {
+		return err
+	}
+	w.measureRoom()
+	return nil
 }
 
 // connect calls replace, which may swap parts, and then wires the parts together.
@@ -261,6 +265,9 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	copies := w.runner.Describe().CopiesInputs
 	if copies && c.MemoryBytes == 0 {
 		shared.allowCopies()
+	}
+	if copies {
+		w.mostCopy = shared.mostCopy
 	}
 	own := &sandboxExecutor{
 		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared, copies: copies,

@@ -185,6 +185,11 @@ func (s *sandboxExecutor) explore(ctx context.Context, j *Job, a *action.Action,
 // rebuild runs a job's command in another environment and returns its result's digest.
 func (s *sandboxExecutor) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
 	spec.Variation, spec.OutputDir, spec.Log = v, filepath.Join(j.Dir, variedName), nil
+	if spec.VariesInputs() {
+		if _, err := s.copyBytes(ctx, a); err != nil {
+			return build.ID{}, err
+		}
+	}
 	defer os.RemoveAll(spec.OutputDir) // if this fails, the outputs are deleted with the job's directory
 	var res sandbox.Result
 	wait := retryFirst

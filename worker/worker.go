@@ -60,6 +60,7 @@ type worker struct {
 	latest atomic.Pointer[gavelv1.Assignments] // the newest list of duties, by farm time
 
 	measured atomic.Pointer[build.Room] // see measureRoom
+	mostCopy int64                      // see memory.mostCopy; 0 unless the sandbox copies the inputs of every build
 
 	connected atomic.Bool // the stream of duties from the farm is open
 	unlimited atomic.Bool // the farm's rules did not support max_stake

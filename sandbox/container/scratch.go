@@ -49,7 +49,7 @@ func TreeOf(s sandbox.Spec, base int) Tree {
 	}
 	return Tree{
 		InputDir: s.InputDir, Bytes: s.Limits.DiskBytes, Epoch: s.FileEpoch(), Owner: base + v.UID, Root: root, Hostname: v.Hostname, OnDisk: s.OnDisk,
-		Copied: v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs, Reversed: v.ReverseOrder,
+		Copied: s.VariesInputs(), Reversed: v.ReverseOrder,
 	}
 }
 

@@ -29,9 +29,8 @@ func (r *Runner) inputsOf(s sandbox.Spec) (in shownInputs, err error) {
 	if in.standing, err = s.Standing(); err != nil {
 		return in, err
 	}
-	v := s.Surroundings()
 	// A file system on disk can be an overlay's upper layer on every kernel.
-	in.copied = r.copies && !s.OnDisk || v.UID != sandbox.UID || v.ReverseOrder || v.CopiedInputs
+	in.copied = r.copies && !s.OnDisk || s.VariesInputs()
 	if !in.copied {
 		return in, nil
 	}
