@@ -13,6 +13,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
 )
@@ -39,6 +40,19 @@ func farmImages(c *api.Client) func(context.Context, string) (*gavelv1.Image, er
 		}
 		return r.Images[0], nil
 	}
+}
+
+// room returns how many more bytes of images fit on the disk of the sandbox's engine, or the largest room if that is unknown.
+func (f *imageFetcher) room() int64 {
+	if f == nil {
+		return build.MaxRoomBytes
+	}
+	if disk, ok := f.taker.(interface{ ImageRoom() (int64, bool) }); ok {
+		if bytes, known := disk.ImageRoom(); known {
+			return bytes
+		}
+	}
+	return build.MaxRoomBytes
 }
 
 // lacks reports whether root is an image that must be fetched first.

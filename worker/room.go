@@ -28,7 +28,7 @@ func (w *worker) measureRoom() {
 	was, limit := w.room(), min(c.CacheBytes, build.MaxRoomBytes)
 	now := build.Room{
 		InputBytes:  roomWithin(limit, inputs, was.InputBytes),
-		ImageBytes:  uint64(min(c.ImageBytes, build.MaxRoomBytes)),
+		ImageBytes:  roomWithin(min(c.ImageBytes, build.MaxRoomBytes), w.images.room(), was.ImageBytes),
 		MemoryBytes: uint64(min(memory, build.MaxRoomBytes)),
 	}
 	if now == was {

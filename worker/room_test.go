@@ -49,3 +49,23 @@ func TestRoomForCopiedInputsFollowsMemory(t *testing.T) {
 		}
 	}
 }
+
+// engineDisk is a sandbox whose engine keeps images on a disk of its own.
+type engineDisk struct {
+	imageTaker
+	free  int64
+	known bool
+}
+
+func (d *engineDisk) ImageRoom() (int64, bool) { return d.free, d.known }
+
+func TestRoomForImagesFollowsTheEnginesDisk(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.ImageBytes = 3 << 30 })
+	for disk, want := range map[*engineDisk]uint64{{}: 3 << 30, {free: 9 << 30, known: true}: 3 << 30, {free: 300 << 20, known: true}: 256 << 20} {
+		w := &worker{config: b.config, images: &imageFetcher{taker: disk}, log: b.w.log}
+		w.measureRoom()
+		if got := w.room().ImageBytes; got != want {
+			t.Errorf("with %+v the room is %d, want %d", disk, got, want)
+		}
+	}
+}

@@ -2,8 +2,10 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"syscall"
 	"time"
 
 	"gavel/internal/base/retry"
@@ -86,7 +88,11 @@ func (t *trials) askEngine(ctx context.Context) health {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	if err := t.ping(ctx); err != nil {
+	err := t.ping(ctx)
+	if errors.Is(err, syscall.ENOSPC) {
+		return health{build.SickEngine, fmt.Errorf("the container engine's disk is full: %w", err)}
+	}
+	if err != nil {
 		return health{build.SickEngine, fmt.Errorf("the container engine does not answer: %w", err)}
 	}
 	return health{}

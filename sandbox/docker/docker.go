@@ -91,6 +91,8 @@ type Runner struct {
 	cpus        int    // the engine's number of CPUs; it refuses higher limits
 	containerd  bool   // the engine keeps images in containerd and uses their manifests' digests as ids
 	remapped    bool   // the engine maps the users of containers to others of this machine
+	dataDir     string // the engine's directory for images and containers
+	spareBytes  int64  // how much must stay free in dataDir
 	description sandbox.Description
 
 	images *lru.Cache[string, imageFacts] // by image name; an image never changes under its name

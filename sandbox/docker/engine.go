@@ -58,6 +58,7 @@ func (r *Runner) survey(ctx context.Context) error {
 		return container.Unavailable(err)
 	}
 	r.cpus = info.NCPU
+	r.dataDir, r.spareBytes = info.DockerRootDir, diskSpareBytes
 	r.containerd = containerdImages(info)
 	r.remapped = hasSecurity(info, "userns")
 	r.description = sandbox.Description{

@@ -29,6 +29,8 @@ const (
 	// maxSpoilt is how many spares in a row may fail before no more are made, because each
 	// costs the machine a container for nothing.
 	maxSpoilt = 3
+	// diskSpareBytes must stay free on the engine's disk, for its containers and its own records.
+	diskSpareBytes = 64 << 20
 	// maxImages limits the cache of image facts. A farm uses only a few images.
 	maxImages = 256
 )

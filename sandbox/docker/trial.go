@@ -19,8 +19,17 @@ import (
 	"gavel/sandbox/internal/nocommand"
 )
 
-// Ping asks the engine once whether it is there. Its error wraps sandbox.ErrUnavailable.
+// Ping asks the engine once whether it is there, and looks at its disk. Its error wraps sandbox.ErrUnavailable, and also
+// syscall.ENOSPC if that disk is nearly full.
 func (r *Runner) Ping(ctx context.Context) error {
+	if err := r.answers(ctx); err != nil {
+		return err
+	}
+	return r.checkDisk()
+}
+
+// answers returns an error unless the engine answers.
+func (r *Runner) answers(ctx context.Context) error {
 	if _, err := r.engine.Ping(ctx); err != nil {
 		return container.Unavailable(r.unreachableSentence(err))
 	}
@@ -34,7 +43,7 @@ func (r *Runner) whileAnswering(ctx context.Context) (_ context.Context, stop fu
 	go func() {
 		for retry.Pause(ctx, pingEvery) {
 			asking, done := context.WithTimeout(ctx, callTimeout)
-			err := r.Ping(asking)
+			err := r.answers(asking)
 			done()
 			if err != nil {
 				cancel(err)
@@ -53,6 +62,9 @@ func (r *Runner) Try(ctx context.Context) error {
 	defer r.running.Done()
 	r.trying.Lock()
 	defer r.trying.Unlock()
+	if err := r.checkDisk(); err != nil {
+		return err
+	}
 	id, err := r.load(ctx, trialImage(r.config.Owner), r.trialTag())
 	if err == nil {
 		err = r.tryIn(ctx, imageFacts{id: id})
