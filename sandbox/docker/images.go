@@ -17,6 +17,8 @@ type imageFacts struct {
 	id string
 	// volumes are directories that the engine would make writable and keep.
 	volumes []string
+	// copyBytes is the size of the copy for one user, if that was made and did not fit.
+	copyBytes int64
 }
 
 // image looks an image up in the cache or the engine. It refuses images that Roots hides.

@@ -283,3 +283,27 @@ func TestPodmanIsRefusedWithTheReason(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A copy that could never fit was made three times, and each time the error said "try again later".
+// This engine cannot save images, so an attempt to copy gives another error.
+func TestCopyThatCannotFitIsRefusedFirst(t *testing.T) {
+	e, r := startManifestEngine(t)
+	r.config.ScratchDir = t.TempDir()
+	taken, err := r.TakeImage(t.Context(), smallImage(t, "x"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := "sha256:" + strings.Repeat("1", 64)
+	e.tags["a:listed"], r.config.Images = listed, listed
+	for _, c := range []struct {
+		root    string
+		limit   int64
+		refused bool
+	}{{taken, 1999, true}, {taken, 2000, false}, {taken, 0, false}, {listed, 999, true}, {listed, 1000, false}} {
+		r.config.ImageBytes = c.limit
+		err := r.PrepareImage(t.Context(), c.root, sandbox.Profile{Number: 1, OneUser: true})
+		if errors.Is(err, errCopyTooLarge) != c.refused || c.refused && !errors.Is(err, sandbox.ErrRefused) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

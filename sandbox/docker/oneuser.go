@@ -1,13 +1,16 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
+	engineimage "github.com/docker/docker/api/types/image"
 	"github.com/opencontainers/go-digest"
 
 	"gavel/sandbox"
@@ -54,7 +57,10 @@ func (r *Runner) imageFor(ctx context.Context, root string, p sandbox.Profile) (
 	if facts, known := r.images.Get(name); known {
 		return facts, nil
 	}
-	err = r.take(ctx, name, func(load func(sandbox.Image) error) error { return r.copyImage(ctx, original.id, load) })
+	err = r.take(ctx, name, func(load func(sandbox.Image) error) error { return r.copyIfItFits(ctx, root, original.id, load) })
+	if errors.Is(err, errCopyTooLarge) {
+		return imageFacts{}, err
+	}
 	if err != nil {
 		r.images.Remove(root) // it may have left the engine
 		if _, gone := r.image(ctx, root); errors.Is(gone, sandbox.ErrRefused) {
@@ -63,6 +69,46 @@ func (r *Runner) imageFor(ctx context.Context, root string, p sandbox.Profile) (
 		return imageFacts{}, fmt.Errorf("copying image %s for a sandbox with one user: %w", root, err)
 	}
 	return r.image(ctx, name)
+}
+
+// errCopyTooLarge means that an image's copy does not fit, even if all other images are removed.
+var errCopyTooLarge = container.Refuse("the image's copy for a sandbox with one user exceeds this worker's limit for images")
+
+// copyIfItFits is copyImage for the image root, which has the engine's id. It first assumes that the copy is as large as
+// the original. If the copy turns out larger and does not fit, the original's facts keep its size for the next call.
+func (r *Runner) copyIfItFits(ctx context.Context, root, id string, load func(sandbox.Image) error) error {
+	all, err := r.list(ctx)
+	if err != nil {
+		return err
+	}
+	var expected, kept int64 // a listed original does not count against the limit
+	if i := slices.IndexFunc(all, func(i engineimage.Summary) bool { return i.ID == id }); i >= 0 {
+		expected = all[i].Size
+		if slices.Contains(all[i].RepoTags, r.tag(root)) {
+			kept = expected
+		}
+	}
+	check := func(copyBytes int64) error {
+		if limit := r.config.ImageBytes; limit > 0 && kept+copyBytes > limit {
+			return fmt.Errorf("%w: image %s needs %d bytes with its copy, but the limit is %d; raise image_bytes, or use a smaller image", errCopyTooLarge, root, kept+copyBytes, limit)
+		}
+		return nil
+	}
+	facts, known := r.images.Get(root)
+	if err := check(cmp.Or(facts.copyBytes, expected)); err != nil {
+		return err
+	}
+	return r.copyImage(ctx, id, func(copied sandbox.Image) error {
+		facts.copyBytes = copied.Layers[0].Size
+		err := check(facts.copyBytes)
+		if err == nil {
+			return load(copied)
+		}
+		if known {
+			r.images.Add(root, facts)
+		}
+		return err
+	})
 }
 
 // copyDir has the temporary files of the one copy that is being made.

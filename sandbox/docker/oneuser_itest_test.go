@@ -72,3 +72,25 @@ func TestCopyForOneUser(t *testing.T) {
 	}
 	owners(oneUser, one)
 }
+
+// A copy is an archive with headers, so it is larger than the engine says its original is.
+func TestCopyThatTurnsOutTooLargeIsMadeOnce(t *testing.T) {
+	r := newRunner(t, func(c *Config) { c.DropImages = true })
+	closing(t, r)
+	root := take(t, r, unique(t, "too large"))
+	original, err := r.engine.ImageInspect(t.Context(), r.tag(root))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.config.ImageBytes = 2 * original.Size
+	if err := r.PrepareImage(t.Context(), root, oneUser); !errors.Is(err, errCopyTooLarge) {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(r.copyDir(), nil, 0o600); err != nil { // another copy would fail
+		t.Fatal(err)
+	}
+	defer os.Remove(r.copyDir())
+	if err := r.PrepareImage(t.Context(), root, oneUser); !errors.Is(err, errCopyTooLarge) {
+		t.Errorf("the second time: %v", err)
+	}
+}
