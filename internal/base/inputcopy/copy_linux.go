@@ -44,19 +44,19 @@ func Fill(ctx context.Context, dir string, to *os.File, whole []string) error {
 		if !info.Mode().IsRegular() || info.Size() == 0 {
 			return nil
 		}
-		if err := fillFile(dir+"/"+name, int(to.Fd()), name, info); err != nil {
+		if err := fillFile(ctx, dir+"/"+name, int(to.Fd()), name, info); err != nil {
 			return &fs.PathError{Op: "copying", Path: name, Err: err}
 		}
 		return nil
 	})
 }
 
-func fillFile(from string, dir int, name string, info fs.FileInfo) error {
+func fillFile(ctx context.Context, from string, dir int, name string, info fs.FileInfo) error {
 	mode := uint32(info.Mode().Perm())
 	if err := unix.Fchmodat(dir, name, mode|unix.S_IWUSR, 0); err != nil {
 		return err
 	}
-	if err := write(from, dir, name); err != nil {
+	if err := write(ctx, from, dir, name); err != nil {
 		return err
 	}
 	if err := unix.Fchmodat(dir, name, mode, 0); err != nil {
@@ -66,22 +66,37 @@ func fillFile(from string, dir int, name string, info fs.FileInfo) error {
 	return unix.UtimesNanoAt(dir, name, []unix.Timespec{modified, modified}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-func write(from string, dir int, name string) error {
+// pieceBytes is how much of a file is copied at a time. It takes milliseconds, during which this process cannot fork.
+const pieceBytes = 8 << 20
+
+func write(ctx context.Context, from string, dir int, name string) error {
 	in, err := openUnseen(from)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+	for at := int64(0); ctx.Err() == nil; at += pieceBytes {
+		if n, err := writePiece(in, dir, name, at); err != nil || n < pieceBytes {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// writePiece copies the next piece of in to the offset `at` of the file name, and returns its size.
+func writePiece(in *os.File, dir int, name string, at int64) (n int64, err error) {
 	// A child that this process forks meanwhile would hold the file open for writing, and the build could not run it (ETXTBSY).
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fd, err := unix.Openat(dir, name, unix.O_WRONLY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	out := os.NewFile(uintptr(fd), name)
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
+	if _, err = out.Seek(at, io.SeekStart); err == nil {
+		n, err = io.Copy(out, io.LimitReader(in, pieceBytes))
+	}
+	return n, errors.Join(err, out.Close())
 }
 
 // walk visits all entries below root/dir, with their paths from root. It follows no symlink but root itself.
