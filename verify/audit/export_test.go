@@ -39,7 +39,7 @@ func TestExportIsWhatAnAuditNeeds(t *testing.T) {
 	var progress bytes.Buffer
 	request := Request{URL: server.URL, Genesis: genesis, Out: &progress}
 	r := must(request.Export(t.Context(), copied))
-	if !r.Clean() || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "1 signatures from outside") {
+	if !r.Clean() || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "1 signature from outside") {
 		t.Errorf("%+v", r)
 	}
 	want := slices.DeleteFunc(must(ListDir(served)), func(p string) bool { return p == "sealed" || p == "incoming/" })
