@@ -145,9 +145,14 @@ drain() {
 
 # check NAME: the build's log, output and attestation are there and right.
 check() {
+	[[ $(job gavel logs "$(jq -r .build "$WORK/$1.json")") == *told-on-the-way* ]] || fail "the log of $1 is lost"
+	check_result "$1"
+}
+
+# check_result NAME: check without the log.
+check_result() {
 	local id summary out=out-$1-$RANDOM
 	id=$(jq -r .build "$WORK/$1.json")
-	[[ $(job gavel logs "$id") == *told-on-the-way* ]] || fail "the log of $1 is lost"
 	job gavel download "$id" -o "$out" &>"$WORK/logs/download"
 	[[ $(job cat "$out/out") == $'kept-in-a-file\n'$1 ]] || fail "the output of $1 is wrong"
 	summary=$(job gavel status --json "$id" | jq -r .summary)
