@@ -79,6 +79,11 @@ func TestABuildWaitsAMinuteForASickWorker(t *testing.T) {
 	if !strings.Contains(why, f.worker(0).Name+" is sick: its disk") {
 		t.Errorf("the refusal says %q", why)
 	}
+	f.must(f.command(f.workers[0], build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformImages}}))
+	why = f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))
+	if strings.Contains(why, "sick") {
+		t.Errorf("the refusal blames a worker that runs only images: %q", why)
+	}
 }
 
 func TestSicknessFreesNobodyFromASeatOrFromTheOdds(t *testing.T) {

@@ -247,7 +247,7 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		return f, out
 	}
 	if out.Code == CodeTooFew {
-		out.Detail += e.profileHint(profile, t.Platform, otherSandbox) + e.sickHint(all)
+		out.Detail += e.profileHint(profile, t.Platform, otherSandbox) + e.sickHint(all, t.Platform)
 	}
 	if out.Code == CodeTooFew && small > 0 {
 		out.Detail += fmt.Sprintf(". Workers without room for the %d MiB of inputs and image count as having no stake: there are %d. Upload less, or give them a larger --store-size", t.InputBytes>>20, small)

@@ -70,17 +70,17 @@ func (b *Build) doubtfulLast(names []Candidate) []Candidate {
 	return names
 }
 
-// sickHint names the sick workers among those that a refusal has found too few. It is "" if there are none.
-func (e *Env) sickHint(workers []*Worker) string {
+// sickHint names the sick workers that have a platform, for a refusal that has found too few. It is "" if there are none.
+func (e *Env) sickHint(workers []*Worker, platform string) string {
 	if e.Sickness == nil {
 		return ""
 	}
-	sick := slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return e.Sickness(w.ID) == Healthy })
+	sick := slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return e.Sickness(w.ID) == Healthy || !w.Offers(platform) })
 	switch len(sick) {
 	case 0:
 		return ""
 	case 1:
-		return fmt.Sprintf(". Worker %s is sick: its %v has failed", sick[0].Name, e.Sickness(sick[0].ID))
+		return fmt.Sprintf(". Worker %s is sick: its %v does not work", sick[0].Name, e.Sickness(sick[0].ID))
 	}
 	return fmt.Sprintf(". %d workers are sick (gavel worker list)", len(sick))
 }

@@ -15,8 +15,11 @@ func Parts() []string {
 
 // Says completes the sentence "NAME is sick: ".
 func Says(part string) string {
-	if part == Unknown {
+	switch part {
+	case Unknown:
 		return "it offers no platform, as when its disk, engine or sandbox has failed"
+	case build.SickDisk.String():
+		return "its disk is full or has failed"
 	}
 	return "its " + part + " has failed"
 }
