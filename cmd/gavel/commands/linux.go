@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"gavel/cmd/gavel/bazel"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/internal/stopping"
 	"gavel/cmd/gavel/local"
@@ -32,7 +33,7 @@ func MaybeInit() {
 func linuxCommands() bySystem {
 	return bySystem{
 		up: local.UpCommand(), down: stopping.Command(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
-		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(),
+		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
 	}
 }
 

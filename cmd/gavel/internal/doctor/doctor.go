@@ -17,7 +17,6 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/sandboxnote"
@@ -58,8 +57,8 @@ type report struct {
 	toolFailures []string // those of Problems and Notes that are about tools
 }
 
-// Command makes gavel doctor.
-func Command() *cobra.Command {
+// Command makes gavel doctor. dial connects to the farm of --farm.
+func Command(dial func(ctx context.Context, farm, key string) (*client.Farm, error)) *cobra.Command {
 	var config engine.RunnerConfig
 	c := connect.Command(&cobra.Command{
 		Use:   "doctor",
@@ -84,7 +83,7 @@ and as the worker runs. The second line has the cgroups of gavel's units.
 
 The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		Args: cli.Wants(),
-	}, connect.Role{KeyFlag: cli.KeyFlag, Dial: cluster.Connect}, "print JSON", func(ctx context.Context, call *connect.Call) error {
+	}, connect.Role{KeyFlag: cli.KeyFlag, Dial: dial}, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if config.Kind = typed.Word(config.Kind); !slices.Contains(Kinds, config.Kind) {
 			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(Kinds, ", "), typed.Meant(config.Kind, Kinds))
 		}
