@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	engine "github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/image"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -149,9 +148,8 @@ func TestRootsAreImageIDs(t *testing.T) {
 			t.Errorf("%s is not among %q", id, roots)
 		}
 	}
-	list, err := r.engine.ImageList(context.Background(), image.ListOptions{})
-	if err != nil || len(list) != len(roots) {
-		t.Errorf("%d roots of %d images, %v", len(roots), len(list), err)
+	if len(roots) != 2 {
+		t.Errorf("the roots are %q, want only the two images of the configuration", roots)
 	}
 }
 
