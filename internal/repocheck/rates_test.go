@@ -88,7 +88,7 @@ func TestComputedRatesOfTheBounds(t *testing.T) {
 		{"account: actions that are translated", c("internal/reapi/pipeline.translationsAtOnce") / (3 * storeTakes), false},
 		{"account: actions and results that are renamed for BLAKE3", c("internal/reapi/frontend.renamesAtOnce") / (4 * storeTakes), false},
 		{"account: calls on one connection", c("internal/reapi/frontend.maxStreamsPerConnection") / buildTakes, false},
-		{"account: notes for the window", c("internal/reapi/frontend.maxWaitingNotes") / c("internal/reapi/frontend.notesPause"), false},
+		{"account: notes for the window", c("internal/reapi/frontend.maxWaitingNotes") / c("internal/reapi/buildevents.NotesPause"), false},
 	} {
 		inShifts := r.rate
 		if r.ofBuild {

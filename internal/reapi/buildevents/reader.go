@@ -28,6 +28,9 @@ const NotConfirmed = "the early answer was not confirmed"
 // Incomplete is the detail of a note without a kind. It says that events or notes of the invocation were dropped.
 const Incomplete = "incomplete"
 
+// NotesPause is how long a front end collects notes before it sends them, so that a busy farm gets few calls.
+const NotesPause = 500 * time.Millisecond
+
 // A front end repeats the state Running every Heartbeat while Bazel is connected. An invocation without a note for
 // Silence has ended.
 const (

@@ -31,8 +31,6 @@ const (
 	// These limit the notes, and their console bytes, that stay queued while the farm is unreachable. Further notes are dropped.
 	maxWaitingNotes   = 20 * MaxNotes
 	maxWaitingConsole = 16 * maxCallConsole
-	// notesPause is how long notes are collected before they are sent, so that a busy farm gets few calls.
-	notesPause = 500 * time.Millisecond
 	// notesTimeout is the timeout for sending all queued notes.
 	notesTimeout = 5 * time.Second
 )
@@ -103,7 +101,7 @@ func (n *Notes) add(note *gavelv1.InvocationNote) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.waiting) == 0 {
-		time.AfterFunc(notesPause, n.Flush)
+		time.AfterFunc(buildevents.NotesPause, n.Flush)
 	}
 	if len(n.waiting) < maxWaitingNotes && n.console+len(note.Console) <= maxWaitingConsole {
 		n.waiting, n.console = append(n.waiting, Bounded(note)), n.console+len(note.Console)

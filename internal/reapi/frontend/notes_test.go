@@ -143,7 +143,7 @@ func TestNotesAreBounded(t *testing.T) {
 		for range maxWaitingNotes + 1 {
 			n.add(&gavelv1.InvocationNote{Invocation: "run", Target: strings.Repeat("€", maxNoteText) + "end", Build: []byte("short")})
 		}
-		time.Sleep(notesPause)
+		time.Sleep(buildevents.NotesPause)
 		synctest.Wait()
 		if len(calls) != maxWaitingNotes/MaxNotes+1 {
 			t.Fatalf("%d calls", len(calls))

@@ -75,7 +75,7 @@ Exit status:
 		if err != nil {
 			return err
 		}
-		e, err := askAll(ctx, call.Farm, call.Key, q)
+		e, err := whenNoted(ctx, q, func() (*gavelv1.Explanation, error) { return askAll(ctx, call.Farm, call.Key, q) })
 		if err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func ask(ctx context.Context, at *access.Place, key string, q query) (*gavelv1.E
 	if q.build != nil {
 		id, err := f.Build(ctx, q.build.id)
 		if err != nil && q.either && cli.StatusOf(err) != client.ExitNoFarm {
-			return nil, cli.Refused(fmt.Errorf("no Bazel invocation of this account or its team has an id that begins with %s, and %w", q.invocation, err))
+			return nil, unknown(fmt.Errorf("no Bazel invocation of this account or its team has an id that begins with %s, and %w", q.invocation, err))
 		} else if err != nil {
 			return nil, err
 		}
@@ -224,7 +224,7 @@ func ask(ctx context.Context, at *access.Place, key string, q query) (*gavelv1.E
 		if e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Action: q.invocation}); err == nil {
 			return e, nil
 		}
-		return nil, cli.Refused(fmt.Errorf("%s, and your last gavel run has no job %q", status.Convert(err).Message(), q.invocation))
+		return nil, unknown(fmt.Errorf("%s, and your last gavel run has no job %q", status.Convert(err).Message(), q.invocation))
 	}
 	return e, refused(err)
 }
@@ -240,8 +240,10 @@ func refused(err error) error {
 	case codes.Unimplemented:
 		return cli.Refused(errors.New("this farm's release does not support gavel explain: upgrade its coordinators"))
 	case codes.FailedPrecondition:
-		return cli.Refused(fmt.Errorf("%w: %s", errNoAction, status.Convert(err).Message()))
-	case codes.NotFound, codes.PermissionDenied, codes.InvalidArgument:
+		return unknown(fmt.Errorf("%w: %s", errNoAction, status.Convert(err).Message()))
+	case codes.NotFound:
+		return unknown(errors.New(status.Convert(err).Message()))
+	case codes.PermissionDenied, codes.InvalidArgument:
 		return cli.Refused(errors.New(status.Convert(err).Message()))
 	}
 	return refusal.Plain(err)

@@ -1,0 +1,43 @@
+package explaining
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/retry"
+	"gavel/internal/reapi/buildevents"
+)
+
+const (
+	// lateNotes is how much longer than their usual pause the notes of an invocation may take on a busy farm.
+	lateNotes = 2 * time.Second
+	askEvery  = 200 * time.Millisecond
+)
+
+// unknownError says that the farm has no such invocation or action.
+type unknownError struct{ error }
+
+func (e unknownError) Unwrap() error { return e.error }
+
+func unknown(err error) error { return cli.Refused(unknownError{err}) }
+
+// whenNoted asks when the farm has the notes of an invocation that has just ended. Bazel does not wait for them. An earlier
+// question would miss the invocation's last actions, or be answered about the invocation before it.
+func whenNoted(ctx context.Context, q query, ask func() (*gavelv1.Explanation, error)) (*gavelv1.Explanation, error) {
+	if q.build != nil && q.invocation == "" { // a build needs no notes
+		return ask()
+	}
+	if !retry.Pause(ctx, buildevents.NotesPause+askEvery) {
+		return nil, ctx.Err()
+	}
+	for deadline := time.Now().Add(lateNotes); ; {
+		e, err := ask()
+		_, lacking := errors.AsType[unknownError](err)
+		if !lacking || !time.Now().Before(deadline) || !retry.Pause(ctx, askEvery) {
+			return e, err
+		}
+	}
+}
