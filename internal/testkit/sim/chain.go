@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -30,6 +31,7 @@ import (
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
 	genuine "gavel/worker"
 )
@@ -46,21 +48,33 @@ const (
 	crew = 3
 )
 
-// sites is a farm without faults whose real workers, proxies and clients are far from its coordinators.
+// siting says how many workers a market has, and whether workers, proxies and clients are far from the coordinators.
+type siting struct {
+	bidders int
+	far     bool
+}
+
+// sites is a farm without faults that has real workers.
 type sites struct {
 	*simulation
+	siting
 	ctx     context.Context // ends the workers, proxies and clients
 	running sync.WaitGroup
 	runner  sandbox.Runner // of all workers
 	slots   int            // of each worker
 }
 
-// inSites calls use with such a farm. It must be called in a bubble of testing/synctest.
-func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots int, use func(*sites), configure ...func(*coordinator.Config)) (err error) {
+// inSites calls use with such a farm, in which all are far from the coordinators.
+func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots int, use func(*sites), configure ...func(*coordinator.Config)) error {
+	return siting{bidders: 2 * crew, far: true}.run(dir, seed, accounts, runner, slots, use, configure...)
+}
+
+// run calls use with a farm of this siting. It must be called in a bubble of testing/synctest.
+func (l siting) run(dir string, seed uint64, accounts int, runner sandbox.Runner, slots int, use func(*sites), configure ...func(*coordinator.Config)) (err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	s := &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, ctx: ctx, runner: runner, slots: slots}
-	if s.farm, err = found(dir, s.random, 3, 2*crew, crew, accounts); err != nil {
+	s := &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, siting: l, ctx: ctx, runner: runner, slots: slots}
+	if s.farm, err = found(dir, s.random, 3, l.bidders, crew, accounts); err != nil {
 		return fmt.Errorf("founding the simulated farm: %w", err)
 	}
 	for _, n := range s.farm.nodes {
@@ -88,8 +102,11 @@ func inSites(dir string, seed uint64, accounts int, runner sandbox.Runner, slots
 	return err
 }
 
-// move puts a host at the far site.
+// move puts a host at the far site, if there is one.
 func (s *sites) move(host string) {
+	if !s.far {
+		return
+	}
 	for _, n := range s.farm.nodes {
 		s.farm.net.set(link{host, n.host}, weather{delay: trip / 2, speed: lineSpeed})
 		s.farm.net.set(link{n.host, host}, weather{delay: trip / 2, speed: lineSpeed})
@@ -105,11 +122,14 @@ func (s *sites) employ(w *worker) {
 	}
 	if w.pool == poolMarket {
 		c.Price = new(genuine.Amount(1000))
+		if !s.far { // no two workers of gavel up ask the same
+			*c.Price += genuine.Amount(slices.Index(s.farm.workers, w))
+		}
 	}
 	for _, n := range s.farm.nodes {
 		c.Endpoints = append(c.Endpoints, net.JoinHostPort(n.host, grpcPort))
 	}
-	in := genuine.Surroundings{Dial: s.farm.net.dialer(w.host), Runner: s.runner, Synced: func() { s.farm.meter.workerSyncs.Add(1) }}
+	in := genuine.Surroundings{Dial: s.farm.net.dialer(w.host), Runner: s.runner, Synced: func() { s.farm.meter.add(workerSyncs) }}
 	s.running.Go(func() {
 		if err := genuine.RunIn(s.ctx, c, in); err != nil {
 			s.farm.history.find("%s ended by itself: %v", w.name, err)
@@ -172,6 +192,9 @@ func (s *sites) member(i int, w way) (*member, error) {
 	}
 	m := &member{sites: s, host: fmt.Sprintf("10.0.5.%d", i+1), owner: s.farm.buyers[i], key: logKey}
 	m.order = build.StandingOrder{Pool: w.pool, Validators: client.DefaultValidators, SamplePPM: draw.PPM, Early: w.early, LogKey: logKey.Public()}
+	if w.pool == poolMarket {
+		m.order.MaxPrice = 5 * escrow.One
+	}
 	s.move(m.host)
 	return m, nil
 }
@@ -265,27 +288,3 @@ func (s *sites) connect(i int, w way) (context.Context, *grpc.ClientConn, error)
 }
 
 func (s *sites) atEnd(do func()) { s.running.Go(func() { <-s.ctx.Done(); do() }) }
-
-// The steps that are counted between an action's first call and the arrival of its output.
-const (
-	trips       = iota // between the sites, one after the other
-	rounds             // see meter
-	storeSyncs         // likewise
-	workerSyncs        // likewise
-)
-
-// steps has a count for each kind of step.
-type steps [workerSyncs + 1]int64
-
-var stepNames = [len(steps{})]string{"round trips", "Raft rounds", "syncs of the coordinators' stores", "syncs of the workers"}
-
-// count returns the steps of an action.
-func (s *sites) count(action func() error) (steps, error) {
-	m := &s.farm.meter
-	m.rounds.Store(0)
-	m.storeSyncs.Store(0)
-	m.workerSyncs.Store(0)
-	began := time.Now()
-	err := action()
-	return steps{trips: int64(time.Since(began) / trip), rounds: m.rounds.Load(), storeSyncs: m.storeSyncs.Load(), workerSyncs: m.workerSyncs.Load()}, err
-}

@@ -22,11 +22,12 @@ var manyInputs = part.Runs(5000, 300)
 
 // The aims for round trips are 10, 10, 12, the proxy's and 2 more, and 7.
 var chains = []chain{
-	{"proxy", way{pool: poolHouse}, 1, 3, steps{9, 11, 48, 3}},
-	{"token", way{pool: poolHouse, token: true}, 1, 3, steps{8, 11, 48, 3}},
-	{"rate pool", way{pool: poolRate}, 1, 3, steps{9, 11, 42, 3}},
-	{"large tree", way{pool: poolHouse}, manyInputs, 12, steps{9 + int64(manyInputs/5000), 11, 66, 3}},
-	{"direct", way{pool: poolHouse, token: true, early: true}, 1, 3, steps{6, 0, 31, 0}}, // last, because its rebuilds run at any later time
+	{"proxy", way{pool: poolHouse}, 1, 3, steps{9, 11, 48, 3, 20, 14, 7, 3, 105}},
+	{"token", way{pool: poolHouse, token: true}, 1, 3, steps{8, 11, 48, 3, 20, 14, 7, 3, 105}},
+	{"rate pool", way{pool: poolRate}, 1, 3, steps{9, 11, 42, 3, 20, 14, 7, 3, 105}},
+	{"auction", way{pool: poolMarket}, 1, 3, steps{13, 20, 46, 9, 32, 30, 22, 4, 130}},
+	{"large tree", way{pool: poolHouse}, manyInputs, 12, steps{9 + int64(manyInputs/5000), 11, 66, 3, 22, 14, 7, 3, 115}},
+	{"direct", way{pool: poolHouse, token: true, early: true}, 1, 3, steps{6, 0, 31, 0, 1, 0, 0, 0, 17}}, // last, because its rebuilds run at any later time
 }
 
 const (
@@ -41,9 +42,10 @@ func TestStepsOfAChainedAction(t *testing.T) {
 	if ranApart(t) {
 		return
 	}
-	seed := part.Seed(t)
+	seed, watch := part.Seed(t), watchSyncs(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		err := inSites(dir, seed, len(chains)+1, mixer{}, 2, func(s *sites) {
+			watch.listen(s.farm.countSync)
 			checkLargeOutput(t, s, len(chains))
 			for account, c := range chains {
 				c.check(t, s, account)
@@ -73,11 +75,16 @@ func (c chain) check(t *testing.T, s *sites, account int) {
 		slices.Sort(counts)
 		got := counts[rank]
 		t.Logf("%s: %d %s, of %v", c.name, got, stepNames[kind], counts)
-		if got > most {
-			t.Errorf("%s: an action takes %d %s, want at most %d", c.name, got, stepNames[kind], most)
-		} else if got < most/2 {
-			t.Errorf("%s: only %d %s are counted: mend the counter, or lower the limit of %d", c.name, got, stepNames[kind], most)
-		}
+		checkLimit(t, c.name, kind, got, most)
+	}
+}
+
+func checkLimit(t *testing.T, name string, kind int, got, most int64) {
+	t.Helper()
+	if got > most {
+		t.Errorf("%s: an action takes %d %s, want at most %d", name, got, stepNames[kind], most)
+	} else if got < most/2 {
+		t.Errorf("%s: only %d %s are counted: mend the counter, or lower the limit of %d", name, got, stepNames[kind], most)
 	}
 }
 
@@ -89,7 +96,7 @@ func (c chain) run(s *sites, account int) ([]steps, error) {
 	}
 	b, all := newBazel(conn, c.inputs, c.depth), make([]steps, 6)
 	for i := range all {
-		if all[i], err = s.count(func() error { return b.next(ctx, smallBytes) }); err != nil {
+		if all[i], _, err = s.farm.meter.count(func() error { return b.next(ctx, smallBytes) }); err != nil {
 			return nil, fmt.Errorf("action %d: %w", i+1, err)
 		}
 		if c.way.early { // otherwise the build that records this action would count for the next

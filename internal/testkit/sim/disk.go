@@ -47,11 +47,7 @@ func openDisk(o raftboltdb.Options, random *rand.Rand) (*disk, error) {
 		return nil, err
 	}
 	d := &disk{options: o, first: first, random: random}
-	quick := o
-	bolt := *o.BoltOptions
-	bolt.NoSync = true // the file lies in memory
-	quick.BoltOptions, quick.NoSync = &bolt, true
-	d.Disk, err = raftboltdb.New(quick)
+	d.Disk, err = raftboltdb.New(o) // its syncs cost little, because the file lies in memory
 	return d, err
 }
 

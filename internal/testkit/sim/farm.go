@@ -270,7 +270,7 @@ func (n *node) start() {
 				n.farm.meter.applied(a)
 			}
 		},
-		Synced: func() { n.farm.meter.storeSyncs.Add(1) },
+		Synced: func() { n.farm.meter.add(storeSyncs) },
 		Opened: func(parts func(context.Context) (pipeline.Config, error)) {
 			n.mu.Lock()
 			defer n.mu.Unlock()

@@ -1,0 +1,172 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"gavel/api"
+	"gavel/api/action"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/cas/client"
+	"gavel/internal/base/retry"
+	"gavel/internal/reapi/tokens"
+	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/powercut"
+	"gavel/raftfsm/build"
+)
+
+// syncWatch passes the syncs of the process to whoever listens at the moment.
+type syncWatch struct {
+	atomic.Pointer[func(link string)]
+}
+
+// watchSyncs needs a test that has a process of its own.
+func watchSyncs(t *testing.T) *syncWatch {
+	w := new(syncWatch)
+	w.listen(func(string) {})
+	if err := powercut.WatchSyncs(func(link string) { (*w.Load())(link) }); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func (w *syncWatch) listen(synced func(link string)) { w.Store(&synced) }
+
+// oneMachine is the farm of gavel up.
+var oneMachine = siting{bidders: 8}
+
+// askEvery is how often gavel submit asks for the attestations of its build.
+const askEvery = 200 * time.Millisecond
+
+// submitter makes the calls of gavel submit, with an auction for each build.
+type submitter struct {
+	*member
+	client *api.Client
+	store  *client.Client
+	info   *gavelv1.InfoResponse
+}
+
+func (s *sites) submitter(account int) *submitter {
+	m := must(s.member(account, way{pool: poolMarket}))
+	c := must(m.dial())
+	return &submitter{m, c, must(client.New([]grpc.ClientConnInterface{c.CASConn()}, client.Options{})), must(c.Info(s.ctx))}
+}
+
+// place uploads a new action and submits it.
+func (s *submitter) place(ctx context.Context) (*gavelv1.Receipt, error) {
+	all, input := blobs{}, []byte(rand.Text())
+	root := all.addTree(map[string][]byte{"in": input})
+	a := &action.Action{
+		InputRoot: cas.Digest{Hash: root.Hash, Size: root.SizeBytes}, Argv: []string{"mix", fmt.Sprint(smallBytes), "in"},
+		Outputs: []string{"out"}, Root: "host", TimeoutMillis: 60_000,
+	}
+	raw, command, err := a.Encode()
+	if err != nil {
+		return nil, err
+	}
+	for _, blob := range [][]byte{command, raw} {
+		all.add(blob)
+	}
+	for d, blob := range all {
+		if err := s.store.Put(ctx, d, bytes.NewReader(blob)); err != nil {
+			return nil, fmt.Errorf("uploading: %w", err)
+		}
+	}
+	terms, err := tokens.Terms(&s.order, s.info, a)
+	if err != nil {
+		return nil, err
+	}
+	terms.ActionDigest, terms.ActionBytes = a.Digest.Sum(), uint64(a.Digest.Size)
+	terms.InputBytes = uint64(len(input))
+	return s.client.Do(ctx, build.TypeSubmit, &build.Submit{Terms: *terms})
+}
+
+// settled waits until a build has settled, which must have passed.
+func (s *submitter) settled(ctx context.Context, id build.ID) error {
+	for b, err := range s.client.WatchBuild(ctx, id) {
+		if err != nil {
+			return err
+		}
+		if b.State == build.Settled.String() && b.Delivered {
+			return nil
+		}
+	}
+	return errors.New("the build has ended without a result")
+}
+
+// attested waits until a coordinator gives the attestations of a build with their proofs.
+func attested(ctx context.Context, c *api.Client, id build.ID) (*gavelv1.AttestationsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		answer, err := c.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+		if err == nil && answer.Logged && len(answer.Attestations) == crew {
+			return answer, nil
+		}
+		if !retry.Pause(ctx, askEvery) {
+			return nil, errors.Join(fmt.Errorf("build %x has no proof after a minute, and %d attestations", id[:4], len(answer.GetAttestations())), err)
+		}
+	}
+}
+
+// build returns when a new build has its attestations.
+func (s *submitter) build() error {
+	receipt, err := s.place(s.ctx)
+	if err != nil {
+		return err
+	}
+	id := build.ID(receipt.Subject)
+	if err := s.settled(s.ctx, id); err != nil {
+		return err
+	}
+	_, err = attested(s.ctx, s.client, id)
+	return err
+}
+
+// mostOfAuctioned limits the mean steps of a build in a chain of gavel submit. Lower a number when a change saves a step.
+var mostOfAuctioned = map[int]int64{entries: 26, sent: 35, signatures: 27, beacons: 4, syncs: 94}
+
+// A follower once synced 94 times for one auctioned build. See "Counted steps" in docs/CONTRIBUTING.md.
+func TestStepsOfAnAuctionedBuild(t *testing.T) {
+	part.Slow(t)
+	if ranApart(t) {
+		return
+	}
+	const builds = 50
+	seed, watch := part.Seed(t), watchSyncs(t)
+	inBubble(t, func(t *testing.T, dir string) {
+		err := oneMachine.run(dir, seed, 1, mixer{}, 2, func(s *sites) {
+			watch.listen(s.farm.countSync)
+			by := s.submitter(0)
+			all, files, err := s.farm.meter.count(func() (err error) {
+				for i := 0; i < builds && err == nil; i++ {
+					err = by.build()
+				}
+				return err
+			})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			t.Logf("syncs of %d builds, by file: %v", builds, files)
+			for kind, name := range stepNames {
+				if most, limited := mostOfAuctioned[kind]; limited {
+					t.Logf("%.1f %s", float64(all[kind])/builds, name)
+					checkLimit(t, "an auctioned build", kind, (all[kind]+builds-1)/builds, most)
+				}
+			}
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
