@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"slices"
+
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -161,7 +163,7 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 			committed, revealed = true, b.Bids[i].Revealed
 		}
 	}
-	eligible := w.Serves(b.Requester) && b.MayBid(w.ID)
+	eligible := w.Serves(b.Requester) && b.MayBid(w.ID) && !slices.Contains(b.Passed, w.ID)
 	_, roster := s.RosterOf(b.ID)
 	for i := range roster {
 		m := &roster[i]

@@ -243,6 +243,12 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 		return decoded(m, func(p *build.PlaceBid) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Bid(e, w, p) })
 		})
+	case build.TypePass:
+		if s.Rules().Has(build.RuleEarlyClose) {
+			return decoded(m, func(p *build.Pass) build.Outcome {
+				return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Pass(e, w, p) })
+			})
+		}
 	case build.TypeReveal:
 		return decoded(m, func(p *build.Reveal) build.Outcome {
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Reveal(e, w.ID, p) })

@@ -49,6 +49,7 @@ type call struct {
 	farmMillis, openedMillis int64
 	unstarted                int // the number of waiting or running assignments
 	slots                    int
+	declines                 string // why the worker bids in no auction now; empty if it does
 }
 
 func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarted, slots int) (call, error) {
@@ -63,7 +64,7 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 	return c, err
 }
 
-// bid places the worker's bid, or logs why the worker does not bid.
+// bid places the worker's bid, or passes.
 func (b *bidder) bid(ctx context.Context, c call) error {
 	var r bidRecord
 	found, err := b.stateDB.Get(bucketBids, c.auction, &r)
@@ -76,8 +77,7 @@ func (b *bidder) bid(ctx context.Context, c call) error {
 			return err
 		}
 		if why != "" {
-			b.log.Info("no bid", "build", full(c.build), "auction", short(c.auction), "why", why)
-			return nil
+			return b.pass(ctx, c, why)
 		}
 		if err := b.stateDB.Put(bucketBids, c.auction, &r); err != nil {
 			return err
@@ -99,6 +99,19 @@ func (b *bidder) bid(ctx context.Context, c call) error {
 	return nil
 }
 
+// pass tells the farm that the worker does not bid, so that the auction need not wait for it.
+func (b *bidder) pass(ctx context.Context, c call, why string) error {
+	b.log.Info("no bid", "build", full(c.build), "auction", short(c.auction), "why", why)
+	if !c.rules.Has(build.RuleEarlyClose) {
+		return nil
+	}
+	_, err := b.cluster.Do(ctx, build.TypePass, &build.Pass{Build: c.build, Auction: c.auction})
+	if refused(err) { // the auction has ended without the answer
+		return nil
+	}
+	return err
+}
+
 func (b *bidder) commitment(auction build.ID, r *bidRecord, result build.ID) build.ID {
 	return build.BidCommitment(b.farm, auction, b.id, r.Price, r.FinishMillis, result, r.Nonce)
 }
@@ -106,6 +119,8 @@ func (b *bidder) commitment(auction build.ID, r *bidRecord, result build.ID) bui
 // decide fills r with a new bid, or returns why the worker does not bid.
 func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	switch {
+	case c.declines != "":
+		return c.declines, nil
 	case !b.offers(c.platform):
 		return fmt.Sprintf("platform %s is not offered by this worker", c.platform), nil
 	case b.room().TooSmall(c.platform, c.inputBytes):

@@ -224,14 +224,18 @@ func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
 }
 
 func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
-	taken := max(len(a.Leases), w.duties.busy(dutyAssignment)) - len(w.deferred)
+	listed := len(a.Leases) - len(w.deferred)
+	taken := max(listed, w.duties.busy(dutyAssignment)-len(w.deferred))
+	// A slot whose assignment has ended is free in a moment. A pass would be final, so the worker answers then.
+	freeSoon := listed < w.config.Slots && taken >= w.config.Slots
 	for _, m := range a.Auctions {
 		c, err := callOf(m, a.FarmMillis, escrow.Credits(a.Stake), taken, w.config.Slots)
 		if err != nil {
 			w.log.Error("ill-formed auction", "why", err)
 			continue
 		}
-		if !m.Committed && !w.attendance.leaving.Load() && !w.slash.now().Stopped {
+		c.declines = w.declines()
+		if !m.Committed && !freeSoon {
 			ds = append(ds, duty{key: dutyKey{dutyBid, c.auction}, once: true, run: func(ctx context.Context) error { return w.bidder.bid(ctx, c) }})
 		}
 	}
@@ -244,6 +248,17 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 		ds = append(ds, duty{key: dutyKey{dutyReveal, id}, run: func(ctx context.Context) error { return w.bidder.reveal(ctx, id) }})
 	}
 	return ds
+}
+
+// declines returns why the worker bids in no auction now, or "".
+func (w *worker) declines() string {
+	switch {
+	case w.attendance.leaving.Load():
+		return "the worker is leaving"
+	case w.slash.now().Stopped:
+		return "the worker has stopped after a slash"
+	}
+	return ""
 }
 
 // askedUploads adds the upload duties. Evidence uploads, which only help to explain why results differ, wait

@@ -110,7 +110,7 @@ func (b *Build) Act() (Act, bool) {
 		return ActOpen, true
 	case b.State == Bidding && b.BiddingDone:
 		return ActClose, true
-	case b.State == Revealing && b.RevealsDone && b.Sigma != [48]byte{}:
+	case b.State == Revealing && b.RevealsDone && !b.awaitsLots():
 		return ActClear, true
 	}
 	return 0, false
@@ -190,6 +190,7 @@ func (b *Build) requeue(e *Env) {
 	b.AuctionNumber++
 	b.Auctioneer, b.AuctioneerRound, b.ActDeadline = ID{}, 0, 0
 	b.Invitation, b.Bids, b.BiddingDone, b.RevealsDone, b.Sigma = nil, nil, false, false, [48]byte{}
+	b.Passed, b.Barred, b.ClosedAt, b.NoLots = nil, nil, 0, false
 	b.Posted, b.Allotted, b.Epoch, b.Priced, b.Share = false, ID{}, 0, false, 0
 	b.Winner, b.Price, b.Reference, b.Ceiling = 0, 0, 0, 0
 	b.Draws = nil
@@ -223,9 +224,14 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	return true, true
 }
 
+// takesBids says that the time for bids of an auction is running.
+func (b *Build) takesBids(e *Env, auction ID) bool {
+	return b.State == Bidding && !b.BiddingDone && e.Now < b.Deadline && b.Auction() == auction
+}
+
 // Bid accepts a sealed bid. Under rules older than RulesGuarded, it also locks the required stake as the bidder's bond.
 func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
-	if b.State != Bidding || b.BiddingDone || e.Now >= b.Deadline || b.Auction() != m.Auction {
+	if !b.takesBids(e, m.Auction) {
 		return Refuse(CodeWrongState, "the auction is not accepting bids now")
 	}
 	for i := range b.Bids {
@@ -235,6 +241,9 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 			}
 			return Refuse(CodeExists, "this worker has already bid")
 		}
+	}
+	if b.hasPassed(worker.ID) {
+		return Refuse(CodeExists, "this worker has passed")
 	}
 	domain, ok := b.eligible(worker.ID)
 	if !ok {
@@ -256,6 +265,7 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 		return out
 	}
 	b.Bids = append(b.Bids, Bid{Worker: worker.ID, Domain: domain, Commitment: m.Commitment, Bond: bond})
+	b.closeIfAnswered(e)
 	return Outcome{Subject: m.Auction}
 }
 
@@ -326,7 +336,7 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 }
 
 // endReveals ends the reveal phase. Bidders who did not reveal their bids forfeit their bonds. Next, the auction waits
-// for the beacon signature that breaks ties.
+// for its lots if it needs any, and then for the auctioneer.
 func (b *Build) endReveals(e *Env) {
 	b.RevealsDone, b.Deadline = true, 0
 	opened := 0
@@ -340,7 +350,10 @@ func (b *Build) endReveals(e *Env) {
 	}
 	if opened == 0 {
 		b.noBids(e, "no bid was opened in time")
+		return
 	}
+	b.NoLots = b.Rules.Has(RuleLotsOnlyIfNeeded) && b.chance(e) == 1 && !b.tied()
+	b.arm(e)
 }
 
 // standing returns the revealed bids that are still in the running: their bidders have neither defaulted nor been skipped.
@@ -352,7 +365,7 @@ func (b *Build) standing(e *Env) []auction.Bid {
 			continue
 		}
 		var operator string
-		if w := e.Worker(bid.Worker); w != nil {
+		if w := e.Peek(bid.Worker); w != nil {
 			operator = w.Operator
 		}
 		bids = append(bids, auction.Bid{

@@ -16,6 +16,26 @@ func (b *Build) chance(e *Env) int {
 	return max(1, int(e.Pool.Settings.Chance))
 }
 
+// tied says that two opened bids have the same score. A tie behind the winner counts too, because the winner may default.
+func (b *Build) tied() bool {
+	scores := map[escrow.Credits]bool{}
+	for i := range b.Bids {
+		bid := &b.Bids[i]
+		if !bid.Revealed {
+			continue
+		}
+		score := b.Terms.Value.At(uint64(b.CountedFinish(bid))) - b.counted(bid)
+		if scores[score] {
+			return true
+		}
+		scores[score] = true
+	}
+	return false
+}
+
+// awaitsLots says that the auction lacks the beacon's signature that breaks ties and draws among equal chances.
+func (b *Build) awaitsLots() bool { return !b.NoLots && b.Sigma == [48]byte{} }
+
 // clear clears the auction among the standing bids. Each successor of a defaulter has a new draw. With the
 // same lots, the bid that moves up would meet only those that have lost once.
 func (b *Build) clear(e *Env) auction.Outcome {

@@ -28,7 +28,7 @@ func (b *Build) Demand(lane Lane) (Demand, bool) {
 		return Demand{PurposeBuilder, number}, true
 	case b.wantsAuctioneer() && b.Auctioneer == (ID{}):
 		return Demand{PurposeAuctioneer, number | uint64(b.AuctioneerRound)}, true
-	case b.State == Revealing && b.RevealsDone && b.Sigma == ([48]byte{}):
+	case b.State == Revealing && b.RevealsDone && b.awaitsLots():
 		return Demand{PurposeAward, number}, true
 	case b.State == Challenged:
 		return Demand{PurposePanel, 0}, true

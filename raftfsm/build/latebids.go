@@ -35,11 +35,11 @@ func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 	return min(last, e.Now+graceStepMillis), answered < min(2, len(a)) && e.Now < last
 }
 
-// answers looks at the invited workers. A bidder that has become busy does not count, because it cannot win.
+// answers looks at the invited workers. One that has passed or become busy does not count, because it cannot win.
 func (b *Build) answers(e *Env) answers {
 	all, barred := answers{}, b.auctioneersOperator(e)
 	for _, id := range b.Bidders() {
-		if w := e.Peek(id); b.free(e, id, b.Stake) && w.Operator != barred {
+		if w := e.Peek(id); b.free(e, id, b.Stake) && w.Operator != barred && !b.hasPassed(id) {
 			all.add(w.DomainIn(e.Pool), b.hasBid(id))
 		}
 	}
@@ -59,7 +59,7 @@ func (b *Build) endBidding(e *Env) {
 			return
 		}
 	}
-	b.BiddingDone = true
+	b.stopBids(e)
 	b.arm(e)
 }
 

@@ -15,9 +15,11 @@ import "slices"
 //	                     allotted and overdue      Queued, not allotted; since rules 8
 //	                     cancel                    Cancelled
 //	Bidding              close                     Revealing; without bids NoBids or Queued
+//	                     all answered, rules 12    the same as close
 //	                     too few bids, rules 9     same state, a little longer
 //	                     auctioneer's deadline     same state, another draw
 //	Revealing            all open, or deadline     beacon, then clear: Awarded or NoBids
+//	                     no tie, rules 12          the same without the beacon
 //	Awarded              start                     Running
 //	                     assignment lapses         successor Awarded, or Failed
 //	Running              commit                    Committed
@@ -150,6 +152,7 @@ func (b *Build) Clone() *Build {
 	c := *b
 	c.Terms.Value.Steps = slices.Clone(b.Terms.Value.Steps)
 	c.Bids = slices.Clone(b.Bids)
+	c.Passed = slices.Clone(b.Passed)
 	c.Penalties = slices.Clone(b.Penalties)
 	c.Attempts = slices.Clone(b.Attempts)
 	c.Draws = slices.Clone(b.Draws)

@@ -8,46 +8,6 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Round tells first builds, rechecks and panel builds apart.
-type Round uint8
-
-// The rounds of building.
-const (
-	RoundFirst   Round = 0
-	RoundRecheck Round = 1
-	RoundPanel   Round = 2
-)
-
-func (r Round) String() string {
-	switch r {
-	case RoundFirst:
-		return "first"
-	case RoundRecheck:
-		return "recheck"
-	}
-	return "panel"
-}
-
-// AttemptState is the state of one attempt.
-type AttemptState uint8
-
-// The states of an attempt. From AttemptOpened on, its worker has nothing more to
-// build.
-const (
-	AttemptAssigned   AttemptState = 1
-	AttemptStarted    AttemptState = 2
-	AttemptCommitted  AttemptState = 3
-	AttemptOpened     AttemptState = 4
-	AttemptMismatched AttemptState = 5 // its lodged opening did not match: its worker is slashed
-	AttemptSilent     AttemptState = 6 // its worker fell silent or gave up
-	AttemptReleased   AttemptState = 7 // no longer needed
-	AttemptLimited    AttemptState = 8 // hit a limit where others did not: another worker took its seat
-)
-
-func (s AttemptState) String() string {
-	return [...]string{"", "assigned", "started", "committed", "opened", "mismatched", "silent", "released", "limited"}[s]
-}
-
 // Candidate is an eligible worker and its independence domain.
 type Candidate = draw.Candidate
 
@@ -85,64 +45,6 @@ func (b *Bid) Code(c *wire.Coder) {
 	c.Bool(&b.Defaulted)
 	c.Bool(&b.Skipped)
 }
-
-// Attempt is one assignment and what came of it. Times are farm milliseconds.
-type Attempt struct {
-	Round       Round
-	Seat        uint32 // 0 for the builder, 1..k for validators; on a panel 1..m
-	Worker      ID
-	Ordinal     uint32 // number of this worker's earlier attempts at the build
-	Domain      string
-	Class       string // the worker's fingerprint class when it committed
-	State       AttemptState
-	Hold        escrow.TransferID // the stake S that is locked for it; zero for none
-	AssignedAt  int64
-	StartedAt   int64
-	CommittedAt int64
-	LeaseUntil  int64
-	BoundUntil  int64
-	Commitment  ID
-	Lodged      []byte // canonical Lodgement, removed when it is opened
-	Opening     Opening
-	Slashed     bool
-	Stored      bool // its outputs are stored
-	LackedBytes bool // its salted digest does not fit the delivered outputs. Only under RuleSaltedOutputs
-	GaveUp      bool // it ended by abandon or at its bound, and not by silence. Only under RuleSilentTriedAgain
-	UploadTried bool // was asked to upload
-	Deferred    bool // waits for idle time; its build codes this
-}
-
-// Code is the canonical encoding.
-func (a *Attempt) Code(c *wire.Coder) {
-	c.U8((*uint8)(&a.Round))
-	c.U32(&a.Seat)
-	c.Bytes32(&a.Worker)
-	c.U32(&a.Ordinal)
-	c.String(&a.Domain, MaxNameBytes)
-	c.String(&a.Class, MaxClassBytes)
-	c.U8((*uint8)(&a.State))
-	c.Bytes32((*[32]byte)(&a.Hold))
-	for _, v := range []*int64{&a.AssignedAt, &a.StartedAt, &a.CommittedAt, &a.LeaseUntil, &a.BoundUntil} {
-		c.I64(v)
-	}
-	c.Bytes32(&a.Commitment)
-	c.Blob(&a.Lodged, MaxShiftLodgedBytes)
-	c.Bool(&a.Slashed)
-	a.codeStored(c)
-	c.Bool(&a.UploadTried)
-	if a.State == AttemptOpened || a.State == AttemptLimited {
-		a.Opening.Code(c)
-	}
-}
-
-// Lease is the attempt's id on the wire.
-func (a *Attempt) Lease(build ID) ID { return LeaseID(build, a.Worker, a.Ordinal) }
-
-// Active says that its worker may still work on it.
-func (a *Attempt) Active() bool { return a.State == AttemptAssigned || a.State == AttemptStarted }
-
-// Result is the result's digest of an opened attempt.
-func (a *Attempt) Result() ID { return a.Opening.Summary.Digest() }
 
 // DrawProof is a beacon signature from which a draw of the build follows. Anyone can
 // repeat the draw with it and check it against the group's public key.
@@ -338,6 +240,12 @@ type Build struct {
 	Profile Profile
 	// Odds says how far the draw of the validators was narrowed. Only under RuleOddsKept.
 	Odds Odds
+	// Passed are the invited workers that have declined to bid, in order of arrival. If all others have bid or passed, Barred are the
+	// invited workers that could not bid. ClosedAt is when bidding ended. All only under RuleEarlyClose.
+	Passed, Barred []ID
+	ClosedAt       int64
+	// NoLots says that the opened bids decide the auction without Sigma. Only under RuleLotsOnlyIfNeeded.
+	NoLots bool
 }
 
 // Code is the canonical encoding.
@@ -429,6 +337,12 @@ func (b *Build) Code(c *wire.Coder) {
 	}
 	if b.Rules.Has(RuleOddsKept) {
 		b.Odds.Code(c)
+	}
+	if b.Rules.Has(RuleEarlyClose) {
+		b.codeAnswers(c)
+	}
+	if b.Rules.Has(RuleLotsOnlyIfNeeded) {
+		c.Bool(&b.NoLots)
 	}
 }
 

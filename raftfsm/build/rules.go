@@ -43,7 +43,7 @@ const sharedDraft = 3
 
 // fairDraft is the draft of RulesFair. Each amendment of a version before its release raises its draft, so that
 // two binaries which differ cannot both sign or store the same number.
-const fairDraft = 2
+const fairDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
 // its name, with [Rules.Has], and only this file compares versions.
@@ -187,6 +187,8 @@ const (
 	RuleRequestsRecorded = Rule(RulesFair) // coordinators also record answers under Bazel's build request id, which changes no farm state
 	RuleHealth           = Rule(RulesFair) // a worker says that it is sick, and then counts as draining
 	RuleGaveUpLast       = Rule(RulesFair) // a builder that gave a build up is the last to be drawn as its validator
+	RuleEarlyClose       = Rule(RulesFair) // bidding ends when every invited worker has bid or passed
+	RuleLotsOnlyIfNeeded = Rule(RulesFair) // an auction needs the beacon's second signature only for a tie or for equal chances
 )
 
 // Has reports whether a version has a rule.

@@ -1,0 +1,81 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/wire"
+)
+
+// This file has RuleEarlyClose: bidding ends as soon as every invited worker has sealed a bid or passed. The farm waits for
+// busy workers too. Otherwise the last bidder could end the auction at a moment when a cheaper rival is busy.
+// docs/spec/PROTOCOL.md, 7.2.
+
+// TypePass is signed by a worker, and says that it will not bid in an auction. Only under RuleEarlyClose.
+const TypePass Type = 106
+
+// Pass is a worker's final answer that it does not bid.
+type Pass struct{ Build, Auction ID }
+
+// Code is the canonical encoding.
+func (m *Pass) Code(c *wire.Coder) {
+	c.Bytes32(&m.Build)
+	c.Bytes32(&m.Auction)
+}
+
+// codeAnswers codes who has answered without a bid, and when bidding ended.
+func (b *Build) codeAnswers(c *wire.Coder) {
+	wire.List(c, &b.Passed, MaxInvited, (*wire.Coder).Bytes32)
+	wire.List(c, &b.Barred, MaxInvited, (*wire.Coder).Bytes32)
+	c.I64(&b.ClosedAt)
+}
+
+// Pass records that an invited worker does not bid. A pass costs nothing, and cannot be taken back.
+func (b *Build) Pass(e *Env, worker *Worker, m *Pass) Outcome {
+	switch {
+	case !b.Rules.Has(RuleEarlyClose):
+		return Refuse(CodeNotAllowed, "the build's rules know no pass")
+	case !b.takesBids(e, m.Auction):
+		return Refuse(CodeWrongState, "the auction is not accepting bids now")
+	case b.hasPassed(worker.ID):
+		return Outcome{Subject: m.Auction}
+	case b.hasBid(worker.ID):
+		return Refuse(CodeExists, "this worker has already bid")
+	case !b.MayBid(worker.ID):
+		return Refuse(CodeNotAllowed, "this worker was not invited to bid")
+	}
+	b.Passed = append(b.Passed, worker.ID)
+	b.closeIfAnswered(e)
+	return Outcome{Subject: m.Auction}
+}
+
+func (b *Build) hasPassed(worker ID) bool { return slices.Contains(b.Passed, worker) }
+
+// closeIfAnswered ends the bidding if no further bid can come. It does not wait for the workers that may not bid: those of the
+// auctioneer's operator, and those that are leased to another account.
+func (b *Build) closeIfAnswered(e *Env) {
+	if !b.Rules.Has(RuleEarlyClose) {
+		return
+	}
+	var barred []ID
+	operator := b.auctioneersOperator(e)
+	for _, id := range b.Bidders() {
+		if b.hasBid(id) || b.hasPassed(id) {
+			continue
+		}
+		if w := e.Peek(id); w == nil || w.Operator != operator && w.Serves(b.Requester) {
+			return
+		}
+		barred = append(barred, id)
+	}
+	b.Barred = barred
+	b.stopBids(e)
+	b.close(e)
+}
+
+// stopBids ends the time for bids.
+func (b *Build) stopBids(e *Env) {
+	b.BiddingDone = true
+	if b.Rules.Has(RuleEarlyClose) {
+		b.ClosedAt = e.Now
+	}
+}
