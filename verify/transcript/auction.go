@@ -95,7 +95,9 @@ func (j *judge) auction() {
 	}
 	j.bids()
 	j.auctioneer()
+	j.closing()
 	j.splitAwards()
+	j.lots()
 	j.clear()
 	j.loneBid()
 	j.earner()
@@ -263,17 +265,6 @@ func (j *judge) ranking() []scored {
 // independent party, but at least 0.
 func (j *judge) clear() {
 	b := j.b
-	_, made := j.seed(build.PurposeAward)
-	p := j.proofs[build.PurposeAward]
-	if made || b.Sigma != ([48]byte{}) {
-		expect(j, "Build.Sigma", p.Signature, b.Sigma)
-	}
-	if made && (!b.RevealsDone || j.revealed() == 0) {
-		j.deviate("Build.RevealsDone", "true and at least one opened bid (the record has a draw that is made only after bids are opened)", fmt.Sprint(b.RevealsDone))
-	}
-	if len(j.awards) > 0 && !made {
-		j.deviate("Build.Draws", "the draw that breaks ties between bids", "none")
-	}
 	left := j.ranking()
 	skipped, defaulted := map[int]bool{}, map[int]bool{}
 	passed := 0
@@ -304,7 +295,7 @@ func (j *judge) clear() {
 			left = slices.Delete(left, at, at+1)
 		}
 	}
-	if made && j.attempts.winner == nil && b.Verdict != build.Cancelled { // no bidder could take the build, so all remaining bids were skipped
+	if j.clearable() && j.attempts.winner == nil && b.Verdict != build.Cancelled { // no bidder could take the build, so all remaining bids were skipped
 		clear(skipped)
 		for _, s := range left {
 			if s.score >= 0 {

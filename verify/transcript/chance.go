@@ -85,13 +85,18 @@ func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
 // biddingGrace is how much longer bidding stays open for a second bid, in milliseconds.
 const biddingGrace = 3_000
 
-// loneBid adds a note to the report if only one independent party bid, and bidding closed before the grace period ended.
+// loneBid adds a note to the report if only one independent party bid, and bidding closed before the grace period ended
+// although an invited worker had not answered.
 func (j *judge) loneBid() {
 	b := j.b
 	if !j.has(build.RuleBiddingWaits) || len(j.awards) == 0 || slices.ContainsFunc(b.Bids, func(x build.Bid) bool { return x.Domain != b.Bids[0].Domain }) {
 		return
 	}
-	if j.awards[0].attempt.AssignedAt < b.OpenedAt+j.t.Params.BiddingMillis+biddingGrace {
+	closed := j.awards[0].attempt.AssignedAt // at the latest
+	if j.has(build.RuleEarlyClose) {
+		closed = b.ClosedAt
+	}
+	if !j.closedByAnswer() && closed < b.OpenedAt+j.t.Params.BiddingMillis+biddingGrace {
 		j.notChecked("that bidding was rightly closed early: only one independent party had bid, and the record does not say whether another invited worker was free")
 	}
 }

@@ -86,7 +86,7 @@ func (j *judge) awardTimes() {
 	expect(j, "Build.AwardedAt", last, b.AwardedAt)
 	j.firstAward()
 	for _, w := range j.awards {
-		j.after(w.attempt.field("AssignedAt"), w.attempt.AssignedAt, "the end of bidding", b.OpenedAt+j.t.Params.BiddingMillis)
+		j.after(w.attempt.field("AssignedAt"), w.attempt.AssignedAt, "the end of bidding", j.biddingEnd())
 	}
 	if len(j.attempts.builders) > 0 && len(j.awards) == 0 && j.attempts.winner != nil {
 		j.after(j.attempts.winner.field("AssignedAt"), last, "the time when the build was first offered to workers", b.OpenedAt)
@@ -102,7 +102,8 @@ func (j *judge) firstAward() {
 		// An award at exactly OpenedAt may belong to the previous auction: a replacement builder can get the build and drop it in the same
 		// millisecond, which opens the next auction.
 		ofEarlierAuction := a.AssignedAt == b.OpenedAt && j.attempts.builders[0].AssignedAt < b.OpenedAt && a.AssignedAt != b.FirstAwardedAt
-		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 && !ofEarlierAuction {
+		ofLastAuction := len(j.awards) > 0 && a.index >= j.awards[0].attempt.index // an early close allows an award at OpenedAt too
+		if a.AssignedAt >= b.OpenedAt && a.AssignedAt > 0 && (ofLastAuction || !ofEarlierAuction) {
 			expect(j, "Build.FirstAwardedAt", a.AssignedAt, b.FirstAwardedAt)
 			return
 		}

@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"gavel/internal/assurance"
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -102,6 +103,9 @@ func (j *judge) remarks() {
 	j.earlier()
 	if len(b.Bids)+len(b.Attempts) > 0 {
 		j.notChecked("that the recorded bids and commitments are the ones that the workers sent, and that none was left out: only an audit of the log can check this")
+	}
+	if len(b.Passed) > 0 {
+		j.notChecked("that the %s sent by the workers themselves: only an audit of the log can check this", plural.Of(len(b.Passed), "recorded pass was", "recorded passes were"))
 	}
 	j.notChecked("that the list of eligible workers is complete: it must have every worker that was registered, was online and had enough stake at that time")
 	if b.Operator != "" || j.operators[b.Requester] != "" {

@@ -24,6 +24,12 @@ func pay(b *build.Build, purpose string, more escrow.Credits) bool {
 	return false
 }
 
+// closedEarly says that an auction with bids ended before the pool's time, and that nobody was barred from it.
+func closedEarly(t *build.Transcript) bool {
+	b := &t.Build
+	return len(b.Bids) > 0 && len(b.Barred) == 0 && b.ClosedAt > 0 && b.ClosedAt < b.OpenedAt+t.Params.BiddingMillis
+}
+
 // A forger makes the following fields consistent with the change. Each forgery is still found, and
 // named by the field that breaks a rule.
 func TestForgeries(t *testing.T) {
@@ -67,6 +73,81 @@ func TestForgeries(t *testing.T) {
 			}
 			return false
 		}, "Skipped"},
+		"a bidder cut off by an early close": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			last := len(b.Bids) - 1
+			if !closedEarly(t) || last == int(b.Winner) {
+				return false
+			}
+			b.Bids = b.Bids[:last]
+			return true
+		}, "Build.ClosedAt"},
+		"a dropped pass": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			if !closedEarly(t) || len(b.Passed) == 0 {
+				return false
+			}
+			b.Passed = b.Passed[1:]
+			return true
+		}, "Build.ClosedAt"},
+		"one pass counted twice": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			if len(b.Passed) < 2 {
+				return false
+			}
+			b.Passed[1] = b.Passed[0]
+			return true
+		}, "Build.Passed[1]"},
+		"a bidder's pass": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			if !closedEarly(t) {
+				return false
+			}
+			b.Passed = append(b.Passed, b.Bids[0].Worker)
+			return true
+		}, "Build.Passed["},
+		"a stranger's pass": {build.Agreed, func(t *build.Transcript) bool {
+			t.Build.Passed = append(t.Build.Passed, t.Build.Requester)
+			return closedEarly(t)
+		}, "Build.Passed["},
+		"a bidder that is barred": {build.Agreed, func(t *build.Transcript) bool {
+			if !closedEarly(t) {
+				return false
+			}
+			t.Build.Barred = []build.ID{t.Build.Bids[0].Worker}
+			return true
+		}, "Build.Barred"},
+		"a close before the time, although a worker was silent": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			silent := b.ClosedAt > 0 && len(b.Bids)+len(b.Passed)+len(b.Barred) < len(b.Eligible)
+			b.ClosedAt = b.OpenedAt + t.Params.BiddingMillis - 1
+			return silent
+		}, "Build.ClosedAt"},
+		"an award before the close": {build.Agreed, func(t *build.Transcript) bool {
+			early := closedEarly(t)
+			t.Build.ClosedAt = t.Build.Attempts[0].AssignedAt + 1
+			return early
+		}, "Build.Attempts[0].AssignedAt"},
+		"a tie without lots": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			tied := b.Rules.Has(build.RuleLotsOnlyIfNeeded) && len(b.Bids) > 0 && !b.NoLots
+			b.Draws = slices.DeleteFunc(b.Draws, func(d build.DrawProof) bool { return d.Purpose == build.PurposeAward })
+			b.NoLots, b.Sigma = true, [48]byte{}
+			return tied
+		}, "Build.NoLots"},
+		"no lots under older rules": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			b.Draws = slices.DeleteFunc(b.Draws, func(d build.DrawProof) bool { return d.Purpose == build.PurposeAward })
+			b.Sigma = [48]byte{}
+			return !b.Rules.Has(build.RuleLotsOnlyIfNeeded) && len(b.Bids) > 0
+		}, "Build.Draws"},
+		"lots that were not demanded": {build.Agreed, func(t *build.Transcript) bool {
+			b := &t.Build
+			round := uint64(b.AuctionNumber) << 32
+			b.Sigma = c.world.GroupSign(beacon.Message(cluster, build.PurposeAward, b.ID, round))
+			b.Draws = append(b.Draws, build.DrawProof{Subject: b.ID, Purpose: build.PurposeAward, Round: round, Signature: b.Sigma})
+			return b.NoLots
+		}, "Build.Draws"},
 		"a validator's fee kept back": {build.Agreed, func(t *build.Transcript) bool {
 			return t.Pool.Lane != build.LaneHouse && pay(&t.Build, "validator", -credit/2)
 		}, "Amount"},

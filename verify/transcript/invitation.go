@@ -14,7 +14,7 @@ func (j *judge) invitation() {
 	b, i := j.b, j.b.Invitation
 	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
 	switch {
-	case i == nil && (!many || len(b.Bids) == 0): // a build that went back to the queue has no invitation
+	case i == nil && (!many || len(b.Bids)+len(b.Passed) == 0): // a build that went back to the queue has no invitation
 		return
 	case i == nil:
 		j.deviate("Build.Invitation", fmt.Sprintf("an invitation to at most %d of %d workers", build.MaxInvited, len(b.Eligible)), "no invitation")

@@ -216,7 +216,8 @@ func (c *corpus) chosen(t testing.TB) (out []certified) {
 		for i := range b.Attempts {
 			states[b.Attempts[i].State] = true
 		}
-		sort := fmt.Sprint(tr.Pool.Name, b.Rules, b.Verdict, b.Posted, b.AuctionNumber > 0, len(b.Penalties) > 0, b.Terms.Vary != 0, b.RevealsDone, len(b.Terms.Expect) > 0, b.PriorityCharge > 0, states)
+		sort := fmt.Sprint(tr.Pool.Name, b.Rules, b.Verdict, b.Posted, b.AuctionNumber > 0, len(b.Penalties) > 0, b.Terms.Vary != 0, b.RevealsDone, len(b.Terms.Expect) > 0, b.PriorityCharge > 0, states,
+			b.NoLots, closedEarly(tr), len(b.Barred) > 0)
 		if !seen[sort] {
 			seen[sort] = true
 			out = append(out, x)

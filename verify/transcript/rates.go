@@ -226,7 +226,11 @@ func (j *judge) noAuctioneer() {
 	}
 	expect(j, "Build.Penalties", 0, len(b.Penalties))
 	expect(j, "Build.BiddingDone", false, b.BiddingDone)
+	expect(j, "Build.Passed", 0, len(b.Passed))
+	expect(j, "Build.Barred", 0, len(b.Barred))
+	expect(j, "Build.ClosedAt", 0, b.ClosedAt)
 	expect(j, "Build.RevealsDone", false, b.RevealsDone)
+	expect(j, "Build.NoLots", false, b.NoLots)
 	expect(j, "Build.Auctioneer", [32]byte{}, b.Auctioneer)
 	expect(j, "Build.AuctioneerRound", 0, b.AuctioneerRound)
 	expect(j, "Build.Reference", 0, b.Reference)

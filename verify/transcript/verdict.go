@@ -121,7 +121,7 @@ const quiet = 4
 // unbuiltEnds returns the verdicts that the record allows for a build that nobody built.
 func (j *judge) unbuiltEnds() []build.State {
 	b := j.b
-	_, awarded := j.proofs[build.PurposeAward]
+	awarded := j.clearable()
 	switch {
 	case j.rated():
 		return []build.State{build.Expired, build.Cancelled}

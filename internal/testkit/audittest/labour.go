@@ -19,8 +19,12 @@ func (w *World) working() []build.Command {
 			out = append(out, w.command(k.Party, build.TypeUpdate, &build.Update{Platforms: []string{"host"}}))
 		}
 		for i := range a.Auctions {
-			if o := &a.Auctions[i]; !o.Committed && w.bids(n, o) {
+			switch o := &a.Auctions[i]; {
+			case o.Committed:
+			case w.bids(n, o):
 				out = append(out, w.bid(n, k, o))
+			case w.passes(n, o):
+				out = append(out, w.command(k.Party, build.TypePass, &build.Pass{Build: o.Build, Auction: o.Auction}))
 			}
 		}
 		for _, d := range a.Reveals {
@@ -46,6 +50,14 @@ func (w *World) bids(n int, o *raftfsm.AuctionOffer) bool {
 	return p.kind != unwanted && (p.kind == defaulting || n%2 == p.order%2)
 }
 
+// passes says whether a worker that does not bid tells the farm so. In some auctions two stay silent, and bidding lasts its time.
+func (w *World) passes(n int, o *raftfsm.AuctionOffer) bool {
+	p := w.plans[o.Build]
+	b, _ := w.state().Build(o.Build)
+	silent := n < 4 && p.order%7 == 0 || p.kind == cancelledLate
+	return b.Rules.Has(build.RuleEarlyClose) && !silent
+}
+
 func slotOf(auction, worker raftfsm.ID) raftfsm.ID {
 	return wire.NewHasher("audittest-slot").Fixed(auction).Fixed(worker).Sum()
 }
@@ -53,6 +65,9 @@ func slotOf(auction, worker raftfsm.ID) raftfsm.ID {
 func (w *World) bid(n int, k *worker, o *raftfsm.AuctionOffer) build.Command {
 	p := w.plans[o.Build]
 	r := build.Reveal{Build: o.Build, Auction: o.Auction, Price: credit + escrow.Credits((n*7+p.order)%10)*credit/4, FinishMillis: int64(500 + n)}
+	if b, _ := w.state().Build(o.Build); b.Rules.Has(build.RuleLotsOnlyIfNeeded) && p.order%3 > 0 {
+		r.Price += escrow.Credits(n) // no two bids tie
+	}
 	r.Nonce = slotOf(o.Auction, k.ID)
 	w.nonces[r.Nonce] = r
 	return w.command(k.Party, build.TypeBid, &build.PlaceBid{Build: o.Build, Auction: o.Auction,
