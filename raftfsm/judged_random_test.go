@@ -24,6 +24,9 @@ func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
 			for turns := part.Runs(40_000, 2_000); turns > 0 && !t.Failed(); turns-- {
 				c.turn()
 			}
+			if lane == build.LaneSpot && c.answered == 0 {
+				t.Error("no auction with a pass ended with its last answer: the test does not reach it")
+			}
 			t.Logf("ends %v, %d seats passed on, %d seats without a stake, %d supplements, %d seats for kinds", c.ends, c.passed, c.unstaked, c.supplements, c.kindSeats)
 		})
 	}
@@ -35,6 +38,7 @@ type oddities struct {
 	seen                          uint64 // settlements that were counted
 	passed, unstaked, supplements int
 	kindSeats                     int
+	answered                      int // auctions with a pass that ended with their last answer
 }
 
 func newOddities(t *testing.T, lane build.Lane, seed uint64, kinds bool) *oddities {
@@ -202,12 +206,15 @@ func (c *oddities) work(w int) {
 			c.send(c.commitCommand(w, l.Build, l.Lease, c.oddResult(w, l.Build)))
 		}
 	}
+	if len(a.Leases) >= 3 && len(a.Auctions) > 0 {
+		c.send(c.passCommand(a.Auctions[0].Build, w))
+	}
 	if len(a.Leases) < 3 {
 		switch {
 		case len(a.Reveals) > 0:
 			c.send(c.reveal(w, a.Reveals[0]))
 		case len(a.Auctions) > 0:
-			c.send(c.bid(w, a.Auctions[c.rng.IntN(len(a.Auctions))]))
+			c.send(c.answerAuction(w, a.Auctions[c.rng.IntN(len(a.Auctions))]))
 		default:
 			if m, ok := c.ask(w, a.Asks); ok {
 				c.send(m)
@@ -251,6 +258,9 @@ func (c *oddities) look() {
 		b := s.builds.byID[s.builds.settled[i]]
 		c.ends[b.Verdict]++
 		c.unstaked += len(b.Unstaked)
+		if len(b.Passed) > 0 && len(b.Bids)+len(b.Passed)+len(b.Barred) == len(b.Bidders()) {
+			c.answered++
+		}
 		for k := range b.Attempts {
 			if b.Attempts[k].State == build.AttemptLimited {
 				c.passed++

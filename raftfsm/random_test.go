@@ -314,7 +314,7 @@ func (c *chaos) workerCommand(w int) (build.Command, bool) {
 	case len(a.Reveals) > 0:
 		return c.reveal(w, a.Reveals[c.rng.IntN(len(a.Reveals))]), true
 	case len(a.Auctions) > 0:
-		return c.bid(w, a.Auctions[c.rng.IntN(len(a.Auctions))]), true
+		return c.answerAuction(w, a.Auctions[c.rng.IntN(len(a.Auctions))]), true
 	}
 	return c.ask(w, a.Asks)
 }
