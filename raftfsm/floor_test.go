@@ -70,8 +70,12 @@ func hostileAuctioneer(t *testing.T, f *farm, rng *rand.Rand) {
 		}
 	}
 	f.tick(1)
-	meddle(f, id, build.ActClose)
-	if rng.IntN(2) == 0 { // it lets its deadline pass: another is drawn
+	var due build.Act // none if the last bid has closed the auction
+	if len(bids) < 8 {
+		due = build.ActClose
+	}
+	meddle(f, id, due)
+	if due != 0 && rng.IntN(2) == 0 { // it lets its deadline pass: another is drawn
 		late := f.build(id).Auctioneer
 		f.tick(2_000)
 		if f.build(id).Auctioneer == late {
