@@ -2,10 +2,8 @@ package window
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kballard/go-shellquote"
@@ -41,11 +39,11 @@ type buildPage struct {
 	Outputs              *listing
 	manifest             *build.Manifest
 
-	PassedOver map[string]bool // bidders that could not win, by name
+	Auction  *bidChart // nil without an auction
+	Payments *payments // nil in a private pool
 
-	Attestations                    []*gavelv1.Attestation
-	Commands                        []proofCommand
-	UnlistedBids, UnlistedTransfers int
+	Attestations []*gavelv1.Attestation
+	Commands     []proofCommand
 }
 
 // Reads reports whether the reader may see the build's log.
@@ -74,37 +72,38 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if p.facts, err = overview.Read(v.Context(), w.blobsFor(v, b), b); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillPassedOver, w.fillProof} {
+	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillMarket, w.fillProof} {
 		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(b.Opened, byPrice)
-	b.Opened, p.UnlistedBids = firstRows(b.Opened)
-	b.Transfers, p.UnlistedTransfers = firstRows(b.Transfers)
 	return &view{Template: "build", Title: p.Title(), Tab: "Builds", Live: !p.Logged, Data: p}, nil
 }
 
-func byPrice(a, b *gavelv1.Bid) int { return cmp.Compare(a.Price, b.Price) }
-
-// fillPassedOver finds out why the cheapest bid has lost. The view's bids are the build's revealed ones, in
-// their order.
-func (w *Window) fillPassedOver(v *visit, p *buildPage) error {
-	if len(p.Opened) == 0 || slices.MinFunc(p.Opened, byPrice).Worker == p.Winner {
+// fillMarket draws the bids and the payments.
+func (w *Window) fillMarket(v *visit, p *buildPage) error {
+	if p.House {
 		return nil
 	}
-	b, err := w.Farm.Find(v.Context(), build.ID(p.Id))
+	p.Payments = paymentsOf(p.Build)
+	if p.Bids == 0 && p.Auctioneer == "" {
+		return nil
+	}
+	record, err := w.Farm.Find(v.Context(), build.ID(p.Id))
 	if err != nil {
 		return err
 	}
-	p.PassedOver = map[string]bool{}
-	for i, bid := range slices.DeleteFunc(b.Bids, func(bid build.Bid) bool { return !bid.Revealed }) {
-		if bid.Skipped && i < len(p.Opened) {
-			p.PassedOver[p.Opened[i].Worker] = true
-		}
-	}
+	p.Auction = chartOfBids(p.Build, record)
 	return nil
 }
+
+// ErrorBelow reports whether a failed build's error stands in its log or its list of actions, and not in the first card.
+func (p *buildPage) ErrorBelow() bool {
+	return p.Overview.Outcome == overview.Failed && (p.Rows.Count > 0 || p.Log != nil && p.Log.Cause() == nil)
+}
+
+// Settled reports whether all payments are made.
+func (p *buildPage) Settled() bool { return p.State == build.Settled.String() }
 
 func (w *Window) fillWaiting(v *visit, p *buildPage) error {
 	return w.explainWaiting(v, &p.shownBuild)

@@ -107,8 +107,10 @@ func TestWorkersNamesStayText(t *testing.T) {
 		Opened: []*gavelv1.Bid{{Worker: name}}, Transfers: []*gavelv1.Transfer{{To: name}},
 	}}
 	info := &gavelv1.InfoResponse{}
+	money := &payments{Paid: []payment{{To: []string{name}}}, Others: []payment{{From: name}}}
+	b.Bids, b.Auctioneer = 1, name
 	for page, data := range map[string]any{
-		"build": &buildPage{shownBuild: b, Info: info},
+		"build": &buildPage{shownBuild: b, Info: info, Auction: chartOfBids(b.Build, &build.Build{}), Payments: money},
 		"now":   &nowPage{Info: info, Cluster: &gavelv1.ClusterResponse{}, Builds: []listedBuild{{shownBuild: b}}, Workers: []shownWorker{{Worker: &gavelv1.Worker{Name: name}}}},
 	} {
 		if !strings.Contains(rendered(t, page, "main", data), "&lt;script&gt;") {

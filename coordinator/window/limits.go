@@ -36,6 +36,10 @@ const (
 	recentBuilds      = 8
 	recentRuns        = 5
 
+	// These keep the picture of an auction within a laptop's first screen. glance.css has bidsPerColumn too.
+	bidsPerColumn  = 16
+	maxPayeesInRow = 8
+
 	// An invocation's page shows the errors of its first failed actions, as many of Bazel's own, and the console's end.
 	maxSnippets         = 3
 	consoleLines        = 14

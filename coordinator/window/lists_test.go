@@ -67,6 +67,7 @@ func TestPagesOfALongHistory(t *testing.T) {
 		t.Error("the page of a build does not tell its owner how to see the log")
 	}
 	h.cookie = reader
+	h.picturesFollowTheRecords(t)
 	h.namesWhoWasPassedOver(t)
 	h.readsATranscriptOnce(t)
 	h.logIn(h.requesters[1])
@@ -87,8 +88,8 @@ func (h *history) namesWhoWasPassedOver(t *testing.T) {
 		if i := slices.IndexFunc(b.Bids, func(bid build.Bid) bool { return bid.Revealed && !bid.Defaulted && bid.Worker != b.Builder().Worker }); i >= 0 {
 			b.Bids[i].Price, b.Bids[i].Skipped = 0, true
 			h.must(h.Farm.Archive.(*duty.Archive).Put([]*build.Build{b}))
-			want := loggedBuild{Transcript: logged}.Name(b.Bids[i].Worker) + ` <span class="badge warn">passed over`
-			if page := h.read(fmt.Sprintf("/build/%x", b.ID), http.StatusOK); !strings.Contains(page, want) {
+			want := loggedBuild{Transcript: logged}.Name(b.Bids[i].Worker) + " 0 passed over;"
+			if page := spoken(h.read(fmt.Sprintf("/build/%x", b.ID), http.StatusOK)); !strings.Contains(page, want) {
 				t.Errorf("the page does not say %q:\n%s", want, page)
 			}
 			return

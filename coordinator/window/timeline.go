@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
 	"gavel/raftfsm/build"
 )
 
@@ -110,4 +111,55 @@ func (p *buildPage) Why(a *gavelv1.Attempt) string {
 		return "drawn to decide the challenge"
 	}
 	return "drawn to decide, because the results still differed"
+}
+
+// badge is a word with the CSS class of its colour.
+type badge struct{ Tone, Text string }
+
+// Agreement says what became of a worker's run. It is empty for equal results of which none was delivered.
+func (p *buildPage) Agreement(a *gavelv1.Attempt) badge {
+	switch {
+	case len(a.Result) == 0:
+		return badge{"", a.State}
+	case a.Agreed && p.Overview.ReproducedBy > 0:
+		return badge{"", "agrees"}
+	case a.Agreed && p.Verdict == build.Failed.String():
+		return badge{"", "not delivered"}
+	case a.Agreed:
+		return badge{"", "delivered"}
+	case a.LackedBytes:
+		return badge{"bad", "only the digest"}
+	case p.Differs():
+		return badge{"bad", "differs"}
+	}
+	return badge{}
+}
+
+// Checking says who was drawn to build again, or why the page shows nobody.
+func (p *buildPage) Checking() string {
+	var validators, panel int
+	for _, a := range p.Attempts {
+		if a.Round == build.RoundPanel.String() {
+			panel++
+		} else if a.Round == build.RoundFirst.String() && a.Seat > 0 {
+			validators++
+		}
+	}
+	switch {
+	case panel > 0 && validators > 0:
+		return "The beacon drew " + words.Count(validators, "validator") + ", then " + words.Count(panel, "worker") + " for a panel."
+	case panel > 0:
+		return "The beacon drew " + words.Count(panel, "worker") + " for a panel."
+	case validators > 0:
+		return "The beacon drew " + words.Count(validators, "validator") + " after the builder had committed."
+	case p.Verdict == "" && p.Contest != nil:
+		return "The panel stays secret until the verdict."
+	case p.Verdict == "":
+		return "Any validators are drawn after the builder has committed. Digests stay secret until the verdict."
+	case p.Once:
+		return "Not rebuilt: the requester asked for one run."
+	case p.SampledOut:
+		return "Not rebuilt: the draw did not choose this build."
+	}
+	return "No validator was drawn."
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/kballard/go-shellquote"
 
 	"gavel/internal/testkit/farmtest"
@@ -29,6 +30,16 @@ func (b *tab) staysText() {
 	b.t.Helper()
 	if eval[bool](b, `Boolean(window.ran || document.querySelector("main script, main img"))`) {
 		b.t.Errorf("text became HTML:\n%s", eval[string](b, "document.body.innerHTML"))
+	}
+}
+
+// fitsALaptop fails unless all of an element is on the first screen of a laptop.
+func (b *tab) fitsALaptop(selector string) {
+	b.t.Helper()
+	const width, height = 1366, 768
+	b.do(chromedp.EmulateViewport(width, height))
+	if end := eval[float64](b, fmt.Sprintf(`scrollY + document.querySelector(%q).getBoundingClientRect().bottom`, selector)); end > height {
+		b.t.Errorf("%s ends %.0f pixels down, on a screen of %d", selector, end, height)
 	}
 }
 
@@ -52,8 +63,12 @@ func (s *scene) watched(t *testing.T) {
 	b.shows("#lines .k2.kb", "ok")
 	b.shows("#outputs", markupName)
 	b.shows("#command", "sh build.sh")
-	b.shows("#money", report.Winner+" won")
+	b.shows("#bids .won", report.Winner)
+	b.shows("#bids li.second", "second price")
+	b.shows("#money .won", report.Winner)
+	b.fitsALaptop("#glance")
 	for _, v := range report.Validators {
+		b.shows("#results", v.Worker+" validator")
 		b.shows("#timeline", v.Worker+", validator")
 	}
 	b.staysText()
@@ -165,6 +180,8 @@ func (s *scene) differenceIsShown(t *testing.T) {
 	b.open(s.url + "/build/" + r.Build)
 	s.differing = r.Build
 	b.shows("#draws", "because the results differed")
+	b.shows("#results", "differs")
+	b.fitsALaptop("#glance")
 	b.press("#difference", "")
 	b.shows(".sides", "out/stamp")
 	b.until(`(m => m[0].textContent !== m[1].textContent)(document.querySelectorAll(".sides td mark"))`)

@@ -1,0 +1,290 @@
+package window
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// bidsWidthPercent leaves room for a line at the end of the axis.
+const bidsWidthPercent = 98
+
+// bidChart draws one auction. It clears nothing: the winner, the reference and the payment are the record's.
+type bidChart struct {
+	Summary  string // who won, and which price follows
+	Scored   bool   // the bars are scores, and the highest wins
+	Bars     []bidBar
+	Levels   []bidLevel
+	Unlisted int
+}
+
+// bidBar is one bid. Left and Width are percentages of the chart's width.
+type bidBar struct {
+	*gavelv1.Bid // nil if the bid is sealed
+	Mark         bidMark
+	Left, Width  int64
+}
+
+// bidMark says what became of a bid. Class draws the bar, and Text says the same in words.
+type bidMark struct{ Class, Text string }
+
+var passedOver = bidMark{"out", "passed over"}
+
+// bidLevel is a line across all bars, at a percentage of the chart's width.
+type bidLevel struct {
+	Class, Name string
+	Amount, At  int64
+}
+
+// Many reports whether the bars need two columns.
+func (c *bidChart) Many() bool { return len(c.Bars) > bidsPerColumn }
+
+// PassedOver reports whether a bar has that mark, which needs a key.
+func (c *bidChart) PassedOver() bool {
+	return slices.ContainsFunc(c.Bars, func(b bidBar) bool { return b.Mark == passedOver })
+}
+
+// amount is the length of an opened bid's bar.
+func (b bidBar) amount() int64 {
+	if b.Score != nil {
+		return *b.Score
+	}
+	return b.Price
+}
+
+// auctioned is a build as its reader may see it, with its record. Before the verdict only the record's terms
+// may be shown. After it, the public transcript has the whole record.
+type auctioned struct {
+	*gavelv1.Build
+	record *build.Build
+}
+
+// chartOfBids returns nil if the lane has set the price.
+func chartOfBids(view *gavelv1.Build, record *build.Build) *bidChart {
+	if record.Posted {
+		return nil
+	}
+	a := auctioned{view, record}
+	c := &bidChart{Scored: a.scored(), Bars: a.openedBars()}
+	rival := slices.ContainsFunc(c.Bars, func(b bidBar) bool { return b.Mark.Class == "second" })
+	c.Summary, c.Levels = a.summary(rival), a.levels(rival)
+	shut := bidMark{"sealed", "sealed"}
+	if a.Verdict != "" {
+		shut.Text = "not opened"
+	}
+	for len(c.Bars) < int(a.Bids) {
+		c.Bars = append(c.Bars, bidBar{Mark: shut})
+	}
+	c.Bars, c.Unlisted = firstRows(c.Bars)
+	c.scale(a.MaximumPrice)
+	return c
+}
+
+func (a auctioned) scored() bool { return a.GetScoring().GetFalls() }
+func (a auctioned) drawn() bool  { return a.GetScoring().GetChance() > 1 }
+
+// succeeded says that an earlier winner of this auction has defaulted.
+func (a auctioned) succeeded() bool { return len(a.record.Penalties) > 0 && len(a.Defaulted) > 0 }
+
+// worth is the highest price that can win, if the build's value does not fall with time.
+func (a auctioned) worth() int64 { return int64(a.record.Terms.Value.At(0)) }
+
+// score is in the unit of the record's reference. A price below the negative maximum counts as that.
+func (a auctioned) score(bid *gavelv1.Bid) int64 {
+	if bid.Score != nil {
+		return *bid.Score
+	}
+	return a.worth() - max(bid.Price, -a.MaximumPrice)
+}
+
+// ceiling is 0 if the auction had none, and before the verdict.
+func (a auctioned) ceiling() int64 {
+	if a.Verdict == "" {
+		return 0
+	}
+	return int64(a.record.Ceiling)
+}
+
+// openedBars returns the bids that the reader may see, the best first. Before the verdict that is at most the winner's price.
+func (a auctioned) openedBars() (bars []bidBar) {
+	if a.Verdict == "" && a.Winner != "" && !a.scored() {
+		return []bidBar{{Bid: &gavelv1.Bid{Worker: a.Winner, Price: a.Price}, Mark: bidMark{"won", "won"}}}
+	}
+	// The view's bids are the record's revealed ones, in their order.
+	revealed := slices.DeleteFunc(slices.Clone(a.record.Bids), func(bid build.Bid) bool { return !bid.Revealed })
+	for i, bid := range a.Opened[:min(len(a.Opened), len(revealed))] {
+		bars = append(bars, bidBar{Bid: bid, Mark: a.mark(bid, &revealed[i])})
+	}
+	lost := func(b bidBar) int {
+		if b.Mark.Class == "won" {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(bars, func(x, y bidBar) int {
+		return cmp.Or(cmp.Compare(a.score(y.Bid), a.score(x.Bid)), lost(x)-lost(y), cmp.Compare(x.Price, y.Price), cmp.Compare(x.Worker, y.Worker))
+	})
+	return bars
+}
+
+// mark explains each bid that is better than the reference and has lost, and finds those that equal the reference.
+func (a auctioned) mark(bid *gavelv1.Bid, recorded *build.Bid) bidMark {
+	score := a.score(bid)
+	switch {
+	case bid.Defaulted:
+		return bidMark{"out", "defaulted"}
+	case bid.Worker == a.Winner:
+		return bidMark{"won", "won"}
+	case score < 0:
+		return bidMark{"out", "too high"}
+	case recorded.Skipped && a.ceiling() > 0 && bid.Price > a.ceiling():
+		return bidMark{"out", "above the ceiling"}
+	case recorded.Skipped:
+		return passedOver
+	case a.Winner == "" || score < a.Reference:
+		return bidMark{}
+	case recorded.Domain == a.record.Bids[a.record.Winner].Domain:
+		return bidMark{"", "same " + a.DomainKind}
+	case score == a.Reference:
+		return bidMark{"second", a.referenceName()}
+	}
+	return bidMark{"", "not drawn"}
+}
+
+func (a auctioned) referenceName() string {
+	place, unit := "second", "price"
+	if a.drawn() {
+		place = "next"
+	}
+	if a.scored() {
+		unit = "score"
+	}
+	return place + " " + unit
+}
+
+func (a auctioned) worthName() string {
+	if a.worth() < a.MaximumPrice {
+		return "build's value"
+	}
+	return "maximum price"
+}
+
+// levels returns the lines that decide the payment. rival says that a shown bid equals the reference.
+func (a auctioned) levels(rival bool) (levels []bidLevel) {
+	switch {
+	case a.Winner == "", a.scored() && (a.Verdict == "" || !rival):
+	case a.scored():
+		levels = append(levels, bidLevel{Class: "second", Name: a.referenceName(), Amount: a.Reference})
+	case rival || a.Reference > 0:
+		levels = append(levels, bidLevel{Class: "second", Name: a.referenceName(), Amount: a.worth() - a.Reference})
+	default:
+		levels = append(levels, bidLevel{Class: "second", Name: a.worthName(), Amount: a.worth()})
+	}
+	if a.ceiling() > 0 && !a.scored() {
+		levels = append(levels, bidLevel{Class: "ceiling", Name: "ceiling", Amount: a.ceiling()})
+	}
+	return levels
+}
+
+func (a auctioned) summary(rival bool) string {
+	switch {
+	case a.Winner != "":
+		return a.award() + a.price(rival) + a.payment()
+	case a.Verdict != "" && a.Bids == 0:
+		return "Nobody bid."
+	case a.Verdict != "":
+		return "The auction ended without a builder."
+	case a.Bids == 0:
+		return "Nobody has bid yet."
+	}
+	return "No price is shown before the award."
+}
+
+func (a auctioned) award() string {
+	how := "won"
+	switch {
+	case a.succeeded():
+		how = "took over after a default,"
+	case a.drawn() && a.Bids > 1:
+		how = fmt.Sprintf("was drawn among at most %d best bids,", a.Scoring.Chance)
+	case !a.scored() && a.Reference > 0 && a.score(&gavelv1.Bid{Price: a.Price}) == a.Reference:
+		how = "won a tie"
+	}
+	return fmt.Sprintf("%s %s with a bid of %s.", a.Winner, how, escrow.Credits(a.Price))
+}
+
+func (a auctioned) price(rival bool) string {
+	contested := rival || a.Reference > 0
+	switch {
+	case a.scored() && contested:
+		return fmt.Sprintf(" The price is the value of its finish less the %s, %s.", a.referenceName(), escrow.Credits(a.Reference))
+	case a.scored():
+		return " No other " + a.DomainKind + " competed with a score above 0, so the price is the value of its finish."
+	case contested && a.succeeded() && a.Payment != a.worth()-a.Reference:
+		return fmt.Sprintf(" The %s is %s, but a default raises the price only as far as the successor's bid.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
+	case contested:
+		return fmt.Sprintf(" The %s is %s.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
+	case a.Bids == 1:
+		return fmt.Sprintf(" It was the only bid, so the %s, %s, counts as the second price.", a.worthName(), escrow.Credits(a.worth()))
+	}
+	return fmt.Sprintf(" No other %s competed below the %s, %s.", a.DomainKind, a.worthName(), escrow.Credits(a.worth()))
+}
+
+// payment says what the winner got. The record has that only after the settlement.
+func (a auctioned) payment() string {
+	paid := escrow.Credits(a.Payment)
+	switch {
+	case a.State != build.Settled.String():
+		return ""
+	case paid < 0:
+		return fmt.Sprintf(" The winner paid %s to the requester.", -paid)
+	case paid == 0:
+		return " The winner was paid nothing."
+	case a.Payment == a.ceiling():
+		return fmt.Sprintf(" Few workers were free, so the winner was paid the ceiling, %s.", paid)
+	}
+	return fmt.Sprintf(" The winner was paid %s.", paid)
+}
+
+// scale places the bars and levels on one axis, which includes 0. A bid far beyond the maximum price is cut
+// off, because it would make all other bars invisible.
+func (c *bidChart) scale(maximum int64) {
+	limit := maximum + maximum/4 + 1
+	if c.Scored { // a bid below 0 adds to a score
+		limit += maximum
+	}
+	var low, high int64
+	include := func(n int64) { low, high = min(low, max(n, -limit)), max(high, min(n, limit)) }
+	for _, b := range c.Bars {
+		if b.Bid != nil {
+			include(b.amount())
+		}
+	}
+	for _, l := range c.Levels {
+		include(l.Amount)
+	}
+	at := func(n int64) int64 { return scaled(n-low, max(1, high-low), bidsWidthPercent) }
+	for i := range c.Bars {
+		b := &c.Bars[i]
+		if b.Bid == nil {
+			b.Width = bidsWidthPercent
+			continue
+		}
+		b.Left = at(min(0, b.amount()))
+		b.Width = max(1, at(max(0, b.amount()))-b.Left)
+	}
+	for i := range c.Levels {
+		c.Levels[i].At = at(c.Levels[i].Amount)
+	}
+	if low < 0 {
+		c.Levels = append(c.Levels, bidLevel{Class: "zero", At: at(0)})
+	}
+}
+
+// BidCount says how many workers have bid.
+func (p *buildPage) BidCount() string { return words.Count(p.Bids, "sealed bid") }
