@@ -136,7 +136,7 @@ profile-reapi: bin/bench ## where the processor time of a busy private farm goes
 
 ## Generated files
 
-pictures: build ## the screenshots in docs/pictures (needs chromium, bazel, curl and libgtest-dev)
+pictures: build ## the screenshots in docs/pictures (needs chromium, bazel, curl and libgtest-dev); PARTS=auction makes only that one
 	@sh $(SCRIPTS)/pictures
 
 proto: ## generated code of api/ (needs protoc)
