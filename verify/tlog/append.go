@@ -13,7 +13,7 @@ func (l *Log) Append(entries [][]byte) (first uint64, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	first = l.edge.size
-	if err := l.append(entries); err != nil {
+	if err := l.append(entries, nil); err != nil {
 		return 0, fmt.Errorf("appending %d entries at index %d: %w", len(entries), first, err)
 	}
 	return first, nil
@@ -22,6 +22,11 @@ func (l *Log) Append(entries [][]byte) (first uint64, err error) {
 // AppendAt adds a batch whose first entry has the index first. Entries that the log has already
 // must be equal, and only the rest is appended. first must not be beyond the end of the log.
 func (l *Log) AppendAt(first uint64, entries [][]byte) error {
+	return l.AppendWithFiles(first, entries, nil)
+}
+
+// AppendWithFiles is PutFiles and then AppendAt. With a journal, the two share one sync.
+func (l *Log) AppendWithFiles(first uint64, entries [][]byte, files []File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	size := l.edge.size
@@ -32,7 +37,11 @@ func (l *Log) AppendAt(first uint64, entries [][]byte) error {
 	if err := l.compare(first, entries[:there]); err != nil {
 		return fmt.Errorf("appending %d entries at index %d: %w", len(entries), first, err)
 	}
-	if err := l.append(entries[there:]); err != nil {
+	beside, err := l.toWrite(files)
+	if err != nil {
+		return err
+	}
+	if err := l.append(entries[there:], beside); err != nil {
 		return fmt.Errorf("appending %d entries at index %d: %w", len(entries)-there, size, err)
 	}
 	return nil
@@ -56,26 +65,24 @@ func (l *Log) compare(first uint64, entries [][]byte) error {
 	return nil
 }
 
-func (l *Log) append(entries [][]byte) error {
+func (l *Log) append(entries [][]byte, beside []stored) error {
 	if l.broken != nil {
 		return l.broken
 	}
-	if err := checkBatch(entries, l.edge.size); err != nil || len(entries) == 0 {
+	if err := checkBatch(entries, l.edge.size); err != nil {
 		return err
 	}
-	next, files := l.edge.extend(entries)
+	if len(entries) == 0 {
+		return l.dir.write(beside)
+	}
+	next, tiles := l.edge.extend(entries)
 	root := next.root()
-	// A crash during this write leaves tiles beyond the sealed size. Handler does not serve them,
+	sealed := Checkpoint{Origin: sealedOrigin, Size: next.size, Root: root}
+	// A crash before the last group leaves tiles beyond the sealed size. Handler does not serve them,
 	// and opening the log removes them. It cannot damage a sealed tile, because no sealed tile's
 	// file is written: a partial tile of another width has another name, and full tiles are
-	// complete.
-	if err := l.dir.write(files); err != nil {
-		return l.breaks(err)
-	}
-	// All tiles are on the disk. A crash during this write leaves either the old size or the new
-	// one.
-	sealed := Checkpoint{Origin: sealedOrigin, Size: next.size, Root: root}
-	if err := l.dir.write([]stored{{sealedPath, []byte(sealed.text())}}); err != nil {
+	// complete. A crash during the last group leaves either the old size or the new one.
+	if err := l.dir.writeInOrder(beside, tiles, []stored{{sealedPath, []byte(sealed.text())}}); err != nil {
 		return l.breaks(err)
 	}
 	l.mu.Lock()

@@ -90,6 +90,7 @@ type directory struct {
 	// durable has the directories below root whose names are known to be on the disk. A directory
 	// that merely exists may be left from a crash, before its name was synced.
 	durable map[string]bool
+	journal *journal // nil unless Log.UseJournal was called
 }
 
 // incoming is the directory for files that are still being written. Opening the log removes what a
@@ -118,9 +119,30 @@ func (d *directory) at(path string) string { return filepath.Join(d.root, filepa
 // write writes all files durably. A crash before it returns leaves any subset of them, in any
 // order, but each file complete.
 func (d *directory) write(files []stored) error {
-	if len(files) == 0 {
+	switch {
+	case len(files) == 0:
 		return nil
+	case d.journal != nil:
+		return d.writeAhead(files)
 	}
+	return d.writeSynced(files)
+}
+
+// writeInOrder is write for groups of files. A crash leaves no file of a group without all files of the earlier groups.
+func (d *directory) writeInOrder(groups ...[]stored) error {
+	if d.journal != nil {
+		return d.write(slices.Concat(groups...))
+	}
+	for _, files := range groups {
+		if err := d.write(files); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeSynced is write with a sync for each file and each directory.
+func (d *directory) writeSynced(files []stored) error {
 	var sync []string
 	temporary := make([]stored, len(files))
 	for i, f := range files {
@@ -148,11 +170,16 @@ func (d *directory) write(files []stored) error {
 		return err
 	}
 	for _, f := range files {
-		for dir := filepath.Dir(f.path); dir != "."; dir = filepath.Dir(dir) {
-			d.durable[dir] = true
-		}
+		d.noteDurable(f.path)
 	}
 	return nil
+}
+
+// noteDurable records that the directories above a file outlast a crash.
+func (d *directory) noteDurable(file string) {
+	for dir := filepath.Dir(file); dir != "."; dir = filepath.Dir(dir) {
+		d.durable[dir] = true
+	}
 }
 
 // ensure makes a directory and its parents. It returns the directories that must be synced so that

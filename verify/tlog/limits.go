@@ -23,6 +23,9 @@ const (
 	// MaxFileBytes limits a file beside the log (PutFile). Transcripts and manifests have a few
 	// MiB. An epoch has 4 MiB and one last Raft entry, which may be large.
 	MaxFileBytes = 128 << 20
+	// maxJournalBytes is the size at which a write flushes the journal. A start after a crash reads all of it, and syncs
+	// each of its files.
+	maxJournalBytes = 32 << 20
 	// maxPathBytes limits a path in a log's directory. The longest is a transcript's, with less
 	// than 100 bytes.
 	maxPathBytes = 256

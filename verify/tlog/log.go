@@ -52,13 +52,17 @@ type edge struct {
 }
 
 // OpenLog opens the log in a directory, or starts one there. It recovers from a crash at any
-// point: it removes entries that were not sealed, and checks that the sealed ones have their root.
+// point: it replays the journal, removes entries that were not sealed, and checks that the sealed
+// ones have their root.
 func OpenLog(dir string) (*Log, error) { return openLog(dir, osFiles{}) }
 
 func openLog(root string, files filesystem) (*Log, error) {
 	dir, err := openDirectory(root, files)
 	if err != nil {
 		return nil, fmt.Errorf("opening log: %w", err)
+	}
+	if err := dir.replay(); err != nil {
+		return nil, fmt.Errorf("opening log in %s: %w", root, err)
 	}
 	l := &Log{dir: dir}
 	sealed, err := l.readSealed()
@@ -82,6 +86,11 @@ func openLog(root string, files filesystem) (*Log, error) {
 func (l *Log) Reopen() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+	if l.dir.journal != nil {
+		if err := l.dir.flush(); err != nil {
+			return fmt.Errorf("opening log in %s: %w", l.dir.root, err)
+		}
+	}
 	fresh, err := openLog(l.dir.root, l.dir.fs)
 	if err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"slices"
 )
 
@@ -105,56 +104,49 @@ func (l *Log) PutFile(p string, content []byte) error { return l.PutFiles([]File
 func (l *Log) PutFiles(files []File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	var missing []stored
-	var sync []string
+	missing, err := l.toWrite(files)
+	if err != nil {
+		return err
+	}
+	if err := l.dir.write(missing); err != nil {
+		return fmt.Errorf("putting %d files beside the log: %w", len(missing), err)
+	}
+	return nil
+}
+
+// toWrite checks files beside the log, and returns each of them once. It includes a file that exists, because that
+// may be from a failed call, which did not sync its name.
+func (l *Log) toWrite(files []File) (all []stored, _ error) {
 	seen := map[string][]byte{}
 	for _, f := range files {
 		if twice, ok := seen[f.Path]; ok && bytes.Equal(twice, f.Content) {
 			continue
 		} else if ok {
-			return fmt.Errorf("putting file %q twice: %w", f.Path, ErrExists)
+			return nil, fmt.Errorf("putting file %q twice: %w", f.Path, ErrExists)
 		}
 		seen[f.Path] = f.Content
-		there, err := l.hasFile(f)
-		if err != nil {
-			return fmt.Errorf("putting file %q: %w", f.Path, err)
+		if err := l.checkFile(f); err != nil {
+			return nil, fmt.Errorf("putting file %q: %w", f.Path, err)
 		}
-		if there && l.dir.durable[path.Dir(f.Path)] {
-			// The file may be from a failed call, which did not sync its name.
-			sync = append(sync, l.dir.at(path.Dir(f.Path)))
-			continue
-		}
-		missing = append(missing, stored{f.Path, f.Content})
+		all = append(all, stored{f.Path, f.Content})
 	}
-	if err := l.dir.write(missing); err != nil {
-		return fmt.Errorf("putting %d files beside the log: %w", len(missing), err)
-	}
-	slices.Sort(sync)
-	if err := l.dir.fs.SyncDirs(slices.Compact(sync)); err != nil {
-		return fmt.Errorf("putting files beside the log: %w", err)
-	}
-	return nil
+	return all, nil
 }
 
-// hasFile reports whether the file exists with this content. It returns an error if the file may
-// not be written.
-func (l *Log) hasFile(f File) (bool, error) {
+// checkFile returns an error if the file may not be written.
+func (l *Log) checkFile(f File) error {
 	if !isBeside(f.Path) {
-		return false, fmt.Errorf("%w: the only paths allowed for files beside the log are %v", ErrMalformed, beside)
+		return fmt.Errorf("%w: the only paths allowed for files beside the log are %v", ErrMalformed, beside)
 	}
 	if len(f.Content) > MaxFileBytes {
-		return false, fmt.Errorf("the file has %d bytes, but the limit is %d", len(f.Content), MaxFileBytes)
+		return fmt.Errorf("the file has %d bytes, but the limit is %d", len(f.Content), MaxFileBytes)
 	}
 	old, err := os.ReadFile(l.dir.at(f.Path))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return false, nil
-	case err != nil:
-		return false, err
-	case bytes.Equal(old, f.Content):
-		return true, nil
-	case !slices.Contains(replaceable, f.Path):
-		return false, ErrExists
+		return nil
+	case err == nil && !bytes.Equal(old, f.Content) && !slices.Contains(replaceable, f.Path):
+		return ErrExists
 	}
-	return false, nil
+	return err
 }

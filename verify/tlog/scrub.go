@@ -110,7 +110,7 @@ func (s *scrub) read(t tile) ([]byte, error) {
 func (s *scrub) replace(t tile, content []byte) bool {
 	s.log.writing.Lock()
 	defer s.log.writing.Unlock()
-	if _, err := os.Lstat(s.log.dir.at(t.path())); err != nil && t.width < widthAt(t.level, t.n, s.log.published.Size) {
+	if s.log.dir.thinned(t, s.log.published.Size) {
 		return true // Publish or Thin has removed it meanwhile
 	}
 	if err := s.log.dir.write([]stored{{t.path(), content}}); err != nil {

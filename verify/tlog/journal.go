@@ -1,0 +1,324 @@
+package tlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"math"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/wire"
+)
+
+// JournalPath returns the path of the journal of the log in dir. The journal lies beside the directory, so readers and
+// copies of the log never see it. Whoever moves a log that was not flushed must move its journal too.
+func JournalPath(dir string) string { return filepath.Clean(dir) + ".journal" }
+
+// UseJournal makes each later write cost one sync, however many files it has. The write first appends its files to the
+// journal, and then puts them in place without a sync. It is as durable as before, because OpenLog writes the files
+// of a journal again. Call Flush before the process ends.
+func (l *Log) UseJournal() {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if l.dir.journal == nil {
+		l.dir.journal = &journal{unsynced: map[string]uint64{}}
+	}
+}
+
+// Flush syncs the files that only the journal has on the disk, and removes the journal. Files that were removed
+// meanwhile cost nothing, so a good time for it is after packing.
+func (l *Log) Flush() error {
+	l.writing.Lock()
+	j := l.dir.journal
+	var early map[string]uint64
+	if j != nil {
+		early = maps.Clone(j.unsynced)
+	}
+	l.writing.Unlock()
+	if j == nil {
+		return nil
+	}
+	err := l.dir.syncFiles(early) // without the lock, so that appends go on
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if err != nil {
+		j.failed = true
+	} else {
+		maps.DeleteFunc(j.unsynced, func(name string, write uint64) bool { return early[name] == write })
+	}
+	if err := l.dir.flush(); err != nil {
+		return fmt.Errorf("flushing the log's journal: %w", err)
+	}
+	return nil
+}
+
+// journal is what a directory knows about its journal. Log.writing guards it.
+type journal struct {
+	bytes    int               // of the file; 0 if there is none
+	bundle   []byte            // the last entry bundle in the file
+	writes   uint64            // since the log was opened
+	unsynced map[string]uint64 // for each file that is not synced, the number of its last write
+	// failed says that a write or sync has failed. The file may end in a torn record, and the kernel may have dropped
+	// pages. So the next write begins with a replay.
+	failed bool
+}
+
+// A record is one write: the length of its body and the body's CRC-32C, in 4 bytes each, and the body.
+const headerBytes = 8
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// record is the body of a record.
+type record []recorded
+
+// recorded is one file. An entry bundle mostly extends the one before it in the journal, and then has only the rest.
+type recorded struct {
+	path    string
+	extends bool
+	content []byte
+}
+
+// Code is the canonical encoding.
+func (r *record) Code(c *wire.Coder) {
+	wire.List(c, (*[]recorded)(r), math.MaxInt32, func(c *wire.Coder, f *recorded) {
+		c.String(&f.path, maxPathBytes)
+		c.Bool(&f.extends)
+		c.Blob(&f.content, MaxFileBytes)
+	})
+}
+
+func isBundle(path string) bool { return strings.HasPrefix(path, "tile/entries/") }
+
+// encode returns the next record.
+func (j *journal) encode(files []stored) ([]byte, error) {
+	r := make(record, len(files))
+	for i, f := range files {
+		r[i] = recorded{path: f.path, content: f.content}
+		if isBundle(f.path) {
+			r[i].content, r[i].extends = bytes.CutPrefix(f.content, j.bundle)
+			j.bundle = f.content
+		}
+	}
+	body := wire.Encode(&r)
+	if len(body) > math.MaxInt32 {
+		return nil, fmt.Errorf("one write has %d bytes, but the journal's limit is 2 GiB; split the write", len(body))
+	}
+	return framed(body), nil
+}
+
+// framed puts the header before a body.
+func framed(body []byte) []byte {
+	out := binary.BigEndian.AppendUint32(make([]byte, 0, headerBytes+len(body)), uint32(len(body)))
+	out = binary.BigEndian.AppendUint32(out, crc32.Checksum(body, castagnoli))
+	return append(out, body...)
+}
+
+// cutRecord splits off the first record. rest is empty if the header gives no possible length.
+func cutRecord(raw []byte) (body, rest []byte, whole bool) {
+	if len(raw) < headerBytes {
+		return nil, nil, false
+	}
+	end := headerBytes + int64(binary.BigEndian.Uint32(raw))
+	if end == headerBytes || end > int64(len(raw)) {
+		return nil, nil, false
+	}
+	body = raw[headerBytes:end]
+	return body, raw[end:], crc32.Checksum(body, castagnoli) == binary.BigEndian.Uint32(raw[4:])
+}
+
+// readJournal returns the last content of each file. Only the last record can be torn, because each is synced before
+// the next is written.
+func readJournal(raw []byte) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	var bundle []byte
+	for n := 1; ; n++ {
+		body, rest, whole := cutRecord(raw)
+		if !whole {
+			if _, _, more := cutRecord(rest); more {
+				return nil, fmt.Errorf("record %d has a wrong checksum", n)
+			}
+			return files, nil
+		}
+		var r record
+		if err := wire.Decode(body, &r); err != nil {
+			return nil, fmt.Errorf("record %d: %w", n, err)
+		}
+		for _, f := range r {
+			if err := checkPath(f.path); err != nil {
+				return nil, fmt.Errorf("record %d: %w", n, err)
+			}
+			if isBundle(f.path) {
+				if !f.extends {
+					bundle = nil
+				}
+				bundle = append(bundle, f.content...) // earlier bundles are its beginning, and share its memory
+				f.content = bundle
+			}
+			files[f.path] = f.content
+		}
+		raw = rest
+	}
+}
+
+// writeAhead writes files through the journal. A crash leaves all of them or none.
+func (d *directory) writeAhead(files []stored) error {
+	j := d.journal
+	if j.failed || j.bytes > maxJournalBytes {
+		if err := d.flush(); err != nil {
+			return err
+		}
+	}
+	j.failed = true // unless all goes well
+	if err := d.addRecord(files); err != nil {
+		return err
+	}
+	// A power cut from here on may leave these files empty, old or missing, until the journal is replayed.
+	j.writes++
+	temporary := d.at(incoming + "/0")
+	for _, f := range files {
+		if _, err := d.ensure(path.Dir(f.path)); err != nil {
+			return err
+		}
+		if err := os.WriteFile(temporary, f.content, 0o644); err != nil {
+			return err
+		}
+		if err := d.fs.Rename(temporary, d.at(f.path)); err != nil { // readers see only whole files
+			return err
+		}
+		j.unsynced[f.path] = j.writes
+		d.noteDurable(f.path)
+	}
+	j.failed = false
+	return nil
+}
+
+// addRecord returns when the journal has the files on the disk.
+func (d *directory) addRecord(files []stored) error {
+	j, name := d.journal, JournalPath(d.root)
+	raw, err := j.encode(files)
+	if err != nil {
+		return err
+	}
+	flags := os.O_WRONLY | os.O_APPEND // fails if somebody has removed the journal
+	if j.bytes == 0 {
+		flags |= os.O_CREATE | os.O_TRUNC
+	}
+	f, err := os.OpenFile(name, flags, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(raw); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil && j.bytes == 0 {
+		err = d.fs.SyncDirs([]string{filepath.Dir(name)})
+	}
+	j.bytes += len(raw)
+	return err
+}
+
+// flush makes the journal needless, and removes it.
+func (d *directory) flush() (err error) {
+	j := d.journal
+	switch {
+	case j.failed:
+		err = d.replay()
+	case j.bytes > 0:
+		if err = d.syncFiles(j.unsynced); err == nil {
+			err = d.removeJournal()
+		}
+	}
+	j.failed = err != nil
+	if err == nil {
+		j.bytes, j.bundle = 0, nil
+		clear(j.unsynced)
+	}
+	return err
+}
+
+// syncFiles syncs files and all directories above them. Of a file that was removed, the removal is synced.
+func (d *directory) syncFiles(files map[string]uint64) error {
+	all := map[string]bool{}
+	for name := range files {
+		for all[name] = true; name != "."; all[name] = true {
+			name = path.Dir(name)
+		}
+	}
+	names := slices.Collect(maps.Keys(all))
+	return atOnce(len(names), func(i int) error {
+		if err := d.fs.SyncDirs([]string{d.at(names[i])}); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
+}
+
+// removeJournal syncs the removal too, because a journal that came back would undo later writes.
+func (d *directory) removeJournal() error {
+	name := JournalPath(d.root)
+	if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return d.fs.SyncDirs([]string{filepath.Dir(name)})
+}
+
+// replay writes the files of the journal again, each with its own sync, and removes the journal. A crash meanwhile
+// leaves the journal for the next replay.
+func (d *directory) replay() error {
+	raw, err := os.ReadFile(JournalPath(d.root))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	files, err := readJournal(raw)
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", ErrDamaged, JournalPath(d.root), err)
+	}
+	published, _ := ReadUnverified(files[CheckpointPath]) // of size 0 if the journal has none
+	var kept []stored
+	gone := map[string]uint64{}
+	for _, name := range slices.SortedFunc(maps.Keys(files), namedFirst) {
+		if t, err := parseTilePath(name); err == nil && d.thinned(t, published.Size) {
+			gone[name] = 0
+			continue
+		}
+		kept = append(kept, stored{name, files[name]})
+	}
+	clear(d.durable) // some directories were only as durable as the journal
+	for some := range slices.Chunk(kept, syncsAtOnce) {
+		if err := d.writeSynced(some); err != nil { // a few at a time, because the disk may be nearly full
+			return err
+		}
+	}
+	if err := d.syncFiles(gone); err != nil {
+		return err
+	}
+	return d.removeJournal()
+}
+
+// namedFirst orders the files in subdirectories before sealed and the checkpoint, which tell readers about them.
+func namedFirst(a, b string) int {
+	switch below := strings.Contains(a, "/"); {
+	case below == strings.Contains(b, "/"):
+		return strings.Compare(a, b)
+	case below:
+		return -1
+	}
+	return 1
+}
+
+// thinned reports whether a partial tile is absent, and may be so because the published log has a wider one.
+func (d *directory) thinned(t tile, published uint64) bool {
+	_, err := os.Lstat(d.at(t.path()))
+	return err != nil && t.width < widthAt(t.level, t.n, published)
+}
