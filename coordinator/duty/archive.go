@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -147,14 +148,17 @@ func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error
 }
 
 // archiveLoop archives settled builds, first those that it finds at the start. It remembers
-// what it has archived, so that a check costs little.
+// what it has archived, so that a check costs little. A few builds wait for more, because each write syncs twice and
+// compresses the last block again. The farm state has them meanwhile, also after a crash.
 func (d *Duties) archiveLoop(ctx context.Context) {
 	put := make(map[ID]uint64) // versions
 	known := func(id ID, version uint64) bool { return put[id] >= version }
+	var restsUntil time.Time
 	for {
-		changed := d.config.Source.Changed()
+		changed, stops := d.config.Source.Changed(), ctx.Err() != nil
 		settled, pause := d.config.Source.Settled(archiveBatch, known), true
-		if len(settled) > 0 {
+		waits := len(settled) > 0 && len(settled) < archiveEnough && time.Now().Before(restsUntil) && !stops
+		if len(settled) > 0 && !waits {
 			if err := d.config.Archive.Put(settled); err != nil {
 				d.log.Error("archiving", "error", err)
 			} else {
@@ -163,20 +167,25 @@ func (d *Duties) archiveLoop(ctx context.Context) {
 				}
 				pause = len(settled) < archiveBatch
 			}
+			if pause {
+				restsUntil = time.Now().Add(archiveRest)
+			}
 		}
 		if len(put) > maxRemembered {
 			clear(put) // they are checked once more, and found in the archive
 		}
-		if ctx.Err() != nil || pause && !retry.Pause(ctx, archivePause) {
+		if stops {
 			return
 		}
-		if len(settled) == archiveBatch {
-			continue // there may be more
+		if pause {
+			retry.Pause(ctx, archivePause)
+		}
+		if waits || len(settled) == archiveBatch {
+			continue // some wait, or there may be more
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return
 		}
 	}
 }

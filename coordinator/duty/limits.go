@@ -28,6 +28,10 @@ const (
 	// state keeps 4096 of them, and far fewer settle in that time.
 	archivePause = 500 * time.Millisecond
 
+	// After a write of the archive, fewer than archiveEnough builds wait for archiveRest. That many fill two blocks.
+	archiveEnough = 64
+	archiveRest   = 5 * time.Second
+
 	// archiveBatch bounds how many builds are copied at once, and so how long the state is
 	// locked.
 	archiveBatch = 256
