@@ -15,6 +15,7 @@ import (
 	"gavel/coordinator/publish"
 	"gavel/internal/base/durable"
 	"gavel/internal/store/kv"
+	"gavel/verify/tlog"
 )
 
 // If a node's state differs from the majority's, the node writes a marker file and restarts within the
@@ -88,11 +89,11 @@ func (c *Config) setAside(paths ...string) error {
 	return nil
 }
 
-// evidenceFiles returns the paths of the file index, the outbox (evidence.db) and the transparency log, in
-// the order in which they are moved aside. The index is first, because it is derived from the other two. A
+// evidenceFiles returns the paths of the file index, the outbox (evidence.db) and the transparency log
+// with its journal, in the order in which they are moved aside. The index is first, because it is derived from the other two. A
 // crash after the outbox has moved leaves the log ahead of a new, empty outbox, which is harmless.
 func (c *Config) evidenceFiles() []string {
-	return []string{c.lineageFile(), c.outboxFile(), publish.LogDir(c.Dir)}
+	return []string{c.lineageFile(), c.outboxFile(), publish.LogDir(c.Dir), tlog.JournalPath(publish.LogDir(c.Dir))}
 }
 
 func (c *Config) archiveFile() string { return filepath.Join(c.Dir, "archive.db") }

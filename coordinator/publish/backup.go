@@ -40,7 +40,7 @@ func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
 	if err := p.outbox.durable(math.MaxUint64); err != nil {
 		return nil, err
 	}
-	tx, err := p.outbox.db.Begin(false)
+	tx, err := p.outbox.db.file.Begin(false)
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,10 @@ func (p *Publisher) takeOver(ctx context.Context, at position, from peerLog) err
 			return err
 		}
 	}
-	return p.advance(to, at.Leaves, leaves, builds)
+	if err := p.advance(to, at.Leaves, leaves, builds); err != nil {
+		return err
+	}
+	return p.outbox.commit(nil) // Raft's log does not have these items
 }
 
 // readMissed reads the missing leaves from a peer's log and checks them against the peer's

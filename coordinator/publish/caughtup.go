@@ -66,7 +66,7 @@ func (o *outbox) expect(items uint64) {
 // hasGap reports whether an item is neither in the log nor in the outbox.
 func (o *outbox) hasGap() (gap bool, err error) {
 	items := o.position().Items
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		at, err := stored(tx, position{})
 		for n := at.Logged; n < items && !gap; n++ {
 			gap = tx.Bucket(bucketItems).Get(number(n)) == nil

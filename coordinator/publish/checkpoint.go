@@ -46,8 +46,15 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if at.Leaves == p.log().Published().Size && !p.unsound.Load() {
 		return nil
 	}
+	// After a crash the outbox follows the log in other batches, and the log has no tiles for the sizes between them.
+	if at.Leaves < p.opened {
+		return nil
+	}
 	root, err := p.log().RootAt(at.Leaves)
 	if err != nil {
+		return err
+	}
+	if err := p.bind(cosigned{at.Leaves, root}); err != nil {
 		return err
 	}
 	signer, err := p.clusterSigner(at.Key)
@@ -203,7 +210,7 @@ func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 	return note
 }
 
-// cosigned is the largest checkpoint that this node has cosigned.
+// cosigned is a size and root of this node's log that covers every checkpoint which the node has signed.
 type cosigned struct {
 	Size uint64
 	Root ID
@@ -217,8 +224,7 @@ func (c *cosigned) Code(w *wire.Coder) { w.U64(&c.Size); w.Bytes32(&c.Root) }
 var ErrInconsistent = errors.New("the checkpoint is not consistent with this coordinator's log")
 
 // Cosign signs a checkpoint of the cluster's log if the checkpoint covers a prefix of this node's own log. If the checkpoint
-// is ahead, Cosign waits briefly for this node to catch up. The node keeps its largest cosigned checkpoint on disk, and
-// signs no further checkpoint of the log if its log no longer matches that one.
+// is ahead, Cosign waits briefly for this node to catch up. See bind for what it keeps on disk.
 func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == evidence.StatusOrigin(p.origin) {
 		return p.cosignStatus(ctx, note)
@@ -230,36 +236,45 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	if err := p.await(ctx, opened.Size); err != nil {
 		return nil, err
 	}
+	if err := p.bind(cosigned{opened.Size, opened.Root}); err != nil {
+		return nil, err
+	}
+	return p.cosign(p.origin, opened.Size, note)
+}
+
+// bind must return nil before a checkpoint is signed. It checks that this node's log has the checkpoint, and all that
+// the node has signed before. When it returns, the disk has the outbox and a cosigned that cover the checkpoint.
+func (p *Publisher) bind(to cosigned) error {
 	p.cosigning.Lock()
 	defer p.cosigning.Unlock()
 	last, err := p.outbox.lastCosigned()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, c := range []struct {
-		size uint64
-		root ID
-	}{{last.Size, last.Root}, {opened.Size, opened.Root}} {
-		if c.size == 0 {
+	for _, c := range []cosigned{last, to} {
+		if c.Size == 0 {
 			continue
 		}
-		if c.size > p.log().Size() {
-			return nil, fmt.Errorf("%w: this node cosigned a log of %d leaves, but its log now has only %d", ErrInconsistent, c.size, p.log().Size())
+		if c.Size > p.log().Size() {
+			return fmt.Errorf("%w: this node cosigned a log of %d leaves, but its log now has only %d", ErrInconsistent, c.Size, p.log().Size())
 		}
-		root, err := p.log().RootAt(c.size)
+		root, err := p.log().RootAt(c.Size)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if root != c.root {
-			return nil, fmt.Errorf("%w: at log size %d, the root hash is %x on this node, but %x in the checkpoint", ErrInconsistent, c.size, root, c.root)
-		}
-	}
-	if opened.Size > last.Size {
-		if err := p.outbox.setCosigned(&cosigned{opened.Size, opened.Root}); err != nil {
-			return nil, err
+		if root != c.Root {
+			return fmt.Errorf("%w: at log size %d, the root hash is %x on this node, but %x in the checkpoint", ErrInconsistent, c.Size, root, c.Root)
 		}
 	}
-	return p.cosign(p.origin, opened.Size, note)
+	if to.Size <= last.Size {
+		return nil
+	}
+	// The whole log is bound, so that the checkpoints which the other coordinators make of it need no further commit.
+	whole := cosigned{Size: p.outbox.position().Leaves}
+	if whole.Root, err = p.log().RootAt(whole.Size); err != nil {
+		return err
+	}
+	return p.outbox.setCosigned(&whole)
 }
 
 // openOwn checks that a note has the given origin and is signed by one of the cluster's keys. It returns that key.
@@ -287,7 +302,7 @@ func (p *Publisher) await(ctx context.Context, size uint64) error {
 }
 
 func (o *outbox) lastCosigned() (c cosigned, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		if raw := tx.Bucket(bucketMeta).Get(keyCosigned); raw != nil {
 			return wire.Decode(raw, &c)
 		}
@@ -300,7 +315,7 @@ func (o *outbox) lastCosigned() (c cosigned, err error) {
 }
 
 func (o *outbox) setCosigned(c *cosigned) error {
-	err := o.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(keyCosigned, wire.Encode(c)) })
+	err := o.commit(func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Put(keyCosigned, wire.Encode(c)) })
 	if err != nil {
 		return fmt.Errorf("saving the cosigned checkpoint: %w", err)
 	}

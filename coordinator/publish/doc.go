@@ -6,7 +6,7 @@
 // has the same log.
 //
 // It keeps these rules. What an entry leaves is on disk here before Raft may delete the
-// entry. Each leaf is appended once and in order, also after a crash. An entry is published
+// entry, and before a checkpoint over it is signed. Each leaf is appended once and in order, also after a crash. An entry is published
 // only when no price or result in it is secret any more. This node cosigns only checkpoints
 // of the log that it holds itself.
 package publish

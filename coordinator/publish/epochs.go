@@ -87,7 +87,7 @@ func (p *Publisher) show(ctx context.Context, e *raftfsm.EpochItem) error {
 
 // nextEpoch returns the oldest epoch whose entries are not published, or nil.
 func (o *outbox) nextEpoch() (e *raftfsm.EpochItem, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		k, raw := tx.Bucket(bucketEpochs).Cursor().First()
 		if k == nil {
 			return nil
@@ -103,7 +103,7 @@ func (o *outbox) nextEpoch() (e *raftfsm.EpochItem, err error) {
 
 // entries returns the entries from first to last that this node has.
 func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEntries).Cursor()
 		for k, raw := c.Seek(number(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, raw = c.Next() {
 			var e raftfsm.Entry
@@ -122,7 +122,7 @@ func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err err
 
 // shown deletes an epoch and its entries from the outbox.
 func (o *outbox) shown(e *raftfsm.EpochItem) error {
-	err := o.db.Update(func(tx *bbolt.Tx) error {
+	err := o.db.change(func(tx *bbolt.Tx) error {
 		if err := deleteBelow(tx.Bucket(bucketEntries), e.Last+1); err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func (o *outbox) held(epoch string) ([]byte, error) {
 		return nil, missing
 	}
 	var h heldEpoch
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketEpochs).Get(number(n))
 		if raw == nil {
 			return missing
@@ -60,9 +60,9 @@ func (o *outbox) held(epoch string) ([]byte, error) {
 	return wire.Encode(&h), nil
 }
 
-// hold stores an epoch until it may be published.
+// hold stores an epoch until it may be published. It commits, because Raft's log does not have these entries.
 func (o *outbox) hold(h *heldEpoch) error {
-	return o.db.Update(func(tx *bbolt.Tx) error {
+	return o.commit(func(tx *bbolt.Tx) error {
 		for i := range h.Entries {
 			if err := tx.Bucket(bucketEntries).Put(number(h.Entries[i].Index), wire.Encode(&h.Entries[i])); err != nil {
 				return err
@@ -128,7 +128,7 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 // nil. The next search can begin at next.
 func (o *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
 	next = from
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEpochs).Cursor()
 		for k, raw := c.Seek(number(from)); k != nil && found == nil; k, raw = c.Next() {
 			e := new(raftfsm.EpochItem)

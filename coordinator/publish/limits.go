@@ -6,11 +6,8 @@ const (
 	// maxQueuedBytes limits how much evidence waits in memory to be written. When it is
 	// reached, Apply waits for the disk, because evidence that is lost cannot be made again.
 	maxQueuedBytes = 64 << 20
-	// outboxPause is the pause after a write of the outbox, so that the next one takes several
-	// entries. Raft has them on disk meanwhile.
+	// outboxPause is the pause after a write of the outbox, so that the next append takes several items.
 	outboxPause = 40 * time.Millisecond
-	// recordsPause is how long entries wait for that write if they leave nothing but their records.
-	recordsPause = time.Second
 	// lockTimeout is how long another process may hold the outbox when it is opened.
 	lockTimeout = 2 * time.Second
 	// maxBatchItems bounds the items that are appended at once. Each may have a dozen

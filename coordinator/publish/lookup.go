@@ -51,10 +51,11 @@ func (p *Publisher) Covered(id ID) (*Place, error) {
 	return at, nil
 }
 
-// Logged returns how many items the log has. Items that wait for more to come are appended now.
+// Logged returns how many items the log has, and will have after a crash. So the blobs that their leaves were derived
+// from are not needed for that again. Items that wait for more to come are appended now.
 func (p *Publisher) Logged() uint64 {
 	p.hurry()
-	return p.outbox.position().Logged
+	return p.outbox.savedItems()
 }
 
 // Lookup returns what the log contains about a build, or nil if no published checkpoint
@@ -141,7 +142,7 @@ func (p *Publisher) ReadFile(path string, limit int64) ([]byte, error) {
 func (p *Publisher) Files() *tlog.Dir { return p.files }
 
 func (o *outbox) place(id ID) (at *Place, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketBuilds).Get(id[:])
 		if raw == nil {
 			return nil
@@ -158,7 +159,7 @@ func (o *outbox) place(id ID) (at *Place, err error) {
 // LoggedBuilds lists the builds of this node's log whose item is from from to before to, at
 // most maxLoggedBuilds at once.
 func (p *Publisher) LoggedBuilds(from, to uint64) (out []LoggedBuild, err error) {
-	err = p.outbox.db.View(func(tx *bbolt.Tx) error {
+	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketCertified).Cursor()
 		for k, id := c.Seek(number(from)); k != nil && len(out) < maxLoggedBuilds; k, id = c.Next() {
 			b := LoggedBuild{Item: binary.BigEndian.Uint64(k), Build: ID(id)}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,24 +53,32 @@ func (p *position) Code(c *wire.Coder) {
 	c.Blob(&p.Key, 512)
 }
 
-// outbox stores what applied entries leave for the log until the log has it. take queues
-// it in memory, and write stores it in batches. Entries that leave only a record wait up to recordsPause.
+// pass moves the position behind an entry.
+func (p *position) pass(a *raftfsm.Applied) {
+	p.Index, p.Chain, p.Items = a.Index, a.Chain, a.FirstItem+uint64(len(a.Items))
+}
+
+// outbox stores what applied entries leave for the log until the log has it. take queues it, and write moves it into
+// db in batches. It reaches the disk only when somebody commits: before a checkpoint is signed, and before a snapshot.
+// Until then Raft's log has the entries, and a restart applies them again.
 type outbox struct {
-	db     *bbolt.DB
-	update func(func(*bbolt.Tx) error) error // db.Update; tests replace it with one that fails
+	db *batchedDB
 
 	mu      sync.Mutex
 	turned  *sync.Cond // signals a change of the fields below
 	queue   []raftfsm.Applied
-	bytes   int
-	due     bool        // the queue is to be written; otherwise it only has records that nobody waits for
-	late    *time.Timer // sets due in time; may be nil
-	taken   uint64      // index of the last entry in queue or on disk
-	written position
-	err     error // error of the last write, nil if it succeeded
-	closed  bool
-	news    chan struct{} // buffered; signals that something was written
-	done    chan struct{} // the writer has ended
+	due     bool     // the queue is to be written; otherwise it only has records that nobody waits for
+	urgent  bool     // the writer is to commit too
+	taken   uint64   // index of the last entry in queue or db
+	written position // of db
+	saved   position // the disk has at least this
+	// How many bytes were taken since the start, how many of them db has, and how many the disk.
+	takenBytes, writtenBytes, savedBytes int64
+
+	err    error // error of the writer's last try, nil if it succeeded
+	closed bool
+	news   chan struct{} // buffered; signals that something was written
+	done   chan struct{} // the writer has ended
 }
 
 // openOutbox opens the file at path. It creates the file if necessary, for a cluster with
@@ -82,7 +91,7 @@ func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the evidence journal %s: %w", path, err)
 	}
-	o := &outbox{db: db, update: db.Update, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
+	o := &outbox{db: &batchedDB{file: db, write: (*bbolt.Tx).Commit}, written: position{Key: clusterKey}, news: make(chan struct{}, 1), done: make(chan struct{})}
 	o.turned = sync.NewCond(&o.mu)
 	err = db.Update(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{bucketEntries, bucketItems, bucketTranscripts, bucketBuilds, bucketCertified, bucketEvents, bucketEpochs, bucketMeta} {
@@ -98,7 +107,7 @@ func openOutbox(path string, clusterKey []byte) (*outbox, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the evidence journal %s: %w", path, err), db.Close())
 	}
-	o.taken = o.written.Index
+	o.taken, o.saved = o.written.Index, o.written
 	go o.write()
 	return o, nil
 }
@@ -110,13 +119,7 @@ func (o *outbox) close() error {
 	o.turned.Broadcast()
 	o.mu.Unlock()
 	<-o.done
-	return errors.Join(o.failure(), o.db.Close())
-}
-
-func (o *outbox) failure() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.err
+	return errors.Join(o.err, o.db.close())
 }
 
 // take queues what one entry left, in order. After a restart Raft applies some entries
@@ -128,47 +131,48 @@ func (o *outbox) take(a raftfsm.Applied) {
 	if a.Index <= o.taken {
 		return
 	}
-	for o.bytes > maxQueuedBytes && !o.closed {
+	for o.takenBytes-o.savedBytes > maxQueuedBytes && !o.closed {
 		o.turned.Wait()
 	}
 	o.taken = a.Index
 	o.queue = append(o.queue, a)
-	o.bytes += sizeOf(&a)
-	if len(a.Items) > 0 || len(a.Transcripts) > 0 || o.bytes > maxQueuedBytes/2 {
+	o.takenBytes += sizeOf(&a)
+	switch {
+	case o.takenBytes-o.savedBytes > maxQueuedBytes/2:
 		o.hurry()
-	} else if o.late == nil {
-		o.late = time.AfterFunc(recordsPause, func() {
-			o.mu.Lock()
-			defer o.mu.Unlock()
-			o.hurry()
-		})
+	case len(a.Items) > 0 || len(a.Transcripts) > 0:
+		o.due = true
+		o.turned.Broadcast()
 	}
 }
 
-// hurry has the queue written; j.mu is held.
+// hurry makes the writer write the queue and commit; o.mu is held.
 func (o *outbox) hurry() {
-	o.due = len(o.queue) > 0
+	o.due, o.urgent = true, true
 	o.turned.Broadcast()
 }
 
-func sizeOf(a *raftfsm.Applied) int {
+func sizeOf(a *raftfsm.Applied) int64 {
 	n := len(a.Record)
 	for i := range a.Transcripts {
 		n += len(a.Transcripts[i].Bytes)
 	}
-	return n
+	return int64(n)
 }
 
 // durable returns once everything up to the entry at index is on disk.
 func (o *outbox) durable(index uint64) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.hurry()
-	for o.written.Index < min(index, o.taken) && o.err == nil && !o.closed {
+	index = min(index, o.taken)
+	if o.saved.Index < index {
+		o.hurry()
+	}
+	for o.saved.Index < index && o.err == nil && !o.closed {
 		o.turned.Wait()
 	}
 	switch {
-	case o.written.Index >= min(index, o.taken):
+	case o.saved.Index >= index:
 		return nil
 	case o.err != nil:
 		return fmt.Errorf("saving evidence: %w", o.err)
@@ -176,14 +180,39 @@ func (o *outbox) durable(index uint64) error {
 	return errors.New("saving evidence: the node is stopping")
 }
 
-// position returns the position on disk.
+// position returns the position that readers of the outbox see. The disk may be behind it.
 func (o *outbox) position() position {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.written
 }
 
-// write writes the queue to disk until the outbox is closed. If a write fails, for example
+// savedItems returns how many items the log has according to the disk. If the log has more, the writer commits soon.
+func (o *outbox) savedItems() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.saved.Logged < o.written.Logged {
+		o.hurry()
+	}
+	return o.saved.Logged
+}
+
+// commit returns when the position is on disk, together with the change last, which may be nil.
+func (o *outbox) commit(last func(*bbolt.Tx) error) error {
+	o.mu.Lock()
+	at, bytes := o.written, o.writtenBytes
+	o.mu.Unlock()
+	if err := o.db.commit(last); err != nil {
+		return fmt.Errorf("writing the evidence journal: %w", err)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.saved.Index, o.saved.Logged, o.savedBytes = max(o.saved.Index, at.Index), max(o.saved.Logged, at.Logged), max(o.savedBytes, bytes)
+	o.turned.Broadcast()
+	return nil
+}
+
+// write writes the queue until the outbox is closed. If a write fails, for example
 // because the disk is full, it tries again.
 func (o *outbox) write() {
 	defer close(o.done)
@@ -192,50 +221,61 @@ func (o *outbox) write() {
 		for !o.due && !o.closed {
 			o.turned.Wait()
 		}
-		if o.late != nil {
-			o.late.Stop()
-		}
-		batch, at := o.queue, o.written
-		o.queue, o.due, o.late = nil, false, nil
+		urgent, closed := o.urgent, o.closed
+		o.due, o.urgent = false, false
 		o.mu.Unlock()
-		if len(batch) == 0 {
-			return
+		err := o.writeQueue()
+		if err == nil && urgent {
+			err = o.commit(nil)
 		}
-		err := o.update(func(tx *bbolt.Tx) (err error) {
-			if at, err = stored(tx, at); err != nil {
-				return err
-			}
-			for i := range batch {
-				if err := keep(tx, &batch[i], &at); err != nil {
-					return fmt.Errorf("entry %d: %w", batch[i].Index, err)
-				}
-			}
-			return tx.Bucket(bucketMeta).Put(keyPosition, wire.Encode(&at))
-		})
 		o.mu.Lock()
-		o.err = nil
+		o.err = err
 		if err != nil {
-			o.err = fmt.Errorf("writing the evidence journal: %w", err)
-			o.queue, o.due = append(batch, o.queue...), true
-		} else {
-			o.written.Index, o.written.Chain, o.written.Items = at.Index, at.Chain, at.Items
-			for i := range batch {
-				o.bytes -= sizeOf(&batch[i])
-			}
+			o.due, o.urgent = true, o.urgent || urgent
 		}
 		o.turned.Broadcast()
-		closed := o.closed
 		o.mu.Unlock()
-		o.announce()
 		switch {
-		case err == nil:
-			time.Sleep(outboxPause)
 		case closed:
 			return
+		case err == nil:
+			time.Sleep(outboxPause)
 		default:
 			time.Sleep(retryPause)
 		}
 	}
+}
+
+// writeQueue moves the queue into db.
+func (o *outbox) writeQueue() error {
+	o.mu.Lock()
+	batch, before, bytes := o.queue, o.written, o.takenBytes
+	o.mu.Unlock()
+	if len(batch) == 0 {
+		return nil
+	}
+	err := o.db.change(func(tx *bbolt.Tx) error {
+		at, err := stored(tx, before)
+		if err != nil {
+			return err
+		}
+		for i := range batch {
+			if err := keep(tx, &batch[i], at.Logged); err != nil {
+				return fmt.Errorf("entry %d: %w", batch[i].Index, err)
+			}
+		}
+		at.pass(&batch[len(batch)-1])
+		return tx.Bucket(bucketMeta).Put(keyPosition, wire.Encode(&at))
+	})
+	if err != nil {
+		return fmt.Errorf("writing the evidence journal: %w", err)
+	}
+	o.mu.Lock()
+	o.written.pass(&batch[len(batch)-1])
+	o.queue, o.writtenBytes = slices.Clone(o.queue[len(batch):]), bytes
+	o.mu.Unlock()
+	o.announce()
+	return nil
 }
 
 func (o *outbox) announce() {
@@ -248,7 +288,7 @@ func (o *outbox) announce() {
 // keep stores what one entry left. It skips items that the log already has from peers.
 // Epochs are stored always, because this node writes their entries itself if it has them
 // all.
-func keep(tx *bbolt.Tx, a *raftfsm.Applied, at *position) error {
+func keep(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
 	if err := tx.Bucket(bucketEntries).Put(number(a.Index), a.Record); err != nil {
 		return err
 	}
@@ -268,18 +308,17 @@ func keep(tx *bbolt.Tx, a *raftfsm.Applied, at *position) error {
 				return err
 			}
 		}
-		if n < at.Logged {
+		if n < logged {
 			continue
 		}
 		if err := tx.Bucket(bucketItems).Put(number(n), wire.Encode(item)); err != nil {
 			return err
 		}
 	}
-	at.Index, at.Chain, at.Items = a.Index, a.Chain, a.FirstItem+uint64(len(a.Items))
 	return nil
 }
 
-// stored returns the position on disk, or initial if there is none. It must be read anew
+// stored returns the position in db, or initial if there is none. It must be read anew
 // for each change, because two loops change different parts of it.
 func stored(tx *bbolt.Tx, initial position) (at position, err error) {
 	raw := tx.Bucket(bucketMeta).Get(keyPosition)
@@ -294,7 +333,7 @@ func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // item returns the item with a number, or nil if this node does not have it.
 func (o *outbox) item(n uint64) (item *raftfsm.Item, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		raw := tx.Bucket(bucketItems).Get(number(n))
 		if raw == nil {
 			return nil
@@ -310,7 +349,7 @@ func (o *outbox) item(n uint64) (item *raftfsm.Item, err error) {
 
 // transcript returns a transcript that is not in the log yet.
 func (o *outbox) transcript(digest ID) (raw []byte, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		raw = append(raw, tx.Bucket(bucketTranscripts).Get(digest[:])...)
 		return nil
 	})
@@ -320,7 +359,11 @@ func (o *outbox) transcript(digest ID) (raw []byte, err error) {
 // logged records how far the log is now (Logged, Leaves and Key of to), the new leaves from
 // number first on, and where those of builds are.
 func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
-	err := o.db.Update(func(tx *bbolt.Tx) error {
+	events, err := eventsAmong(first, leaves)
+	if err != nil {
+		return err
+	}
+	err = o.db.change(func(tx *bbolt.Tx) error {
 		at, err := stored(tx, position{})
 		if err != nil {
 			return err
@@ -328,7 +371,7 @@ func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []Log
 		if err := deleteBelow(tx.Bucket(bucketItems), to.Logged); err != nil {
 			return err
 		}
-		if err := keepEvents(tx, first, leaves); err != nil {
+		if err := keepEvents(tx, events); err != nil {
 			return err
 		}
 		for i := range builds {
@@ -350,6 +393,9 @@ func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []Log
 	o.mu.Lock()
 	o.written.Logged, o.written.Leaves, o.written.Key = to.Logged, to.Leaves, to.Key
 	o.mu.Unlock()
+	if len(events) > 0 { // after a restart, this node must sign no status list that lacks them
+		return o.commit(nil)
+	}
 	return nil
 }
 

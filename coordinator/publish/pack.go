@@ -116,9 +116,16 @@ func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 		if end = first + uint64(shown); end < least {
 			return errLater
 		}
-		return p.packer.bundles.Pack(end, func(add func(string, []byte) error) error {
+		if err := p.outbox.commit(nil); err != nil { // also after a crash, no bundle goes beyond the position
+			return err
+		}
+		err = p.packer.bundles.Pack(end, func(add func(string, []byte) error) error {
 			return p.addFiles(ctx, first, leaves[:shown], add, func(string, []byte) error { return nil })
 		})
+		if err != nil {
+			return err
+		}
+		return p.log().Flush() // the packed files are gone, and need no sync any more
 	})
 }
 
@@ -212,7 +219,7 @@ func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*eviden
 func (o *outbox) buildsAt(from, to uint64) (builds map[uint64]LoggedBuild, err error) {
 	builds = map[uint64]LoggedBuild{}
 	items := int(o.position().Logged)
-	err = o.db.View(func(tx *bbolt.Tx) (err error) {
+	err = o.db.view(func(tx *bbolt.Tx) (err error) {
 		c := tx.Bucket(bucketCertified).Cursor()
 		// next returns the first build from an item on; ok is false if there is none.
 		next := func(item uint64) (b LoggedBuild, ok bool) {

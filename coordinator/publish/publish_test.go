@@ -223,14 +223,14 @@ func TestAFullDiskLosesNothing(t *testing.T) {
 	check(t, n.Durable(w.Entries[9].Index))
 	var full atomic.Bool
 	full.Store(true)
-	n.outbox.mu.Lock() // the writer waits, and holds it when it looks
-	n.outbox.update = func(fn func(*bbolt.Tx) error) error {
+	n.outbox.db.mu.Lock()
+	n.outbox.db.write = func(tx *bbolt.Tx) error {
 		if full.Load() {
 			return errors.New("no space left on device")
 		}
-		return n.outbox.db.Update(fn)
+		return tx.Commit()
 	}
-	n.outbox.mu.Unlock()
+	n.outbox.db.mu.Unlock()
 	n.apply(w, 10, 60)
 	if err := n.Durable(w.Entries[59].Index); err == nil {
 		t.Error("what could not be written is said to be durable")

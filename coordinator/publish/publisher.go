@@ -58,7 +58,7 @@ type Peers interface {
 type Config struct {
 	Genesis *raftfsm.Genesis
 	Self    ID             // which coordinator this node is
-	Dir     string         // the node's own directory, for evidence.db and tlog/
+	Dir     string         // the node's own directory, for evidence.db, tlog/ and tlog.journal
 	Cluster []*keys.Signer // the cluster's keys, which sign checkpoints and summaries, each while it is in use
 	Signer  *keys.Signer   // this coordinator's key, for cosignatures
 	State   State
@@ -84,6 +84,7 @@ type Publisher struct {
 	grown  chan struct{} // buffered; signals that the log has leaves without a checkpoint
 	wanted chan struct{} // ends linger
 	shown  chan struct{} // buffered; signals a new checkpoint
+	opened uint64        // number of leaves that the log had at the start
 	rooted uint64        // number of leaves that trusted_root.json covers; only used by signCheckpoints
 
 	membership membership
@@ -131,6 +132,8 @@ func Open(c Config) (_ *Publisher, err error) {
 	if err := p.putTrustedRoot(min(at.Leaves, p.log().Published().Size)); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the log: %w", err), p.outbox.close())
 	}
+	p.opened = p.log().Size()
+	p.log().UseJournal()
 	return p, nil
 }
 
@@ -155,7 +158,12 @@ func (p *Publisher) Take(a raftfsm.Applied) { p.outbox.take(a) }
 func (p *Publisher) Durable(index uint64) error { return p.outbox.durable(index) }
 
 // Close writes what is queued and closes the files.
-func (p *Publisher) Close() error { return p.outbox.close() }
+func (p *Publisher) Close() error {
+	if err := p.log().Flush(); err != nil {
+		p.config.Log.Warn("the transparency log's journal stays, and the next start replays it", "error", err)
+	}
+	return p.outbox.close()
+}
 
 // Run publishes until ctx ends.
 func (p *Publisher) Run(ctx context.Context) {
@@ -259,11 +267,7 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, er
 	if items == 0 {
 		return 0, false, nil
 	}
-	// Files are written before the leaves that name them.
-	if err := p.log().PutFiles(beside); err != nil {
-		return 0, false, err
-	}
-	if err := p.log().AppendAt(at.Leaves, leaves); err != nil {
+	if err := p.log().AppendWithFiles(at.Leaves, leaves, beside); err != nil {
 		return 0, false, err
 	}
 	return items, onlyBrief && to.Logged == at.Items, p.advance(to, at.Leaves, leaves, builds)
@@ -271,14 +275,8 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, er
 
 // advance records how far the log is and requests a new checkpoint.
 func (p *Publisher) advance(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
-	if err := p.outbox.logged(to, first, leaves, builds); err != nil {
-		return err
-	}
-	select {
-	case p.grown <- struct{}{}:
-	default:
-	}
-	return nil
+	defer retry.Wake(p.grown) // also if only the commit has failed
+	return p.outbox.logged(to, first, leaves, builds)
 }
 
 var errNoCopy = errors.New("this node has no copy of the cluster's current key")

@@ -57,7 +57,7 @@ func (p *Publisher) SettledIDs(digits string, limit int) (ids []ID, err error) {
 	if err != nil {
 		return nil, nil // no id begins like that
 	}
-	err = p.outbox.db.View(func(tx *bbolt.Tx) error {
+	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketBuilds).Cursor()
 		for k, _ := c.Seek(from); k != nil && len(ids) < limit && strings.HasPrefix(hex.EncodeToString(k), digits); k, _ = c.Next() {
 			ids = append(ids, ID(k))
@@ -79,7 +79,7 @@ func (p *Publisher) readTranscript(digest ID) (t *build.Transcript, size int, er
 // newest lists builds backwards, from below the item before, or from the end if before is 0. It reads no
 // other file meanwhile, because a reader holds up the writer when the outbox grows.
 func (o *outbox) newest(before uint64, limit int) (out []LoggedBuild, err error) {
-	err = o.db.View(func(tx *bbolt.Tx) error {
+	err = o.db.view(func(tx *bbolt.Tx) error {
 		c, places := tx.Bucket(bucketCertified).Cursor(), tx.Bucket(bucketBuilds)
 		var id []byte
 		k, _ := c.Seek(number(before))

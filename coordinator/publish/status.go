@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"time"
 
@@ -92,7 +91,7 @@ func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err err
 // events returns the events of this node's log from leaf from to before leaf to. beyond is
 // true if there are later ones.
 func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool, err error) {
-	err = p.outbox.db.View(func(tx *bbolt.Tx) error {
+	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEvents).Cursor()
 		for k, entry := c.Seek(number(from)); k != nil; k, entry = c.Next() {
 			leaf := binary.BigEndian.Uint64(k)
@@ -165,17 +164,24 @@ func (p *Publisher) cosign(origin string, size uint64, note []byte) ([]byte, err
 	return tlog.Cosign(note, tlog.CosignerName(origin, members[self].Name), time.Now().Unix(), p.config.Signer.Sign, p.config.Signer.Public)
 }
 
-// keepEvents stores the leaves that status lists repeat.
-func keepEvents(tx *bbolt.Tx, first uint64, leaves [][]byte) error {
+// eventsAmong returns the leaves that status lists repeat. first is the number of the first leaf.
+func eventsAmong(first uint64, leaves [][]byte) (events []evidence.Event, _ error) {
 	for i, raw := range leaves {
 		leaf, err := evidence.Read(raw)
 		if err != nil {
-			return errors.Join(fmt.Errorf("leaf %d", first+uint64(i)), err)
+			return nil, fmt.Errorf("leaf %d: %w", first+uint64(i), err)
 		}
 		if leaf.IsEvent() {
-			if err := tx.Bucket(bucketEvents).Put(number(first+uint64(i)), raw); err != nil {
-				return err
-			}
+			events = append(events, evidence.Event{Leaf: first + uint64(i), Entry: raw})
+		}
+	}
+	return events, nil
+}
+
+func keepEvents(tx *bbolt.Tx, events []evidence.Event) error {
+	for _, e := range events {
+		if err := tx.Bucket(bucketEvents).Put(number(e.Leaf), e.Entry); err != nil {
+			return err
 		}
 	}
 	return nil
