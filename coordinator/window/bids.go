@@ -18,6 +18,7 @@ const bidsWidthPercent = 98
 type bidChart struct {
 	Summary  string // who won, and which price follows
 	Scored   bool   // the bars are scores, and the highest wins
+	Passes   int    // invited workers that declined to bid
 	Bars     []bidBar
 	Levels   []bidLevel
 	Unlisted int
@@ -58,7 +59,7 @@ func (b bidBar) amount() int64 {
 }
 
 // auctioned is a build as its reader may see it, with its record. Before the verdict only the record's terms
-// may be shown. After it, the public transcript has the whole record.
+// and passes may be shown. After it, the public transcript has the whole record.
 type auctioned struct {
 	*gavelv1.Build
 	record *build.Build
@@ -70,7 +71,7 @@ func chartOfBids(view *gavelv1.Build, record *build.Build) *bidChart {
 		return nil
 	}
 	a := auctioned{view, record}
-	c := &bidChart{Scored: a.scored(), Bars: a.openedBars()}
+	c := &bidChart{Scored: a.scored(), Passes: len(record.Passed), Bars: a.openedBars()}
 	rival := slices.ContainsFunc(c.Bars, func(b bidBar) bool { return b.Mark.Class == "second" })
 	c.Summary, c.Levels = a.summary(rival), a.levels(rival)
 	shut := bidMark{"sealed", "sealed"}

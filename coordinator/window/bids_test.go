@@ -177,6 +177,15 @@ func TestSealedPricesDoNotShow(t *testing.T) {
 	}
 }
 
+func TestPassesAreCounted(t *testing.T) {
+	view, record := sale{bids: []bidder{{worker: "a", price: 1}}}.played(t)
+	record.Passed = []build.ID{{1}, {2}}
+	const want = "Auction 1 sealed bid, 2 passed · drawn auctioneer: coordinator-2 "
+	if got := spoken(rendered(t, "build", "glance-bids", pageOf(view, record))); !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want it to begin with %q", got, want)
+	}
+}
+
 // Between the verdict and the settlement, the record's payment is still 0.
 func TestNoPaymentIsToldBeforeTheSettlement(t *testing.T) {
 	view, record := sale{bids: []bidder{{worker: "a", price: 1}}}.played(t)
