@@ -203,7 +203,9 @@ func TestAnOutdatedStatusListIsNotCosigned(t *testing.T) {
 	check(t, ask(shown.Size-1))
 	event, err := evidence.KeyLeaf(&raftfsm.KeyItem{Account: w.Admin.ID, Role: "admin"})
 	check(t, err)
-	check(t, n.outbox.db.change(func(tx *bbolt.Tx) error { return keepEvents(tx, []evidence.Event{{Leaf: shown.Size - 1, Entry: event}}) }))
+	check(t, n.outbox.db.change(func(tx *bbolt.Tx) error {
+		return keepEvents(tx, []evidence.Event{{Leaf: shown.Size - 1, Entry: event}})
+	}))
 	check(t, ask(shown.Size))
 	if err := ask(shown.Size - 1); err == nil || !strings.Contains(err.Error(), "the log has later events") {
 		t.Errorf("a list from before the first event: %v", err)
