@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -158,8 +159,8 @@ func (d *disk) torn(now, after []byte) []byte {
 	return out
 }
 
-// image copies a coordinator's directory as a crash leaves it. Files that are only ever
-// replaced as a whole are shared with the copy.
+// image copies a coordinator's directory as a crash leaves it. Apart from Raft's log it keeps what was
+// not synced; powercut.Tree drops that. Files that are only ever replaced as a whole are shared with the copy.
 func image(from, to string, d *disk) error {
 	err := filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -180,7 +181,7 @@ func image(from, to string, d *disk) error {
 			return os.MkdirAll(target, 0o755)
 		case path == d.options.Path:
 			return nil
-		case strings.HasSuffix(path, ".db") || strings.HasSuffix(path, ".log") || strings.Contains(inner, ".tmp") || strings.Contains(inner, "incoming") ||
+		case slices.Contains([]string{".db", ".log", ".journal"}, filepath.Ext(path)) || strings.Contains(inner, ".tmp") || strings.Contains(inner, "incoming") ||
 			strings.HasPrefix(inner, storeDir+"/"):
 			raw, err := os.ReadFile(path)
 			if err != nil {
