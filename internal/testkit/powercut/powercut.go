@@ -1,5 +1,6 @@
-// Package powercut is a file system in memory for an engine. It shows what a power cut before any write would leave.
-// It never fails a write. It holds every cut in memory, so it suits only little data.
+// Package powercut shows what a power cut would leave. Disk is a file system in memory for an engine, with a cut before
+// any write. Tree does the same for real files, whose syncs WatchSyncs reports. Neither fails a write. Both hold every
+// cut in memory, so they suit only little data.
 package powercut
 
 import (

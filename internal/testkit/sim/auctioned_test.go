@@ -113,32 +113,31 @@ func (s *submitter) settled(ctx context.Context, id build.ID) error {
 }
 
 // attested waits until a coordinator gives the attestations of a build with their proofs.
-func attested(ctx context.Context, c *api.Client, id build.ID) (*gavelv1.AttestationsResponse, error) {
+func attested(ctx context.Context, c *api.Client, id build.ID) (proved, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
 		answer, err := c.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 		if err == nil && answer.Logged && len(answer.Attestations) == crew {
-			return answer, nil
+			return proved{id, answer.SummaryEnvelope}, nil
 		}
 		if !retry.Pause(ctx, askEvery) {
-			return nil, errors.Join(fmt.Errorf("build %x has no proof after a minute, and %d attestations", id[:4], len(answer.GetAttestations())), err)
+			return proved{}, errors.Join(fmt.Errorf("build %x has no proof after a minute, and %d attestations", id[:4], len(answer.GetAttestations())), err)
 		}
 	}
 }
 
 // build returns when a new build has its attestations.
-func (s *submitter) build() error {
+func (s *submitter) build() (proved, error) {
 	receipt, err := s.place(s.ctx)
 	if err != nil {
-		return err
+		return proved{}, err
 	}
 	id := build.ID(receipt.Subject)
 	if err := s.settled(s.ctx, id); err != nil {
-		return err
+		return proved{}, err
 	}
-	_, err = attested(s.ctx, s.client, id)
-	return err
+	return attested(s.ctx, s.client, id)
 }
 
 // mostOfAuctioned limits the mean steps of a build in a chain of gavel submit. Lower a number when a change saves a step.
@@ -158,7 +157,7 @@ func TestStepsOfAnAuctionedBuild(t *testing.T) {
 			by := s.submitter(0)
 			all, files, err := s.farm.meter.count(func() (err error) {
 				for i := 0; i < builds && err == nil; i++ {
-					err = by.build()
+					_, err = by.build()
 				}
 				return err
 			})

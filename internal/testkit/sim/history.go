@@ -57,16 +57,16 @@ func (h *history) wrong() []string {
 func (h *history) applied(node string, a raftfsm.Applied) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if chain, known := h.chains[a.Index]; known {
+		if chain != a.Chain {
+			h.found(fmt.Sprintf("%s applied another entry %d, or another way, than a coordinator before it", node, a.Index))
+		}
+		return
+	}
 	if h.counts != nil {
 		if a.Index > h.newest {
 			h.newest = a.Index
 			h.counts.add(a)
-		}
-		return
-	}
-	if chain, known := h.chains[a.Index]; known {
-		if chain != a.Chain {
-			h.found(fmt.Sprintf("%s applied another entry %d, or another way, than a coordinator before it", node, a.Index))
 		}
 		return
 	}

@@ -1,0 +1,319 @@
+package sim
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
+
+	"gavel/coordinator/publish"
+	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/powercut"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+	"gavel/verify/audit"
+	"gavel/verify/tlog"
+)
+
+// cut is the moment just before a sync, when the power fails.
+type cut struct {
+	during, file string // what the farm does, and the kind of file that is synced
+	node         int    // that syncs
+	alone        bool   // the other coordinators keep their power
+	newNames     bool   // see powercut.Tree.Cut
+	images       []powercut.Image
+
+	// What others can have seen by then.
+	applied     uint64   // the last entry that any coordinator has applied, and so may have answered
+	checkpoints [][]byte // that each coordinator has published
+	proved      []proved
+}
+
+// proved is a build whose summary a client got with its proof.
+type proved struct {
+	id      build.ID
+	summary string
+}
+
+// cutter takes a cut at each sync of a farm's coordinators.
+type cutter struct {
+	farm *farm
+	dirs []string
+
+	mu     sync.Mutex // guards what follows
+	random *rand.Rand
+	trees  []*powercut.Tree
+	during string // what the farm does; no cuts are taken while it is empty
+	proved []proved
+	cuts   []*cut
+	err    error
+}
+
+func newCutter(f *farm, seed uint64) *cutter {
+	c := &cutter{farm: f, random: rand.New(rand.NewPCG(seed, 5))}
+	for _, n := range f.nodes {
+		c.dirs = append(c.dirs, n.dir(1))
+		c.trees = append(c.trees, must(powercut.NewTree(n.dir(1))))
+	}
+	return c
+}
+
+func (c *cutter) synced(link string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	name, _ := os.Readlink(link) // the descriptor is open during the sync
+	for node, dir := range c.dirs {
+		below, ok := strings.CutPrefix(name+"/", dir+"/")
+		if !ok {
+			continue
+		}
+		file, _, _ := strings.Cut(strings.Replace(below, "raft/snapshots", "snapshots", 1), "/")
+		if !slices.Contains([]string{"raft", "snapshots", storeDir, "evidence.db", "tlog", "tlog.journal"}, file) {
+			file = "another file"
+		}
+		if file == "snapshots" && c.during == "" {
+			c.during = "a snapshot"
+		}
+		if c.during != "" {
+			c.take(node, file, c.random.IntN(3) == 0)
+		}
+		c.err = errors.Join(c.err, c.trees[node].Synced(link))
+	}
+}
+
+// take adds a cut; c.mu is held.
+func (c *cutter) take(node int, file string, alone bool) {
+	x := &cut{during: c.during, file: file, node: node, alone: alone, newNames: c.random.IntN(2) == 0, proved: c.proved}
+	for i, tree := range c.trees {
+		note, errNote := os.ReadFile(filepath.Join(publish.LogDir(c.dirs[i]), tlog.CheckpointPath))
+		image, err := tree.Cut(x.newNames)
+		x.checkpoints, x.images, c.err = append(x.checkpoints, note), append(x.images, image), errors.Join(c.err, errNote, err)
+	}
+	c.farm.history.mu.Lock()
+	x.applied = c.farm.history.newest
+	c.farm.history.mu.Unlock()
+	c.cuts = append(c.cuts, x)
+}
+
+// begin ends what the farm did with a cut after its last sync, and returns what that was.
+func (c *cutter) begin(during string) (ended string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.during != "" {
+		c.take(0, "the end", false)
+	}
+	ended, c.during = c.during, during
+	return ended
+}
+
+func (c *cutter) build(by *submitter) {
+	p := must(by.build())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.proved = append(c.proved, p)
+}
+
+// The coordinators' disks keep only what was synced. The power fails before each sync of an auctioned build, of a
+// snapshot and of a stop, for one coordinator or for all three. See "Power cuts" in docs/CONTRIBUTING.md.
+func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
+	part.Slow(t)
+	if ranApart(t) {
+		return
+	}
+	seed, watch := part.Seed(t), watchSyncs(t)
+	inBubble(t, func(t *testing.T, dir string) {
+		var c *cutter
+		err := oneMachine.run(dir, seed, 1, mixer{}, 2, func(s *sites) {
+			by := s.submitter(0)
+			must(by.build())
+			time.Sleep(time.Second) // all have published a checkpoint
+			synctest.Wait()
+			c = newCutter(s.farm, seed)
+			watch.listen(c.synced)
+			c.build(by)
+			c.begin("a build")
+			c.build(by)
+			for builds := 0; c.begin("") != "a snapshot"; builds++ {
+				if builds == 100 {
+					t.Error("no coordinator takes a snapshot")
+					return
+				}
+				c.build(by)
+			}
+			c.begin("a stop")
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.begin("")
+		watch.listen(func(string) {})
+		if c.err != nil {
+			t.Fatal(c.err)
+		}
+		kinds := map[string][]*cut{}
+		for _, x := range c.cuts {
+			kind := x.during + ", at " + x.file
+			kinds[kind] = append(kinds[kind], x)
+		}
+		for _, kind := range []string{"a build, at raft", "a build, at store", "a build, at evidence.db", "a build, at tlog.journal", "a snapshot, at snapshots", "a stop, at tlog"} {
+			if len(kinds[kind]) == 0 {
+				t.Errorf("no sync was seen during %s", kind)
+			}
+		}
+		for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+			some := part.Some(t, 1, kinds[kind])
+			t.Logf("during %s: %d of %d cuts", kind, len(some), len(kinds[kind]))
+			for _, x := range some {
+				if err := c.check(t, x); err != nil {
+					t.Fatalf("a power cut during %s of coordinator %d (alone: %v, with new names: %v): %v", kind, x.node+1, x.alone, x.newNames, err)
+				}
+			}
+		}
+	})
+}
+
+// check looks at each disk that has lost its power, and then starts the farm on them.
+func (c *cutter) check(t *testing.T, x *cut) error {
+	old := c.farm
+	f := &farm{dir: must(os.MkdirTemp(old.dir, "cut-")), net: newNetwork(rand.New(rand.NewPCG(1, 1))), history: newHistory(), genesis: old.genesis, members: old.members}
+	defer os.RemoveAll(f.dir)
+	applied := x.applied
+	if x.alone { // the others went on to the end
+		applied = old.history.newest
+	}
+	f.history.counts, f.history.chains = new(Counts), maps.Clone(old.history.chains)
+	maps.DeleteFunc(f.history.chains, func(index uint64, _ raftfsm.ID) bool { return index > applied })
+	for i, was := range old.nodes {
+		n := &node{farm: f, name: was.name, host: was.host, key: was.key, config: was.config, random: rand.New(rand.NewPCG(uint64(i), 2))}
+		f.nodes = append(f.nodes, n)
+		if x.alone && i != x.node {
+			must(0, os.CopyFS(n.dir(1), os.DirFS(c.dirs[i])))
+			continue
+		}
+		must(0, errors.Join(x.images[i].Write(n.dir(0)), x.images[i].Write(n.dir(1))))
+		if err := x.checkDisk(i, n); err != nil {
+			return fmt.Errorf("the disk of %s: %w", n.name, err)
+		}
+	}
+	for _, n := range f.nodes {
+		n.start()
+	}
+	err := x.checkFarm(t, f, old.buyers[0], applied)
+	(&simulation{farm: f}).close()
+	for _, finding := range f.history.wrong() {
+		err = errors.Join(err, errors.New(finding))
+	}
+	cluster := f.genesis.Digest()
+	for _, n := range f.nodes {
+		if err != nil {
+			return err
+		}
+		err = beginsWith(must(tlog.OpenLog(publish.LogDir(n.dir(1)))), x.checkpoints)
+		r, errAudit := audit.Run(t.Context(), tlog.DirSource(publish.LogDir(n.dir(1))), audit.Options{Cluster: &cluster})
+		if err = errors.Join(err, errAudit); err == nil && !r.Clean() {
+			err = fmt.Errorf("the audit of %s finds: %+v", n.name, r.Deviations)
+		}
+		if log := must(os.ReadFile(filepath.Join(n.dir(1), "node.log"))); strings.Contains(string(log), "damage") {
+			err = errors.Join(err, fmt.Errorf("%s has found damage:\n%s", n.name, log))
+		}
+	}
+	return err
+}
+
+// checkDisk checks a copy of a coordinator's disk, without peers that could mend it.
+func (x *cut) checkDisk(i int, n *node) error {
+	log, err := tlog.OpenLog(publish.LogDir(n.dir(0)))
+	if err != nil {
+		return err
+	}
+	if own := must(tlog.ReadUnverified(x.checkpoints[i])); log.Published().Size < own.Size {
+		return fmt.Errorf("its checkpoint went back from %d to %d leaves", own.Size, log.Published().Size)
+	}
+	signed := slices.DeleteFunc(slices.Clone(x.checkpoints), func(note []byte) bool { return !strings.Contains(string(note), "/"+n.name+" ") })
+	if err := beginsWith(log, signed); err != nil {
+		return err
+	}
+	bound := cosignedSize(n.dir(0))
+	for _, note := range signed {
+		if size := must(tlog.ReadUnverified(note)).Size; size > bound {
+			return fmt.Errorf("it has signed %d leaves, and could sign another history from leaf %d on", size, bound)
+		}
+	}
+	for name, content := range x.images[i] {
+		var snapshot raft.SnapshotMeta
+		if complete, _ := path.Match("raft/snapshots/*[0-9]/meta.json", name); !complete || json.Unmarshal(content, &snapshot) != nil {
+			continue
+		}
+		if err := publish.StandsAlone(n.dir(0), snapshot.Index, math.MaxUint64, raftfsm.Extent{Items: math.MaxUint64}); err != nil {
+			return fmt.Errorf("evidence.db lacks entries of the snapshot at %d: %w", snapshot.Index, err)
+		}
+	}
+	return nil
+}
+
+// cosignedSize returns up to which size a coordinator refuses to sign another log than its own.
+func cosignedSize(dir string) (size uint64) {
+	db := must(bbolt.Open(filepath.Join(dir, "evidence.db"), 0o600, &bbolt.Options{ReadOnly: true}))
+	defer db.Close()
+	var c boundTo
+	must(0, db.View(func(tx *bbolt.Tx) error { return wire.Decode(tx.Bucket([]byte("meta")).Get([]byte("cosigned")), &c) }))
+	return c.size
+}
+
+type boundTo struct {
+	size uint64
+	root [32]byte
+}
+
+func (b *boundTo) Code(c *wire.Coder) { c.U64(&b.size); c.Bytes32(&b.root) }
+
+// beginsWith checks that a log begins with these checkpoints.
+func beginsWith(log *tlog.Log, notes [][]byte) error {
+	for _, note := range notes {
+		c := must(tlog.ReadUnverified(note))
+		if root, err := log.RootAt(c.Size); err != nil || root != c.Root {
+			return errors.Join(fmt.Errorf("the log does not begin with the signed checkpoint of %d leaves", c.Size), err)
+		}
+	}
+	return nil
+}
+
+// checkFarm waits until each coordinator has applied all that was answered, and proves the last builds as before.
+func (x *cut) checkFarm(t *testing.T, f *farm, buyer party, applied uint64) error {
+	limit := time.Now().Add(time.Minute)
+	for i, n := range f.nodes {
+		for index := uint64(0); index < applied; time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(limit) {
+				return fmt.Errorf("%s has applied %d of the %d entries that were answered", n.name, index, applied)
+			}
+			if fsm := n.machine(); fsm != nil {
+				index, _ = fsm.Applied()
+			}
+		}
+		c := must(f.dial(t.Context(), "10.0.5.1", buyer, i))
+		defer c.Close()
+		for _, before := range x.proved[max(0, len(x.proved)-2):] {
+			now, err := attested(t.Context(), c, before.id)
+			if err != nil || now != before {
+				return errors.Join(fmt.Errorf("%s does not prove build %x as before", n.name, before.id[:4]), err)
+			}
+		}
+	}
+	time.Sleep(time.Second) // the logs take what the cut has interrupted
+	return nil
+}
