@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"gavel/internal/testkit/part"
 )
 
 var here = flag.Bool("here", false, "run a farm of real workers in this process")
@@ -18,7 +20,11 @@ func ranApart(t *testing.T) bool {
 	if *here {
 		return false
 	}
-	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", "5m", "-here").CombinedOutput()
+	limit := "5m"
+	if part.Whole() {
+		limit = "30m"
+	}
+	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", limit, "-here").CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
 		t.Error(err)

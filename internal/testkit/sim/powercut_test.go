@@ -27,6 +27,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
+	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
 
@@ -141,7 +142,10 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 		err := oneMachine.run(dir, seed, 1, mixer{}, 2, func(s *sites) {
 			by := s.submitter(0)
 			must(by.build())
-			time.Sleep(time.Second) // all have published a checkpoint
+			if !s.showsAnEpoch() { // an audit needs one
+				t.Error("the first epoch is not published after a minute")
+				return
+			}
 			synctest.Wait()
 			c = newCutter(s.farm, seed)
 			watch.listen(c.synced)
@@ -185,6 +189,22 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 			}
 		}
 	})
+}
+
+// showsAnEpoch waits until all coordinators have published the first epoch, and a checkpoint of their whole log.
+func (s *sites) showsAnEpoch() bool {
+	lacks := func(n *node) bool {
+		_, err := os.Stat(filepath.Join(publish.LogDir(n.dir(1)), evidence.EpochPath(1)))
+		return err != nil
+	}
+	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); {
+		shown := !slices.ContainsFunc(s.farm.nodes, lacks)
+		time.Sleep(2 * time.Second) // longer than the log pauses before a checkpoint
+		if shown {
+			return true
+		}
+	}
+	return false
 }
 
 // check looks at each disk that has lost its power, and then starts the farm on them.
@@ -271,7 +291,12 @@ func cosignedSize(dir string) (size uint64) {
 	db := must(bbolt.Open(filepath.Join(dir, "evidence.db"), 0o600, &bbolt.Options{ReadOnly: true}))
 	defer db.Close()
 	var c boundTo
-	must(0, db.View(func(tx *bbolt.Tx) error { return wire.Decode(tx.Bucket([]byte("meta")).Get([]byte("cosigned")), &c) }))
+	must(0, db.View(func(tx *bbolt.Tx) error {
+		if raw := tx.Bucket([]byte("meta")).Get([]byte("cosigned")); raw != nil {
+			return wire.Decode(raw, &c)
+		}
+		return nil
+	}))
 	return c.size
 }
 
