@@ -141,7 +141,10 @@ func (s *submitter) build() (proved, error) {
 }
 
 // mostOfAuctioned limits the mean steps of a build in a chain of gavel submit. Lower a number when a change saves a step.
-var mostOfAuctioned = map[int]int64{entries: 29, sent: 35, signatures: 27, beacons: 4, syncs: 72}
+var mostOfAuctioned = map[int]int64{entries: 26, sent: 33, signatures: 26, beacons: 3, syncs: 65}
+
+// mostBesideRaft limits the mean syncs of all files but Raft's. About 8 are the store's, for the uploads.
+const mostBesideRaft = 15
 
 // A follower once synced 94 times for one auctioned build. See "Counted steps" in docs/CONTRIBUTING.md.
 func TestStepsOfAnAuctionedBuild(t *testing.T) {
@@ -166,6 +169,9 @@ func TestStepsOfAnAuctionedBuild(t *testing.T) {
 				return
 			}
 			t.Logf("syncs of %d builds, by file: %v", builds, files)
+			if beside := all[syncs] - files["raft"]; beside > mostBesideRaft*builds {
+				t.Errorf("%d builds take %d syncs beside Raft's, want at most %d each", builds, beside, mostBesideRaft)
+			}
 			for kind, name := range stepNames {
 				if most, limited := mostOfAuctioned[kind]; limited {
 					t.Logf("%.1f %s", float64(all[kind])/builds, name)
