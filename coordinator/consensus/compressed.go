@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/zstd"
+
+	"gavel/internal/base/durable"
 )
 
 // zstdMagic begins a compressed snapshot. An uncompressed snapshot begins with its version, which is below 0x28.
@@ -29,6 +32,11 @@ func (c *compressedSnapshots) Create(version raft.SnapshotVersion, index, term u
 	file, err := c.SnapshotStore.Create(version, index, term, members, membersIndex, t)
 	if err != nil {
 		return nil, err
+	}
+	// Raft syncs the snapshot's files and its final name, but not the names in it. After a power cut, a snapshot without
+	// its files would count as damage.
+	if err := durable.SyncDir(filepath.Join(c.dir, file.ID()+".tmp")); err != nil {
+		return nil, errors.Join(err, file.Cancel())
 	}
 	encoder, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,11 +13,12 @@ import (
 
 // Raft gets the plain bytes and their number, from a compressed snapshot and from one of an earlier release.
 func TestSnapshotsAreCompressedOnTheDiskOnly(t *testing.T) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(t.TempDir(), snapshotsKept, hclog.NewNullLogger())
+	dir := t.TempDir()
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := &compressedSnapshots{SnapshotStore: files, dir: t.TempDir()}
+	store := &compressedSnapshots{SnapshotStore: files, dir: filepath.Join(dir, "snapshots")}
 	state := bytes.Repeat([]byte("\x0ca build's record"), 100_000)
 	_, transport := raft.NewInmemTransport("")
 	for i, writer := range []raft.SnapshotStore{files, store} {
