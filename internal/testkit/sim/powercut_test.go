@@ -55,6 +55,9 @@ type proved struct {
 type cutter struct {
 	farm *farm
 	dirs []string
+	// survivors has all files of each coordinator after the last build, when all have applied survived entries.
+	survivors []powercut.Image
+	survived  uint64
 
 	mu     sync.Mutex // guards what follows
 	random *rand.Rand
@@ -91,7 +94,7 @@ func (c *cutter) synced(link string) {
 			c.during = "a snapshot"
 		}
 		if c.during != "" {
-			c.take(node, file, c.random.IntN(3) == 0)
+			c.take(node, file, c.during != "a stop" && c.random.IntN(3) == 0)
 		}
 		c.err = errors.Join(c.err, c.trees[node].Synced(link))
 	}
@@ -120,6 +123,23 @@ func (c *cutter) begin(during string) (ended string) {
 	}
 	ended, c.during = c.during, during
 	return ended
+}
+
+// keepSurvivors waits until no entry has counted without being on all disks. Any two of them are then what a majority has
+// that went on without the third.
+func (c *cutter) keepSurvivors() {
+	behind := func(n *node) bool {
+		index, _ := n.machine().Applied()
+		return index < c.survived
+	}
+	for waits := true; waits; waits = slices.ContainsFunc(c.farm.nodes, behind) {
+		time.Sleep(time.Millisecond)
+		synctest.Wait()
+		c.survived = c.farm.history.newest
+	}
+	for _, dir := range c.dirs {
+		c.survivors = append(c.survivors, must(must(powercut.NewTree(dir)).Cut(true)))
+	}
 }
 
 func (c *cutter) build(by *submitter) {
@@ -159,6 +179,7 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 				}
 				c.build(by)
 			}
+			c.keepSurvivors()
 			c.begin("a stop")
 		})
 		if err != nil {
@@ -213,8 +234,8 @@ func (c *cutter) check(t *testing.T, x *cut) error {
 	f := &farm{dir: must(os.MkdirTemp(old.dir, "cut-")), net: newNetwork(rand.New(rand.NewPCG(1, 1))), history: newHistory(), genesis: old.genesis, members: old.members}
 	defer os.RemoveAll(f.dir)
 	applied := x.applied
-	if x.alone { // the others went on to the end
-		applied = old.history.newest
+	if x.alone { // the others went on
+		applied = c.survived
 	}
 	f.history.counts, f.history.chains = new(Counts), maps.Clone(old.history.chains)
 	maps.DeleteFunc(f.history.chains, func(index uint64, _ raftfsm.ID) bool { return index > applied })
@@ -222,7 +243,7 @@ func (c *cutter) check(t *testing.T, x *cut) error {
 		n := &node{farm: f, name: was.name, host: was.host, key: was.key, config: was.config, random: rand.New(rand.NewPCG(uint64(i), 2))}
 		f.nodes = append(f.nodes, n)
 		if x.alone && i != x.node {
-			must(0, os.CopyFS(n.dir(1), os.DirFS(c.dirs[i])))
+			must(0, c.survivors[i].Write(n.dir(1)))
 			continue
 		}
 		must(0, errors.Join(x.images[i].Write(n.dir(0)), x.images[i].Write(n.dir(1))))
@@ -248,8 +269,10 @@ func (c *cutter) check(t *testing.T, x *cut) error {
 		if err = errors.Join(err, errAudit); err == nil && !r.Clean() {
 			err = fmt.Errorf("the audit of %s finds: %+v", n.name, r.Deviations)
 		}
-		if log := must(os.ReadFile(filepath.Join(n.dir(1), "node.log"))); strings.Contains(string(log), "damage") {
-			err = errors.Join(err, fmt.Errorf("%s has found damage:\n%s", n.name, log))
+		for line := range strings.Lines(string(must(os.ReadFile(filepath.Join(n.dir(1), "node.log"))))) {
+			if strings.Contains(line, "damage") {
+				err = errors.Join(err, fmt.Errorf("%s has found damage: %s", n.name, line))
+			}
 		}
 	}
 	return err
