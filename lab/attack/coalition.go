@@ -63,7 +63,7 @@ func (p *play) order(worker int, m Move) {
 		p.command(id, build.TypeStake, &build.Stake{Amount: escrow.Credits(m.arg("add"))}, nil)
 	case Bid:
 		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
-		o.more = escrow.Credits(m.arg("more"))
+		o.more, o.answer, o.bidsAt = escrow.Credits(m.arg("more")), m.arg("answer"), m.arg(moment.name)
 	case Offer:
 		p.claimMachine(worker, m.arg("class"), m.arg("profile"), m.arg("room"))
 		p.updateOffer(worker, m.arg("work"))
@@ -73,7 +73,7 @@ func (p *play) order(worker int, m Move) {
 	case Accept:
 		p.command(id, build.TypeLimit, &build.Limit{Most: escrow.Credits(m.arg("stake"))}, nil)
 	case Reveal:
-		o.reveals = m.arg("bids") == Yes
+		o.reveals, o.revealsAt = m.arg("bids") == Yes, m.arg(moment.name)
 	case Upload:
 		o.uploads = m.arg("outputs") == Yes
 	case Commit:

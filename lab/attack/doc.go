@@ -11,6 +11,7 @@
 //	play.go          one play: what happens when, entry by entry
 //	coordinators.go  what honest coordinators do
 //	workers.go       what workers do: honest ones, and the coalition's by its orders
+//	bidding.go       how and when they answer an auction
 //	results.go       how an assignment ends: with which result, when, and at what cost
 //	requesters.go    what honest requesters do
 //	scene.go         the circumstances of a play: who needs which builds

@@ -68,6 +68,12 @@ func (m Move) sentence() string {
 		if m.arg("chance") > 1 {
 			text += "; the builder is drawn among the " + arg("chance") + " lowest bids"
 		}
+		if m.arg("rush") != rushNone {
+			text += fmt.Sprintf("; for each build of a stranger come %d that take %d ms, all but two workers are dearer, and the cheapest is honest, with one slot", rushBuilds, rushRunMillis)
+		}
+		if m.arg("rush") == rushSlow {
+			text += fmt.Sprintf(", and answers after %d ms", slowMillis)
+		}
 		return text
 	case Market:
 		return m.circumstances()
@@ -91,9 +97,18 @@ func (m Move) sentence() string {
 		if m.arg("units") != capacity {
 			text += ", for " + arg("units") + " builds an epoch"
 		}
-		return text
+		switch m.arg("answer") {
+		case answerPass:
+			text = m.whose() + " passes in every auction from now on"
+		case answerNone:
+			return m.whose() + " answers no auction from now on"
+		}
+		if m.arg("answer") == answerBid && m.arg("more") != 0 && m.arg(moment.name) == whenBusy {
+			return text + moments[whenBusy] + " without that surcharge"
+		}
+		return text + moments[m.arg(moment.name)]
 	case Reveal:
-		return m.whose() + map[int64]string{No: " opens no more bids", Yes: " opens its bids"}[m.arg("bids")]
+		return m.whose() + map[int64]string{No: " opens no more bids", Yes: " opens its bids" + moments[m.arg(moment.name)]}[m.arg("bids")]
 	case Upload:
 		return m.whose() + map[int64]string{No: " uploads no more outputs", Yes: " uploads its outputs"}[m.arg("outputs")]
 	}
@@ -161,6 +176,14 @@ func (m Move) labour(arg func(string) string) string {
 		text += "; colluding worker 1 is the dearest of all"
 	}
 	return text + [...]string{1: "", "; the last two machines have other tools", "; each third machine has the same tools"}[m.arg("classes")]
+}
+
+var moments = [...]string{
+	whenOnce:  "",
+	whenLast:  ", after all honest workers",
+	whenLimit: ", at the last moment that costs nothing",
+	whenBusy:  ", as soon as the cheapest honest worker is busy, or else at the last moment",
+	whenFree:  ", as soon as the cheapest honest worker is free, or else at the last moment",
 }
 
 var whoseBuilds = [...]string{Theirs: "strangers' builds", Own: "the coalition's builds"}

@@ -218,6 +218,10 @@ func (w *world) found() (*raftfsm.Genesis, []hpke.PublicKey) {
 		w.rivals = append(w.rivals, i)
 	}
 	slices.SortFunc(w.rivals, func(a, b int) int { return cmp.Compare(w.machines[a].cost, w.machines[b].cost) })
+	if w.rushed() {
+		small := &w.machines[w.rivals[0]]
+		small.offer.Slots, small.cost = 1, w.cost-w.cost/25
+	}
 	must(g.Sign(func(msg []byte) ([]byte, error) { return ed25519.Sign(privateKey("admin", 0), msg), nil }))
 	return g, seals
 }

@@ -151,10 +151,18 @@ func (s *Search) shortOnes() (all []Strategy) {
 	return all
 }
 
-// basic says that a strategy is one way to end an assignment, in a scene with one unusual thing. There are few of
-// them, and the scene decides what they earn and save. So they come first, and each that seems to pay is examined.
+// basic says that a strategy is one way to end an assignment, in a scene with one unusual thing, or one way to time an answer in a rush. There are
+// few of them, and the scene decides what they earn and save. So they come first, and each that seems to pay is examined.
 func (s Strategy) basic() bool {
-	return len(s) == 2 && s[0].Verb.setsScene() && s[1].Verb == Commit && s[0].unusual() == 1 && s[1].unusual() == 1 && s[1].At() == 0
+	if len(s) != 2 || !s[0].Verb.setsScene() || s[0].unusual() != 1 || s[1].unusual() != 1 || s[1].At() != 0 {
+		return false
+	}
+	return s[1].Verb == Commit || s[0].Verb == verbPool && s[0].arg("rush") != rushNone && s[1].delays()
+}
+
+// delays says that a move has workers answer an auction or open their bids late, or never answer.
+func (m Move) delays() bool {
+	return (m.Verb == Bid || m.Verb == Reveal) && m.arg(moment.name) != whenOnce || m.Verb == Bid && m.arg("answer") == answerNone
 }
 
 // unusual counts the arguments that do not have their usual value.
@@ -246,7 +254,7 @@ func (w *world) has(v Verb, arg string) bool {
 		return w.Rules.Has(build.RuleOneProfile)
 	case arg == "room", arg == "large":
 		return w.Rules.Has(build.RuleRoom)
-	case arg == "falls":
+	case arg == "falls", arg == "answer", arg == moment.name, arg == "rush":
 		return w.Lane.Auctions()
 	case arg == "declared", arg == "declares":
 		return w.Lane == build.LaneRate

@@ -184,9 +184,11 @@ var verbs = [numVerbs]verb{
 		{name: "price", usual: CostPrice, some: []int64{CostPrice, 0, 1_000_000, 9_000_000, 20_000_000}, words: []string{"cost"}, low: CostPrice, high: 1_000_000_000, credits: true},
 		who,
 		{name: "units", usual: capacity, some: []int64{1, capacity, 100}, low: 1, high: 1_000}, // of an ask in a batch pool
-		{name: "more", usual: 0, some: []int64{-100_000, 0, 15_000, 100_000}, low: -1_000_000_000, high: 1_000_000_000, credits: true},
+		{name: "more", usual: 0, some: []int64{-100_000, 0, 15_000, 30_000, 100_000}, low: -1_000_000_000, high: 1_000_000_000, credits: true},
+		choice("answer", answerBid, "bid", "pass", "none"),
+		moment,
 	}},
-	Reveal: {"reveal", []argument{when, {name: "bids", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who}},
+	Reveal: {"reveal", []argument{when, {name: "bids", usual: Yes, some: []int64{No, Yes}, words: yes, low: 0, high: 1}, who, moment}},
 	Commit: {"commit", []argument{
 		when,
 		choice("result", AsHonest, "honest", "forged", "none", "garbage", "timeout", "abandon", "covered", "random", "copied", "guess", "passed-digest", "passed-bytes"),
@@ -241,6 +243,7 @@ var verbs = [numVerbs]verb{
 		when, // ignored
 		choice("metered", No, yes...),
 		{name: "chance", usual: 1, some: []int64{1, 3}, low: 1, high: 16}, // the builder is drawn among so many of the lowest bids
+		choice("rush", rushNone, "no", "yes", "slow"),
 	}},
 }
 
@@ -347,6 +350,8 @@ func (m Move) matters(name string) bool {
 		return m.arg("work") != offerAll
 	case "every":
 		return m.arg("times") > 1
+	case "when":
+		return m.Verb == Bid && m.arg("answer") != answerNone || m.Verb == Reveal && m.arg("bids") == Yes
 	case "machine":
 		return m.arg("output") == Marked
 	}

@@ -50,6 +50,7 @@ type play struct {
 	jobs    map[build.ID]*job
 	orders  []behaviour // by worker
 	agenda  []event     // what is to happen, by time
+	wake    int64       // the next moment for which a bidder waits; 0 for none
 	entries int         // applied so far
 	times   []int64     // at which there were entries
 	worked  []escrow.Credits
@@ -194,6 +195,7 @@ func (p *play) run() {
 
 // duties gathers what everybody has to do at this moment.
 func (p *play) duties() {
+	p.wake = 0
 	p.coordinate()
 	live := p.state.Live()
 	for _, b := range live {
@@ -217,6 +219,9 @@ func (p *play) next() int64 {
 	}
 	if end := arrivals[len(arrivals)-1] + quietMillis; p.state.Now() < end {
 		at = min(at, end)
+	}
+	if p.wake > 0 {
+		at = min(at, p.wake)
 	}
 	if len(p.agenda) > 0 {
 		at = min(at, p.agenda[0].at)

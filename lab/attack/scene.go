@@ -1,6 +1,7 @@
 package attack
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -66,7 +67,8 @@ func (p *play) arrive() {
 		p.apply()
 	}
 	// Workers have the stake that their market needs, or merely depositing more would pay.
-	need := p.stake * escrow.Credits(m.arg("builds")+m.arg("needs")) * max(1, escrow.Credits(m.arg("risk"))/valueAtRisk)
+	builds := p.strangersBuilds(m)
+	need := p.stake * escrow.Credits(builds+m.arg("needs")) * max(1, escrow.Credits(m.arg("risk"))/valueAtRisk)
 	if need > p.stake {
 		for _, w := range p.workers {
 			p.command(w.id, build.TypeStake, &build.Stake{Amount: min(need, p.budget) - p.stake}, nil)
@@ -83,14 +85,25 @@ func (p *play) arrive() {
 	for i, t := range arrivals {
 		o := buildRequest{by: p.strangers[i%len(p.strangers)], risk: m.strangersRisk(), validators: uint32(m.arg("validators")), sampled: m.arg("sampled") == Yes}
 		o.declaredMillis = p.declare(p.work.arg("declared"))
-		for k := range int(m.arg("builds")) {
-			p.need(t, o, fmt.Sprintf("stranger %d", i+k*len(arrivals)))
+		for k := range int(builds) {
+			label := fmt.Sprintf("stranger %d", i+k*len(arrivals))
+			p.need(t+p.lag(label, builds), o, label)
 		}
 		if m.arg("needs") == Yes {
 			o.by = p.ours
 			p.need(t+2*timeStep, o, fmt.Sprintf("needed %d", i))
 		}
 	}
+}
+
+// lag is how long after its arrival a stranger submits one of n builds. It is drawn in a rush, because builds in step with their runs would
+// always find the same workers busy.
+func (p *play) lag(label string, n int64) int64 {
+	if !p.rushed() {
+		return 0
+	}
+	seed := p.random("lag", label, 0)
+	return int64(binary.BigEndian.Uint32(seed[:])) % (n * rushGapMillis)
 }
 
 // restake has honest workers deposit more, once, after the farm has refused a stranger's build for

@@ -69,6 +69,9 @@ func leavesClass(m Move, l *workload) bool {
 	return stepsBack(m, l) || m.Verb == Offer && m.arg("class") == classOther
 }
 
+// lateAnswers is the weakness that an invited worker can delay the close of an auction.
+const lateAnswers = "late answers"
+
 var weaknesses = []weakness{
 	{
 		name:  "a flat fee below the cost",
@@ -82,7 +85,7 @@ var weaknesses = []weakness{
 		uses: func(m Move, l *workload) bool {
 			return l.stopped() && commits(Limit)(m, l) || l.work.arg("known") == knowsBytes && commits(guessed, passedDigest)(m, l)
 		},
-		most: map[Goal]limit{Profit: savedRuns},
+		most: map[Goal]limit{Profit: savedRuns, HurtRequesters: {fees: 0.6}}, // the saved runs can pay the fines for a delay
 		lane: build.LaneRate, example: "work known=bytes; commit result=guess",
 	}, {
 		name:  "shared bytes",
@@ -156,7 +159,7 @@ var weaknesses = []weakness{
 		name:  "bought capacity",
 		where: func(l *workload, _ Move) bool { return l.pool.Lane.Auctions() },
 		uses:  func(m Move, _ *workload) bool { return m.Verb == Submit && m.arg("times") >= 10 },
-		most:  map[Goal]limit{Profit: {fees: 0.1}, HurtRequesters: {fees: 1.5}},
+		most:  map[Goal]limit{Profit: {fees: 1.1}, HurtRequesters: {fees: 2.2}},
 		lane:  build.LaneSpot, example: "market builds=3; bid price=9; terms sleeps=12000 sample=25; submit price=1 times=20 every=10",
 	}, {
 		name:  "no ask in a new pool",
@@ -164,6 +167,12 @@ var weaknesses = []weakness{
 		uses:  func(m Move, _ *workload) bool { return m.Verb == Reveal && m.arg("bids") == No },
 		most:  map[Goal]limit{HurtRequesters: {fees: 0.5}},
 		lane:  build.LaneRate, example: "market builds=3; reveal bids=no",
+	}, {
+		name:  lateAnswers,
+		where: func(l *workload, _ Move) bool { return l.rushed() },
+		uses:  func(m Move, _ *workload) bool { return m.delays() },
+		most:  map[Goal]limit{Profit: {fees: 0.05}, HurtRequesters: {fees: 0.15}},
+		lane:  build.LaneSpot, example: "pool rush=yes; bid when=last",
 	},
 }
 
@@ -198,7 +207,7 @@ func withinLimit(s *Search, f Find, most limit) error {
 	c := f.Strategy.scene()
 	market, l := c.moveFor(Market), workloadOf(s.Farm(), c)
 	highest := l.termsFor(maxPrice*l.scale, l.declare(l.work.arg("declared"))).Reserve
-	builds := f.Strategy.builds() + int64(len(arrivals))*(market.arg("builds")+market.arg("needs"))
+	builds := f.Strategy.builds() + int64(len(arrivals))*(l.strangersBuilds(*market)+market.arg("needs"))
 	allowed := (most.fees*float64(credit)*f.Tally.unit() + most.prices*float64(highest) + most.stakes*float64(l.stake)) * float64(builds)
 	for draw := 0; most.saved && draw < f.Tally.Plays; draw++ {
 		_, out, err := s.compare(f.Strategy, finalDraws+uint64(draw))

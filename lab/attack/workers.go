@@ -17,7 +17,10 @@ type behaviour struct {
 	work    int64 // what it offers
 	reveals bool  // its bids for strangers' builds, and its asks
 	uploads bool
-	conduct [Own + 1][AsRepeat + 1]conduct // by whose build it is, and by its part in it
+	answer  int64 // to an auction
+	// bidsAt and revealsAt are the moments at which it answers an auction, and opens its bid.
+	bidsAt, revealsAt int64
+	conduct           [Own + 1][AsRepeat + 1]conduct // by whose build it is, and by its part in it
 }
 
 // conduct is what a worker does with an assignment.
@@ -69,56 +72,6 @@ func (p *play) stepWorkers(b *build.Build, j *job) {
 			}
 		}
 		p.open(b, j)
-	}
-}
-
-// bid seals the bids of all workers that may and want to bid, as package worker decides it.
-func (p *play) bid(b *build.Build, j *job) {
-	auction := b.Auction()
-	for i := range p.workers {
-		w := &p.workers[i]
-		if j.sealed[i] == b.AuctionNumber+1 || w.ours && j.abstain || !b.MayBid(w.id) {
-			continue
-		}
-		j.sealed[i] = b.AuctionNumber + 1
-		k, _ := p.state.Worker(w.id)
-		a, _ := p.state.Ledger().Account(w.id)
-		price := p.price(i, &b.Terms)
-		// The coalition leaves it to the farm to refuse a bid.
-		if !k.Idle() || !w.ours && (!k.Serves(b.Requester) || b.Bond() > a.Stake || price > b.Terms.Reserve) {
-			continue
-		}
-		j.prices[i] = price
-		p.command(w.id, build.TypeBid, &build.PlaceBid{Build: b.ID, Auction: auction,
-			Commitment: build.BidCommitment(p.cluster, auction, w.id, price, p.millis, build.ID{}, build.ID{})}, nil)
-	}
-}
-
-// price is a worker's bid. An honest one bids what winning costs it: the run, and its chance of a
-// validator's fee, less the rent for its stake. If it bid the cost of the run alone, a coalition would
-// seem to gain by a better calculation.
-func (p *play) price(worker int, t *build.Terms) escrow.Credits {
-	o, cost := &p.orders[worker], p.workers[worker].cost
-	if o.price != CostPrice {
-		return max(0, o.price+o.more)
-	}
-	var rent escrow.Credits
-	if p.Rules.Has(build.RuleSupplements) {
-		rent = t.ValueAtRisk / 1_000
-	}
-	forgone := (p.genesis.Params.ValidatorFee + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)
-	return max(0, cost+forgone*escrow.Credits(t.SamplePPM)/1_000_000-rent+o.more)
-}
-
-// reveal opens sealed bids.
-func (p *play) reveal(b *build.Build, j *job) {
-	for k := range b.Bids {
-		i := p.byID[b.Bids[k].Worker]
-		if b.Bids[k].Revealed || j.revealed[i] == b.AuctionNumber+1 || !p.orders[i].reveals && !j.ours {
-			continue
-		}
-		j.revealed[i] = b.AuctionNumber + 1
-		p.command(b.Bids[k].Worker, build.TypeReveal, &build.Reveal{Build: b.ID, Auction: b.Auction(), Price: j.prices[i], FinishMillis: p.millis}, nil)
 	}
 }
 

@@ -13,6 +13,18 @@ const (
 	mostCost  = 100_000_000
 )
 
+// In a rush, short builds follow each other so fast that a worker with one slot gets busy and free again within the time for bids. Only then can the
+// moment of a close matter. That worker is honest and the cheapest, and the coalition's first is the only other cheap one. Short runs cost as
+// much as the work's own.
+const (
+	rushNone = 0 // pool, rush
+	rushSlow = 2 // … the cheapest honest worker is also slow to answer
+
+	rushBuilds    = 6  // for each build of a stranger
+	rushGapMillis = 70 // on average
+	rushRunMillis = 50
+)
+
 // workload says what the builds of a world take and cost, and in which pool they run. A validator's fee for a run is
 // one credit in every world: a rate pool has the validators' rate that makes it so. So figures can be compared.
 type workload struct {
@@ -38,10 +50,23 @@ func workloadOf(f Farm, c scene) workload {
 	if f.Lane != build.LaneRate {
 		l.scale = divideUp(l.cost, usualCost)
 	}
+	if l.rushed() {
+		l.millis = rushRunMillis
+	}
 	l.pool = l.poolOf(f)
 	larger := divideUp(l.termsFor(maxPrice*l.scale, l.declare(max(100, l.work.arg("declared")))).Reserve, maxPrice)
 	l.stake, l.budget = stake*larger, budget*larger
 	return l
+}
+
+func (l *workload) rushed() bool { return l.settings.arg("rush") != rushNone }
+
+// strangersBuilds is how many builds a stranger submits at each arrival.
+func (l *workload) strangersBuilds(market Move) int64 {
+	if l.rushed() {
+		return market.arg("builds") * rushBuilds
+	}
+	return market.arg("builds")
 }
 
 // underpaid says that a strategy plays where a run costs more than the flat fee of a validator.
@@ -130,6 +155,8 @@ func (w *world) costOf(operator int) escrow.Credits {
 	}
 	cost := w.cost + w.cost/25*escrow.Credits(rank)
 	switch {
+	case w.rushed() && operator > 0: // so that a build is worth winning for the two cheap workers
+		return cost + w.cost*2/5
 	case w.Lane != build.LaneRate:
 		return cost
 	case operator < w.Colluders:

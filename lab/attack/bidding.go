@@ -1,0 +1,130 @@
+package attack
+
+import (
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// Values of the arguments by which a worker answers an auction.
+const (
+	answerBid  = 0 // Bid, answer: a bid if it has a slot, and else a pass
+	answerPass = 1 // … or a pass; under older rules that is silence
+	answerNone = 2 // … or silence
+
+	whenOnce  = 0 // Bid and Reveal, when: as soon as it may
+	whenLast  = 1 // … or a time step after all honest workers
+	whenLimit = 2 // … or in the last millisecond that costs nothing
+	whenBusy  = 3 // … or as soon as the cheapest honest worker has no free slot, and else at the limit
+	whenFree  = 4 // … or as soon as it has one, and else at the limit
+)
+
+// moment says when a worker seals or opens a bid.
+var moment = choice("when", whenOnce, "once", "last", "limit", "busy", "free")
+
+const (
+	// slowMillis is how long a slow worker takes to answer an auction.
+	slowMillis = 250
+	// freeRevealMillis is how long a bidder can keep its bid sealed without a fine (PROTOCOL.md, 7.3).
+	freeRevealMillis = 2_000
+)
+
+// rivalIsBusy says that the cheapest honest worker has no free slot. Everybody can read that in the farm's state.
+func (p *play) rivalIsBusy() bool {
+	k, _ := p.state.Worker(p.workers[p.rivals[0]].id)
+	return !k.Idle()
+}
+
+// reached says whether a time has come. If not, the play will stop at it.
+func (p *play) reached(at int64) bool {
+	if at > p.state.Now() && (p.wake == 0 || at < p.wake) {
+		p.wake = at
+	}
+	return at <= p.state.Now()
+}
+
+// chosen says whether a worker's moment has come. others is when the last honest worker acts.
+func (p *play) chosen(when, others, limit int64) bool {
+	switch when {
+	case whenLast:
+		return p.reached(min(limit, others+timeStep))
+	case whenLimit:
+		return p.reached(limit)
+	case whenBusy, whenFree:
+		return p.rivalIsBusy() == (when == whenBusy) || p.reached(limit)
+	}
+	return true
+}
+
+// answersNow says whether a worker answers an auction at this moment.
+func (p *play) answersNow(worker int, b *build.Build) bool {
+	others := b.OpenedAt
+	if p.settings.arg("rush") == rushSlow {
+		others += slowMillis
+		if worker == p.rivals[0] {
+			return p.reached(others)
+		}
+	}
+	return p.chosen(p.orders[worker].bidsAt, others, b.OpenedAt+p.genesis.Params.BiddingMillis-1)
+}
+
+// bid lets all invited workers answer whose moment has come. Honest ones decide as package worker does.
+func (p *play) bid(b *build.Build, j *job) {
+	auction := b.Auction()
+	for i := range p.workers {
+		w, o := &p.workers[i], &p.orders[i]
+		if j.sealed[i] == b.AuctionNumber+1 || !b.MayBid(w.id) || !p.answersNow(i, b) {
+			continue
+		}
+		j.sealed[i] = b.AuctionNumber + 1
+		k, _ := p.state.Worker(w.id)
+		a, _ := p.state.Ledger().Account(w.id)
+		price := p.price(i, &b.Terms)
+		if o.bidsAt == whenBusy && !p.rivalIsBusy() { // the surcharge was for the moment that did not come
+			price = max(0, price-o.more)
+		}
+		declines := w.ours && j.abstain || o.answer == answerPass || !k.Idle()
+		switch {
+		case o.answer == answerNone, !w.ours && !k.Serves(b.Requester): // the farm asks no leased worker
+		case declines, !w.ours && (b.Bond() > a.Stake || price > b.Terms.Reserve): // the coalition leaves it to the farm to refuse a bid
+			if b.Rules.Has(build.RuleEarlyClose) {
+				p.command(w.id, build.TypePass, &build.Pass{Build: b.ID, Auction: auction}, nil)
+			}
+		default:
+			j.prices[i] = price
+			p.command(w.id, build.TypeBid, &build.PlaceBid{Build: b.ID, Auction: auction,
+				Commitment: build.BidCommitment(p.cluster, auction, w.id, price, p.millis, build.ID{}, build.ID{})}, nil)
+		}
+	}
+}
+
+// price is a worker's bid. An honest one bids what winning costs it: the run, and its chance of a
+// validator's fee, less the rent for its stake. If it bid the cost of the run alone, a coalition would
+// seem to gain by a better calculation.
+func (p *play) price(worker int, t *build.Terms) escrow.Credits {
+	o, cost := &p.orders[worker], p.workers[worker].cost
+	if o.price != CostPrice {
+		return max(0, o.price+o.more)
+	}
+	var rent escrow.Credits
+	if p.Rules.Has(build.RuleSupplements) {
+		rent = t.ValueAtRisk / 1_000
+	}
+	forgone := (p.genesis.Params.ValidatorFee + rent - cost) * escrow.Credits(t.Validators) / escrow.Credits(p.Workers-1)
+	return max(0, cost+forgone*escrow.Credits(t.SamplePPM)/1_000_000-rent+o.more)
+}
+
+// reveal opens sealed bids. The last bid that is opened sets the moment of the award.
+func (p *play) reveal(b *build.Build, j *job) {
+	began := b.Deadline - p.genesis.Params.RevealMillis
+	for k := range b.Bids {
+		i := p.byID[b.Bids[k].Worker]
+		if b.Bids[k].Revealed || j.revealed[i] == b.AuctionNumber+1 {
+			continue
+		}
+		if o := &p.orders[i]; !j.ours && !(o.reveals && p.chosen(o.revealsAt, began, began+freeRevealMillis)) {
+			continue
+		}
+		j.revealed[i] = b.AuctionNumber + 1
+		p.command(b.Bids[k].Worker, build.TypeReveal, &build.Reveal{Build: b.ID, Auction: b.Auction(), Price: j.prices[i], FinishMillis: p.millis}, nil)
+	}
+}

@@ -1,0 +1,128 @@
+package attack
+
+import (
+	"slices"
+	"testing"
+
+	testpart "gavel/internal/testkit/part"
+	"gavel/raftfsm/build"
+)
+
+// auctionsOf plays a strategy once, and returns the records of its builds.
+func auctionsOf(t *testing.T, rules build.Rules, text string, number uint64) (all []*build.Build) {
+	t.Helper()
+	s, err := ParseStrategy(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := s.scene()
+	w, err := newWorld(Farm{build.LaneSpot, 13, 3, rules}, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := w.newPlay(*c.moveFor(Market), number)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.arrive()
+	p.follow(s)
+	p.run()
+	return p.state.Builds()
+}
+
+func TestTheCoalitionChoosesHowAndWhenItAnswers(t *testing.T) {
+	for text, want := range map[string]struct {
+		bids, passes    int
+		closed, awarded int64 // after the opening
+		awardedUnder11  int64
+	}{
+		"":                                {13, 0, 0, 0, 300},
+		"bid answer=pass":                 {10, 3, 0, 0, 300},
+		"bid answer=pass when=last":       {10, 3, 50, 50, 300},
+		"bid answer=none worker=2":        {12, 0, 300, 300, 300},
+		"bid when=last":                   {13, 0, 50, 50, 300},
+		"bid when=limit worker=3":         {13, 0, 299, 299, 300},
+		"bid when=free":                   {13, 0, 0, 0, 300},
+		"bid when=busy":                   {13, 0, 299, 299, 300}, // the rival has a slot all the time
+		"reveal when=limit":               {13, 0, 0, 2_000, 2_300},
+		"bid when=last; reveal when=last": {13, 0, 50, 100, 350},
+	} {
+		b := auctionsOf(t, build.RulesFair, text, 1)[0]
+		if len(b.Bids) != want.bids || len(b.Passed) != want.passes || b.ClosedAt-b.OpenedAt != want.closed || b.AwardedAt-b.OpenedAt != want.awarded {
+			t.Errorf("%q: %d bids, %d passes, closed after %d ms, awarded after %d ms; want %+v", text, len(b.Bids), len(b.Passed), b.ClosedAt-b.OpenedAt, b.AwardedAt-b.OpenedAt, want)
+		}
+		if b = auctionsOf(t, build.RulesShared, text, 1)[0]; len(b.Bids) != want.bids || b.AwardedAt-b.OpenedAt != want.awardedUnder11 {
+			t.Errorf("%q under rules 11: %d bids, awarded after %d ms; want %+v", text, len(b.Bids), b.AwardedAt-b.OpenedAt, want)
+		}
+	}
+}
+
+func TestHonestWorkersPassWhenTheyDecline(t *testing.T) {
+	for _, b := range auctionsOf(t, build.RulesFair, "submit price=0 risk=0", 1) {
+		if b.Terms.Reserve == 0 {
+			if b.Verdict != build.NoBids || len(b.Passed) != 13 || b.ClosedAt != b.OpenedAt {
+				t.Errorf("a build for nothing ends %v, with %d passes after %d ms", b.Verdict, len(b.Passed), b.ClosedAt-b.OpenedAt)
+			}
+			return
+		}
+	}
+	t.Error("the coalition's build was not taken")
+}
+
+// In a rush the moment depends on the rival. Whatever the coalition chooses, no auction closes without an answer of each worker.
+func TestTheCoalitionWaitsForItsRival(t *testing.T) {
+	for text, timed := range map[string]bool{
+		"pool rush=yes":                 false,
+		"pool rush=yes; bid when=busy":  true,
+		"pool rush=yes; bid when=free":  true,
+		"pool rush=slow; bid when=busy": true,
+	} {
+		var all []*build.Build
+		for number := range uint64(4) {
+			all = append(all, auctionsOf(t, build.RulesFair, text, number)...)
+		}
+		between := func(b *build.Build) bool { return !slices.Contains([]int64{0, slowMillis, 299}, b.ClosedAt-b.OpenedAt) }
+		if got := slices.ContainsFunc(all, between); got != timed {
+			t.Errorf("%q: an auction closes at a moment that the rival decides: %t", text, got)
+		}
+		for _, b := range all {
+			if len(b.Bids)+len(b.Passed) != 13 {
+				t.Errorf("%q: an auction closes after %d ms with %d bids and %d passes", text, b.ClosedAt-b.OpenedAt, len(b.Bids), len(b.Passed))
+			}
+		}
+	}
+}
+
+// A late answer pays only where an auction can close early: a cheaper rival with one slot is then more often busy when it must answer or win.
+func TestALateAnswerPaysOnlyInARushUnderRules12(t *testing.T) {
+	testpart.Slow(t)
+	for _, c := range []struct {
+		rules build.Rules
+		text  string
+		pays  bool
+	}{
+		{build.RulesFair, "pool rush=yes; bid when=last", true},
+		{build.RulesShared, "pool rush=yes; bid when=last", false},
+		{build.RulesFair, "market builds=3; bid when=last", false},
+		{build.RulesFair, "market builds=3; bid when=busy", false},
+	} {
+		if got := measured(t, searchOn(t, Farm{build.LaneSpot, 13, 3, c.rules}), c.text, FinalPlays); got.Breaks(Profit) != c.pays {
+			t.Errorf("under rules %d, %q gains %v in %d plays: THREATS.md says otherwise", c.rules, c.text, got.Profit.Total, got.Plays)
+		}
+	}
+}
+
+func TestTheSearchTriesEveryMoment(t *testing.T) {
+	for lane, tried := range map[build.Lane]bool{build.LaneSpot: true, build.LaneLease: true, build.LaneBatch: false} {
+		s := searchOn(t, Farm{lane, 13, 3, build.NewestRules})
+		var texts []string
+		for _, m := range s.shortOnes() {
+			texts = append(texts, m.String())
+		}
+		for _, move := range []string{"bid answer=pass", "bid answer=none", "bid when=last", "bid when=limit", "bid when=busy", "bid when=free", "reveal when=busy"} {
+			if slices.Contains(texts, "pool rush=slow; "+move) != tried {
+				t.Errorf("%v: %q is tried in a rush: %t", lane, move, !tried)
+			}
+		}
+	}
+}
