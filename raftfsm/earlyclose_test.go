@@ -385,5 +385,8 @@ func (c *chaos) answerAuction(w int, o AuctionOffer) build.Command {
 	if c.state().Rules().Has(build.RuleEarlyClose) && c.rng.IntN(4) == 0 {
 		return c.passCommand(o.Build, w)
 	}
+	if c.state().Rules().Has(build.RuleJointAnswers) && c.rng.IntN(4) == 0 {
+		return c.joint(w, c.bid(w, o), c.passCommand(o.Build, w))
+	}
 	return c.bid(w, o)
 }

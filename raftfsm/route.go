@@ -239,20 +239,12 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 		if s.Rules().Has(build.RuleHostsNamed) {
 			return decoded(m, func(p *build.NameHost) build.Outcome { return s.participants.setHost(w.ID, *p) })
 		}
-	case build.TypeBid:
-		return decoded(m, func(p *build.PlaceBid) build.Outcome {
-			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Bid(e, w, p) })
-		})
-	case build.TypePass:
-		if s.Rules().Has(build.RuleEarlyClose) {
-			return decoded(m, func(p *build.Pass) build.Outcome {
-				return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Pass(e, w, p) })
-			})
+	case build.TypeBid, build.TypePass, build.TypeReveal:
+		return s.answerAuction(w, m)
+	case build.TypeJoint:
+		if s.Rules().Has(build.RuleJointAnswers) {
+			return decoded(m, func(p *build.Joint) build.Outcome { return s.answerAuctions(w, p) })
 		}
-	case build.TypeReveal:
-		return decoded(m, func(p *build.Reveal) build.Outcome {
-			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.Reveal(e, w.ID, p) })
-		})
 	case build.TypeAsk:
 		return decoded(m, func(p *build.PlaceAsk) build.Outcome {
 			return s.onMarket(p.Pool, func(e *build.Env, k *build.Market) build.Outcome { return k.Ask(e, w, p) })

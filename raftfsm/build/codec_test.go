@@ -135,7 +135,7 @@ func FuzzPayloads(f *testing.F) {
 	f.Add(wire.Encode(&Commit{Lodged: wire.Encode(&Lodgement{Sealed: [][]byte{{1}, {2}}})}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		for _, r := range []wire.Record{&Tick{}, &Deal{}, &Complain{}, &Justify{}, &Admit{}, &Money{}, &Open{}, &Register{}, &Update{}, &Stake{},
-			&Submit{}, &Cancel{}, &PlaceBid{}, &Reveal{}, &Auctioneer{}, &Beacon{}, &LeaseRef{}, &Commit{}, &Lodgement{}, &OpeningOf{}, &Vouched{}, &Checked{}, &Revoke{}, &Rotate{}, &Challenge{}, &Claim{}, &Handover{}, &SetKind{}, &SetTeam{}, &SetTeamUploads{}, &SetTeamLogs{}, &Kinds{}, &Classes{}, &SetPool{}, &LateAsk{}} {
+			&Submit{}, &Cancel{}, &PlaceBid{}, &Pass{}, &Joint{}, &Health{}, &Reveal{}, &Auctioneer{}, &Beacon{}, &LeaseRef{}, &Commit{}, &Lodgement{}, &OpeningOf{}, &Vouched{}, &Checked{}, &Revoke{}, &Rotate{}, &Challenge{}, &Claim{}, &Handover{}, &SetKind{}, &SetTeam{}, &SetTeamUploads{}, &SetTeamLogs{}, &Kinds{}, &Classes{}, &SetPool{}, &LateAsk{}} {
 			roundTrip(t, raw, r)
 		}
 	})

@@ -75,7 +75,7 @@ var typeNames = [...]string{
 	TypeTick: "tick", TypeDeal: "deal", TypeComplain: "complain", TypeJustify: "justify", TypeAdmit: "admit",
 	TypeMint: "mint", TypeBurn: "burn", TypeGrant: "grant", TypeOpen: "open account", TypeRegister: "register",
 	TypeUpdate: "update", TypeStake: "stake", TypeSubmit: "submit", TypeCancel: "cancel", TypeBid: "bid",
-	TypePass: "pass", TypeReveal: "reveal", TypeAuctioneer: "auctioneer", TypeBeacon: "beacon", TypeStart: "start",
+	TypePass: "pass", TypeJoint: "joint answers", TypeReveal: "reveal", TypeAuctioneer: "auctioneer", TypeBeacon: "beacon", TypeStart: "start",
 	TypeHeartbeat: "heartbeat", TypeCommit: "commit", TypeAbandon: "abandon", TypeOpening: "opening",
 	TypeMismatch: "mismatch", TypeStored: "stored", TypePool: "pool", TypeAsk: "ask", TypeOpenAsk: "open ask",
 	TypeLeaseBid: "lease bid", TypeTickets: "tickets", TypeCommunity: "community lease",

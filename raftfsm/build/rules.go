@@ -189,6 +189,7 @@ const (
 	RuleGaveUpLast       = Rule(RulesFair) // a builder that gave a build up is the last to be drawn as its validator
 	RuleEarlyClose       = Rule(RulesFair) // bidding ends when every invited worker has bid or passed
 	RuleLotsOnlyIfNeeded = Rule(RulesFair) // an auction needs the beacon's second signature only for a tie or for equal chances
+	RuleJointAnswers     = Rule(RulesFair) // one command may have a worker's answers to several auctions
 )
 
 // Has reports whether a version has a rule.
