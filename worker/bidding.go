@@ -10,6 +10,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/joint"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -20,6 +21,7 @@ type bidder struct {
 	id        build.ID
 	farm      build.ID // the cluster's id
 	cluster   Farm
+	answers   *joint.Sender // of bids, passes and reveals
 	stateDB   records
 	kept      *keptResults
 	estimates *estimator
@@ -88,7 +90,7 @@ func (b *bidder) bid(ctx context.Context, c call) error {
 		return err
 	}
 	m := &build.PlaceBid{Build: c.build, Auction: c.auction, Commitment: b.commitment(c.auction, &r, result)}
-	if _, err := b.cluster.Do(ctx, build.TypeBid, m); err != nil {
+	if err := b.answers.Send(ctx, build.TypeBid, m); err != nil {
 		if refused(err) {
 			b.log.Warn("bid refused", "build", full(c.build), "auction", short(c.auction), "why", err)
 			return nil
@@ -105,7 +107,7 @@ func (b *bidder) pass(ctx context.Context, c call, why string) error {
 	if !c.rules.Has(build.RuleEarlyClose) {
 		return nil
 	}
-	_, err := b.cluster.Do(ctx, build.TypePass, &build.Pass{Build: c.build, Auction: c.auction})
+	err := b.answers.Send(ctx, build.TypePass, &build.Pass{Build: c.build, Auction: c.auction})
 	if refused(err) { // the auction has ended without the answer
 		return nil
 	}
@@ -125,7 +127,9 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 		return fmt.Sprintf("platform %s is not offered by this worker", c.platform), nil
 	case b.room().TooSmall(c.platform, c.inputBytes):
 		return fmt.Sprintf("the build's %d bytes of inputs do not fit into this worker's caches or its disk", c.inputBytes), nil
-	case c.unstarted >= c.slots:
+	// A pass is final. If a full worker passed, a rival could gain by delaying the award until that worker is free again. Its bid
+	// costs it nothing: the farm passes over a bidder that is still full at the award.
+	case c.unstarted >= c.slots && !c.rules.Has(build.RuleEarlyClose):
 		return fmt.Sprintf("all %d slots are taken", c.slots), nil
 	case b.price == nil:
 		return "no price is configured", nil
@@ -193,7 +197,7 @@ func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 		return err
 	}
 	m := &build.Reveal{Build: r.Build, Auction: auction, Price: r.Price, FinishMillis: r.FinishMillis, Result: result, Nonce: r.Nonce}
-	if _, err := b.cluster.Do(ctx, build.TypeReveal, m); err != nil {
+	if err := b.answers.Send(ctx, build.TypeReveal, m); err != nil {
 		if refused(err) {
 			b.log.Warn("reveal refused", "build", full(r.Build), "auction", short(auction), "why", err)
 			return nil

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
-	"gavel/sandbox"
 )
 
 // asking is a list of duties with one auction.
@@ -31,7 +29,6 @@ func (b *bench) answer(a *gavelv1.Assignments) (err error) {
 func TestAWorkerThatDeclinesPasses(t *testing.T) {
 	for why, change := range map[string]func(*bench, *gavelv1.Assignments){
 		"exceeds the reserve": func(_ *bench, a *gavelv1.Assignments) { a.Auctions[0].Reserve = 1_999_999 },
-		"slots are taken":     func(b *bench, a *gavelv1.Assignments) { a.Leases = []*gavelv1.Lease{b.assignment("l", true)} },
 		"is leaving":          func(b *bench, _ *gavelv1.Assignments) { b.w.attendance.leaving.Store(true) },
 	} {
 		t.Run(why, func(t *testing.T) {
@@ -68,7 +65,7 @@ func TestOnlyALostPassIsRepeated(t *testing.T) {
 func TestAStoredBidIsSentAgainAndNotWithdrawn(t *testing.T) {
 	b, a := newBench(t, nil), asking(build.RulesFair, 1100)
 	first := b.answer(a)
-	a.Leases = []*gavelv1.Lease{b.assignment("l", true)}
+	b.w.attendance.leaving.Store(true)
 	if err := errors.Join(first, b.answer(a)); err != nil {
 		t.Fatal(err)
 	}
@@ -78,29 +75,16 @@ func TestAStoredBidIsSentAgainAndNotWithdrawn(t *testing.T) {
 	b.checkBids("a")
 }
 
-// In a chain the next auction opens while the worker still clears the last build away. A pass would keep the worker out of that auction.
-func TestAWorkerBidsOnceAnEndedAssignmentHasLeftItsSlot(t *testing.T) {
-	b := newBench(t, nil)
-	running, ended, cleared := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	b.runner.run = func(ctx context.Context, _ sandbox.Spec) (sandbox.Result, error) {
-		close(running)
-		<-ctx.Done()
-		close(ended)
-		<-cleared
-		return sandbox.Result{}, ctx.Err()
-	}
-	b.loop()
-	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1, Leases: []*gavelv1.Lease{b.assignment("l", true)}}
-	<-running
-	b.farm.feed <- asking(build.RulesFair, 1100)
-	<-ended // the worker has read the list with the auction
-	answers := func() int { return len(b.farm.of(build.TypeBid)) + len(b.farm.of(build.TypePass)) }
-	if b.w.duties.busy(dutyBid)+answers() > 0 {
-		t.Error("the worker answers while its slot is taken")
-	}
-	close(cleared)
-	b.farm.await(t, "the answer", func() bool { return answers() > 0 })
-	if len(b.farm.of(build.TypePass)) > 0 {
-		t.Error("the worker passes")
+// A full worker once passed. The search for attacks found that a dearer rival then gained by answering late.
+func TestAFullWorkerBidsWhereAnAuctionCanCloseEarly(t *testing.T) {
+	for rules, want := range map[build.Rules]int{build.RulesFair: 1, build.RulesShared: 0} {
+		b, a := newBench(t, nil), asking(rules, 1100)
+		a.Leases = []*gavelv1.Lease{b.assignment("l", true)}
+		if err := b.answer(a); err != nil {
+			t.Fatal(err)
+		}
+		if bids, passes := len(b.farm.of(build.TypeBid)), len(b.farm.of(build.TypePass)); bids != want || passes > 0 {
+			t.Errorf("under rules %d: %d bids and %d passes, want %d bids", rules, bids, passes, want)
+		}
 	}
 }

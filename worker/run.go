@@ -22,6 +22,7 @@ import (
 	"gavel/daemon"
 	"gavel/internal/base/format"
 	"gavel/internal/base/uptime"
+	"gavel/internal/protocol/joint"
 	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/store/held"
@@ -296,6 +297,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		promises: c.PromiseSpeed,
+		answers:  joint.NewSender(p.Farm, w.rules),
 		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, room: w.room, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.look().class(w.rules()) },

@@ -224,10 +224,7 @@ func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
 }
 
 func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
-	listed := len(a.Leases) - len(w.deferred)
-	taken := max(listed, w.duties.busy(dutyAssignment)-len(w.deferred))
-	// A slot whose assignment has ended is free in a moment. A pass would be final, so the worker answers then.
-	freeSoon := listed < w.config.Slots && taken >= w.config.Slots
+	taken := max(len(a.Leases), w.duties.busy(dutyAssignment)) - len(w.deferred)
 	for _, m := range a.Auctions {
 		c, err := callOf(m, a.FarmMillis, escrow.Credits(a.Stake), taken, w.config.Slots)
 		if err != nil {
@@ -235,7 +232,7 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 			continue
 		}
 		c.declines = w.declines()
-		if !m.Committed && !freeSoon {
+		if !m.Committed {
 			ds = append(ds, duty{key: dutyKey{dutyBid, c.auction}, once: true, run: func(ctx context.Context) error { return w.bidder.bid(ctx, c) }})
 		}
 	}

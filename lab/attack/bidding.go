@@ -7,7 +7,7 @@ import (
 
 // Values of the arguments by which a worker answers an auction.
 const (
-	answerBid  = 0 // Bid, answer: a bid if it has a slot, and else a pass
+	answerBid  = 0 // Bid, answer: as an honest worker answers
 	answerPass = 1 // … or a pass; under older rules that is silence
 	answerNone = 2 // … or silence
 
@@ -82,7 +82,8 @@ func (p *play) bid(b *build.Build, j *job) {
 		if o.bidsAt == whenBusy && !p.rivalIsBusy() { // the surcharge was for the moment that did not come
 			price = max(0, price-o.more)
 		}
-		declines := w.ours && j.abstain || o.answer == answerPass || !k.Idle()
+		full := k.Engaged >= k.Slots && !b.Rules.Has(build.RuleEarlyClose) // where an auction can close early, a full worker bids
+		declines := w.ours && j.abstain || o.answer == answerPass || k.Absent || k.Draining || full
 		switch {
 		case o.answer == answerNone, !w.ours && !k.Serves(b.Requester): // the farm asks no leased worker
 		case declines, !w.ours && (b.Bond() > a.Stake || price > b.Terms.Reserve): // the coalition leaves it to the farm to refuse a bid

@@ -93,21 +93,13 @@ func TestTheCoalitionWaitsForItsRival(t *testing.T) {
 	}
 }
 
-// A late answer pays only where an auction can close early: a cheaper rival with one slot is then more often busy when it must answer or win.
-func TestALateAnswerPaysOnlyInARushUnderRules12(t *testing.T) {
+// A late answer once paid in a rush, because a full worker passed. It then needed a free slot both when it answered and at the award.
+func TestNoMomentPaysInARush(t *testing.T) {
 	testpart.Slow(t)
-	for _, c := range []struct {
-		rules build.Rules
-		text  string
-		pays  bool
-	}{
-		{build.RulesFair, "pool rush=yes; bid when=last", true},
-		{build.RulesShared, "pool rush=yes; bid when=last", false},
-		{build.RulesFair, "market builds=3; bid when=last", false},
-		{build.RulesFair, "market builds=3; bid when=busy", false},
-	} {
-		if got := measured(t, searchOn(t, Farm{build.LaneSpot, 13, 3, c.rules}), c.text, FinalPlays); got.Breaks(Profit) != c.pays {
-			t.Errorf("under rules %d, %q gains %v in %d plays: THREATS.md says otherwise", c.rules, c.text, got.Profit.Total, got.Plays)
+	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.NewestRules})
+	for _, text := range []string{"bid when=last", "bid when=limit", "bid when=busy", "reveal when=last", "reveal when=busy"} {
+		if got := measured(t, s, "pool rush=yes; "+text, FinalPlays); got.Breaks(Profit) {
+			t.Errorf("%q gains %v in %d plays", text, got.Profit.Total, got.Plays)
 		}
 	}
 }

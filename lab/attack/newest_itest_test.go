@@ -10,7 +10,7 @@ import (
 )
 
 // A search must find no new way to break a bound under the newest rules, and no gain that was a loss under
-// rules 9, except by late answers. The search is always the same, and takes some four minutes of processor time for all lanes. What another one finds by chance is for make
+// rules 9. The search is always the same, and takes some four minutes of processor time for all lanes. What another one finds by chance is for make
 // adversary, and must not stop a change that has nothing to do with it.
 func TestNothingPaysUnderTheNewestRules(t *testing.T) {
 	testpart.Long(t)
@@ -32,7 +32,7 @@ func searchLane(t *testing.T, lane build.Lane) {
 				continue
 			}
 			t.Logf("%v, %q: %s", f.Goal, f.Strategy, name)
-			if f.Goal != Profit || name == lateAnswers { // the early close has brought that gain, and explain has held it to its limit
+			if f.Goal != Profit {
 				continue
 			}
 			if old := measured(t, before, f.Strategy.String(), f.Tally.Plays); old.Profit.Total < 0 {

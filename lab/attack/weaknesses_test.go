@@ -69,9 +69,6 @@ func leavesClass(m Move, l *workload) bool {
 	return stepsBack(m, l) || m.Verb == Offer && m.arg("class") == classOther
 }
 
-// lateAnswers is the weakness that an invited worker can delay the close of an auction.
-const lateAnswers = "late answers"
-
 var weaknesses = []weakness{
 	{
 		name:  "a flat fee below the cost",
@@ -168,11 +165,11 @@ var weaknesses = []weakness{
 		most:  map[Goal]limit{HurtRequesters: {fees: 0.5}},
 		lane:  build.LaneRate, example: "market builds=3; reveal bids=no",
 	}, {
-		name:  lateAnswers,
+		name:  "late answers",
 		where: func(l *workload, _ Move) bool { return l.rushed() },
 		uses:  func(m Move, _ *workload) bool { return m.delays() },
-		most:  map[Goal]limit{Profit: {fees: 0.05}, HurtRequesters: {fees: 0.15}},
-		lane:  build.LaneSpot, example: "pool rush=yes; bid when=last",
+		most:  map[Goal]limit{HurtRequesters: {fees: 0.15}},
+		lane:  build.LaneSpot, example: "pool rush=yes; reveal when=busy",
 	},
 }
 
