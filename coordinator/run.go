@@ -285,6 +285,10 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 			n.fsm.Read(func(s *raftfsm.State) { left, _ = farmclock.Due(s) })
 			return left
 		},
+		Unhurried: func(commands []build.Command) (unhurried bool) {
+			n.fsm.Read(func(s *raftfsm.State) { unhurried = s.Unhurried(commands) })
+			return unhurried
+		},
 		// Deadlines pause while workers cannot fetch or deliver files, or cannot reach the leader.
 		Paused: func() bool {
 			v := n.vitals.Load()

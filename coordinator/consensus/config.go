@@ -80,6 +80,9 @@ type Config struct {
 	// Due, if set, returns the farm time left until the next deadline. The leader sends hardly any ticks
 	// while the deadline is far off and no commands arrive.
 	Due func() time.Duration
+	// Unhurried, if set, reports whether nothing waits for these commands. The leader then keeps them for a moment, so
+	// that they share an entry with the next ones.
+	Unhurried func([]build.Command) bool
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool
 	// Doubt, if set, returns build.Tick's DoubtMillis and RecentDoubtMillis.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -131,6 +132,8 @@ func (c *call) measure() error {
 // calls queue up for the next batch.
 func (n *Node) batchLoop() {
 	defer close(n.batching)
+	var forwarding sync.WaitGroup
+	defer forwarding.Wait()
 	var first *call
 	for {
 		if first == nil {
@@ -142,17 +145,28 @@ func (n *Node) batchLoop() {
 		}
 		n.barriers.hold(n.ctx, first)
 		var batch []*call
-		batch, first = n.gather(first)
-		if len(batch) > 0 {
+		batch, first = n.gather(nil, first)
+		switch {
+		case len(batch) == 0:
+		case first != nil || !n.unhurried(batch):
 			n.decide(batch)
+		case n.raft.State() == raft.Leader:
+			batch, first = n.linger(batch)
+			n.decide(batch)
+		default: // the leader may keep this batch until it has the next one
+			forwarding.Go(func() { n.decide(batch) })
 		}
 	}
 }
 
-// gather builds a batch from the waiting calls, up to the size limits of one Raft entry. It returns the
+// gather adds `first` and the waiting calls to a batch, up to the size limits of one Raft entry. It returns the
 // batch and the first call that did not fit, if any. It drops calls whose callers stopped waiting.
-func (n *Node) gather(first *call) (batch []*call, next *call) {
+func (n *Node) gather(batch []*call, first *call) (_ []*call, next *call) {
 	commands, bytes := 0, 0
+	for _, c := range batch {
+		commands += len(c.commands)
+		bytes += c.bytes
+	}
 	for c := first; ; {
 		if commands+len(c.commands) > build.MaxBatch || bytes+c.bytes > maxEntryBytes {
 			return batch, c

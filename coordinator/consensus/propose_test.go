@@ -98,7 +98,7 @@ func TestGatherKeepsLimits(t *testing.T) {
 			next = <-n.calls
 		}
 		var batch []*call
-		batch, next = n.gather(next)
+		batch, next = n.gather(nil, next)
 		commands, bytes := 0, 0
 		for _, c := range batch {
 			commands += len(c.commands)

@@ -110,6 +110,20 @@ func (t *ticker) untilNext(elected time.Time) time.Duration {
 	return min(due, max(minQuiet, t.sent.Sub(elected)), maxQuiet) - t.owed
 }
 
+// untilDue returns the real time until the next deadline of the state.
+func (t *ticker) untilDue() time.Duration {
+	if t.due == nil {
+		return 0
+	}
+	due := t.due()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.last.IsZero() {
+		return due
+	}
+	return due - t.owed - time.Since(t.last)
+}
+
 // behind reports whether the next tick is a long one, which ends a quiet time.
 func (t *ticker) behind() bool {
 	t.mu.Lock()

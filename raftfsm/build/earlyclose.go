@@ -50,26 +50,47 @@ func (b *Build) Pass(e *Env, worker *Worker, m *Pass) Outcome {
 
 func (b *Build) hasPassed(worker ID) bool { return slices.Contains(b.Passed, worker) }
 
-// closeIfAnswered ends the bidding if no further bid can come. It does not wait for the workers that may not bid: those of the
-// auctioneer's operator, and those that are leased to another account.
+// unanswered returns how many invited workers can still bid or pass. barred are those that have not answered and may not bid:
+// workers of the auctioneer's operator, and those that are leased to another account.
+func (b *Build) unanswered(e *Env) (awaited int, barred []ID) {
+	operator := b.auctioneersOperator(e)
+	for _, id := range b.Bidders() {
+		switch w := e.Peek(id); {
+		case b.hasBid(id), b.hasPassed(id):
+		case w == nil, w.Operator != operator && w.Serves(b.Requester):
+			awaited++
+		default:
+			barred = append(barred, id)
+		}
+	}
+	return awaited, barred
+}
+
+// closeIfAnswered ends the bidding if no further bid can come.
 func (b *Build) closeIfAnswered(e *Env) {
 	if !b.Rules.Has(RuleEarlyClose) {
 		return
 	}
-	var barred []ID
-	operator := b.auctioneersOperator(e)
-	for _, id := range b.Bidders() {
-		if b.hasBid(id) || b.hasPassed(id) {
-			continue
-		}
-		if w := e.Peek(id); w == nil || w.Operator != operator && w.Serves(b.Requester) {
-			return
-		}
-		barred = append(barred, id)
+	if awaited, barred := b.unanswered(e); awaited == 0 {
+		b.Barred = barred
+		b.stopBids(e)
+		b.close(e)
 	}
-	b.Barred = barred
-	b.stopBids(e)
-	b.close(e)
+}
+
+// AwaitedAnswers returns how many bids, passes or reveals the auction's present phase lacks.
+func (b *Build) AwaitedAnswers(e *Env) (n int) {
+	switch {
+	case b.State == Bidding && !b.BiddingDone:
+		n, _ = b.unanswered(e)
+	case b.State == Revealing && !b.RevealsDone:
+		for i := range b.Bids {
+			if !b.Bids[i].Revealed {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // stopBids ends the time for bids.

@@ -45,8 +45,8 @@ func (w *syncWatch) listen(synced func(link string)) { w.Store(&synced) }
 // oneMachine is the farm of gavel up.
 var oneMachine = siting{bidders: 8}
 
-// askEvery is how often gavel submit asks for the attestations of its build.
-const askEvery = 200 * time.Millisecond
+// askPauses are the pauses of gavel submit while it waits for the attestations of its build.
+var askPauses = retry.Backoff{First: 15 * time.Millisecond, Most: 200 * time.Millisecond}
 
 // submitter makes the calls of gavel submit, with an auction for each build.
 type submitter struct {
@@ -116,12 +116,13 @@ func (s *submitter) settled(ctx context.Context, id build.ID) error {
 func attested(ctx context.Context, c *api.Client, id build.ID) (proved, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+	pauses := askPauses
 	for {
 		answer, err := c.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 		if err == nil && answer.Logged && len(answer.Attestations) == crew {
 			return proved{id, answer.SummaryEnvelope}, nil
 		}
-		if !retry.Pause(ctx, askEvery) {
+		if !pauses.Pause(ctx) {
 			return proved{}, errors.Join(fmt.Errorf("build %x has no proof after a minute, and %d attestations", id[:4], len(answer.GetAttestations())), err)
 		}
 	}
@@ -141,7 +142,7 @@ func (s *submitter) build() (proved, error) {
 }
 
 // mostOfAuctioned limits the mean steps of a build in a chain of gavel submit. Lower a number when a change saves a step.
-var mostOfAuctioned = map[int]int64{entries: 26, sent: 33, signatures: 26, beacons: 3, syncs: 65}
+var mostOfAuctioned = map[int]int64{entries: 17, sent: 34, signatures: 26, beacons: 3, syncs: 45}
 
 // mostBesideRaft limits the mean syncs of all files but Raft's. About 8 are the store's, for the uploads.
 const mostBesideRaft = 15

@@ -25,7 +25,7 @@ var chains = []chain{
 	{"proxy", way{pool: poolHouse}, 1, 3, steps{9, 11, 48, 3, 20, 14, 7, 3, 66}},
 	{"token", way{pool: poolHouse, token: true}, 1, 3, steps{8, 11, 48, 3, 20, 14, 7, 3, 66}},
 	{"rate pool", way{pool: poolRate}, 1, 3, steps{9, 11, 42, 3, 20, 14, 7, 3, 66}},
-	{"auction", way{pool: poolMarket}, 1, 3, steps{11, 25, 46, 9, 34, 29, 21, 4, 86}}, // how many bids share an entry varies
+	{"auction", way{pool: poolMarket}, 1, 3, steps{11, 16, 46, 9, 27, 29, 21, 4, 68}}, // how many bids share an entry varies
 	{"large tree", way{pool: poolHouse}, manyInputs, 12, steps{9 + int64(manyInputs/5000), 11, 66, 3, 22, 14, 7, 3, 74}},
 	{"direct", way{pool: poolHouse, token: true, early: true}, 1, 3, steps{6, 0, 31, 0, 1, 0, 0, 0, 17}}, // last, because its rebuilds run at any later time
 }
