@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 // concernedSet is the set of workers, requesters and builds that a Raft entry may have affected. Only the
@@ -108,12 +109,9 @@ func partiesOf(b *build.Build) []ID {
 		out = append(out, b.Attempts[i].Worker)
 	}
 	if b.State == build.Bidding || b.State == build.Revealing {
-		out = append(out, b.Bidders()...)
-		for i := range b.Bids {
-			out = append(out, b.Bids[i].Worker)
-		}
+		out = append(out, b.Bidders()...) // each bid is of one of them
 	}
-	slices.SortFunc(out, func(a, b ID) int { return slices.Compare(a[:], b[:]) })
+	slices.SortFunc(out, wire.Compare32)
 	return slices.Compact(out)
 }
 

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
@@ -288,8 +290,20 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 	again.FarmMillis += 5
 	again.Standing.Index += 5
 	again.Leases[0].LeaseUntilMillis += 5
+	sameWork := func(a, b *gavelv1.Assignments) bool {
+		x, errA := timeless(a)
+		y, errB := timeless(b)
+		if err := errors.Join(errA, errB); err != nil {
+			t.Fatal(err)
+		}
+		return bytes.Equal(x, y)
+	}
+	before := proto.CloneOf(again)
 	if !sameWork(got, again) {
 		t.Error("time alone makes a difference")
+	}
+	if !proto.Equal(before, again) {
+		t.Error("the comparison has changed the list")
 	}
 	again.Leases[0].Again = true
 	if sameWork(got, again) {

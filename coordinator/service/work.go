@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"time"
 
 	"google.golang.org/grpc"
@@ -30,6 +31,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 	concerned := s.FSM.Follow(worker)
 	defer concerned.Close()
 	var last *gavelv1.Assignments
+	var lastWork []byte // timeless(last)
 	for {
 		changed := concerned.Changed()
 		var now *gavelv1.Assignments
@@ -54,8 +56,12 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 				l.LogBytes = s.Logs.bound()
 			}
 		}
-		if last == nil || len(now.Standing.GetLosses()) > 0 || !sameWork(last, now) {
-			last = now
+		work, err := timeless(now)
+		if err != nil {
+			return status.Error(codes.Internal, err.Error())
+		}
+		if last == nil || len(now.Standing.GetLosses()) > 0 || !bytes.Equal(work, lastWork) {
+			last, lastWork = now, work
 			if len(begun) > 0 {
 				now = proto.CloneOf(last)
 				now.Inputs = s.Blobs.unsent(ctx, worker, begun)
@@ -91,25 +97,29 @@ func newActions(st *raftfsm.State, last, now *gavelv1.Assignments) (out []assign
 	return out
 }
 
-// sameWork reports whether two assignment lists are equal. It ignores the time fields that change with every tick
-// and heartbeat.
-func sameWork(a, b *gavelv1.Assignments) bool {
-	return proto.Equal(timeless(a), timeless(b))
+// timeless encodes a list of duties without the fields that change with every tick and heartbeat, so that equal work has
+// equal bytes. It clears those fields for a moment, because a copy would cost more than the encoding.
+func timeless(a *gavelv1.Assignments) ([]byte, error) {
+	defer hide(&a.FarmMillis)()
+	if a.Standing != nil {
+		defer hide(&a.Standing.Index)()
+		defer hide(&a.Standing.Losses)()
+	}
+	for _, l := range a.Leases {
+		defer hide(&l.LeaseUntilMillis)()
+	}
+	for _, u := range a.Uploads {
+		defer hide(&u.UntilMillis)()
+	}
+	return proto.MarshalOptions{Deterministic: true}.Marshal(a)
 }
 
-func timeless(a *gavelv1.Assignments) *gavelv1.Assignments {
-	c := proto.CloneOf(a)
-	c.FarmMillis = 0
-	if c.Standing != nil {
-		c.Standing.Index, c.Standing.Losses = 0, nil
-	}
-	for _, l := range c.Leases {
-		l.LeaseUntilMillis = 0
-	}
-	for _, u := range c.Uploads {
-		u.UntilMillis = 0
-	}
-	return c
+// hide clears a field, and returns the function that restores it.
+func hide[T any](field *T) (restore func()) {
+	var zero T
+	value := *field
+	*field = zero
+	return func() { *field = value }
 }
 
 // assignments converts State.Assignments to its gRPC message. The message hides whether the worker is a first-round validator or a
