@@ -18,6 +18,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // ErrNotCanonical is wrapped by every decoding error: the bytes are not what
@@ -183,7 +184,7 @@ func (c *Coder) Bytes32(v *[32]byte) { c.fixed(v[:]) }
 
 func (c *Coder) fixed(v []byte) {
 	if !c.decoding {
-		c.buf = append(c.buf, v...)
+		c.put(v)
 		return
 	}
 	if b := c.take(len(v)); b != nil {
@@ -191,12 +192,20 @@ func (c *Coder) fixed(v []byte) {
 	}
 }
 
+// put appends bytes. A full buffer is doubled: append adds only a quarter to a large one, and would copy a snapshot five times.
+func (c *Coder) put(v []byte) {
+	if len(v) > cap(c.buf)-len(c.buf) {
+		c.buf = slices.Grow(c.buf, len(v)+len(c.buf))
+	}
+	c.buf = append(c.buf, v...)
+}
+
 // Blob codes at most limit bytes behind their u32 length. Decoding copies, and
 // an empty blob decodes as nil.
 func (c *Coder) Blob(v *[]byte, limit int) {
 	n := c.length(len(*v), limit)
 	if !c.decoding {
-		c.buf = append(c.buf, *v...)
+		c.put(*v)
 		return
 	}
 	*v = nil

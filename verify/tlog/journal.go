@@ -86,6 +86,9 @@ type recorded struct {
 	content []byte
 }
 
+// recordedBytes is what a file takes in a record beside its path and content.
+const recordedBytes = 9
+
 // Code is the canonical encoding.
 func (r *record) Code(c *wire.Coder) {
 	wire.List(c, (*[]recorded)(r), math.MaxInt32, func(c *wire.Coder, f *recorded) {
@@ -99,26 +102,28 @@ func isBundle(path string) bool { return strings.HasPrefix(path, "tile/entries/"
 
 // encode returns the next record.
 func (j *journal) encode(files []stored) ([]byte, error) {
-	r := make(record, len(files))
+	r, size := make(record, len(files)), 4 // the count
 	for i, f := range files {
 		r[i] = recorded{path: f.path, content: f.content}
 		if isBundle(f.path) {
 			r[i].content, r[i].extends = bytes.CutPrefix(f.content, j.bundle)
 			j.bundle = f.content
 		}
+		size += recordedBytes + len(f.path) + len(r[i].content)
 	}
-	body := wire.Encode(&r)
-	if len(body) > math.MaxInt32 {
-		return nil, fmt.Errorf("one write has %d bytes, but the journal's limit is 2 GiB; split the write", len(body))
+	raw := wire.Append(make([]byte, headerBytes, headerBytes+size), &r)
+	if len(raw) > math.MaxInt32 {
+		return nil, fmt.Errorf("one write has %d bytes, but the journal's limit is 2 GiB; split the write", len(raw))
 	}
-	return framed(body), nil
+	return framed(raw), nil
 }
 
-// framed puts the header before a body.
-func framed(body []byte) []byte {
-	out := binary.BigEndian.AppendUint32(make([]byte, 0, headerBytes+len(body)), uint32(len(body)))
-	out = binary.BigEndian.AppendUint32(out, crc32.Checksum(body, castagnoli))
-	return append(out, body...)
+// framed fills in the header, for which raw has room before the body.
+func framed(raw []byte) []byte {
+	body := raw[headerBytes:]
+	binary.BigEndian.PutUint32(raw, uint32(len(body)))
+	binary.BigEndian.PutUint32(raw[4:], crc32.Checksum(body, castagnoli))
+	return raw
 }
 
 // cutRecord splits off the first record. rest is empty if the header gives no possible length.
