@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -26,16 +27,20 @@ import (
 	"gavel/verify/evidence"
 )
 
+// attestationsFirst is the first pause before the client asks again. An idle farm logs a build about so long after it has settled.
+const attestationsFirst = 15 * time.Millisecond
+
 // fetchAttestations fetches a build's attestations. It retries until the log has the build, the status list has any withdrawal,
 // and workers have uploaded any results that differ. When the context `patience` is done, it returns the incomplete answer.
 func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
+	pauses := retry.Backoff{First: attestationsFirst, Most: evidenceEvery}
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
 		if err != nil {
 			return nil, fmt.Errorf("fetching the attestations: %w", refusal.Plain(err))
 		}
 		complete := len(answer.Attestations) >= expectedAttestations(b) && answer.Logged && !lacksWithdrawal([]byte(answer.Status), b)
-		if complete || !retry.Pause(patience, evidenceEvery) {
+		if complete || !pauses.Pause(patience) {
 			return answer, nil
 		}
 	}
