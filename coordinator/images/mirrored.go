@@ -61,7 +61,10 @@ type mirrored struct {
 	revisions map[string]revision
 }
 
-var fileKeys = regexp.MustCompile(`^(records/[0-9a-f]{64}|(names|allowed)/[0-9a-f]{2,240})\.json$`)
+// fileKeys is compiled at its first use, because its long repeats would delay the start of every gavel command.
+var fileKeys = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(records/[0-9a-f]{64}|(names|allowed)/[0-9a-f]{2,240})\.json$`)
+})
 
 // Mirror has the registry mirrored. Call it before the registry is used.
 func (r *Registry) Mirror(ctx context.Context, with *mirror.Mirror) error {
@@ -85,7 +88,7 @@ func keyOf(file string) string { return filepath.Base(filepath.Dir(file)) + "/" 
 func (m *mirrored) load(ctx context.Context, kind string) error {
 	each := func(dir string, do func(key string) error) error {
 		return disk.Walk(ctx, dir, func(_ string, info fs.FileInfo) error {
-			if key := kind + "/" + info.Name(); fileKeys.MatchString(key) {
+			if key := kind + "/" + info.Name(); fileKeys().MatchString(key) {
 				return do(key)
 			}
 			return nil
@@ -216,7 +219,7 @@ func (r *Registry) Refresh(ctx context.Context) error {
 
 // Fetch is Refresh and Find for one image, by its digest.
 func (r *Registry) Fetch(ctx context.Context, root string) (*Image, error) {
-	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys.MatchString(key) {
+	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys().MatchString(key) {
 		if err := r.mirrored.shelf.Fetch(ctx, key); err != nil {
 			return nil, err
 		}
@@ -294,7 +297,7 @@ func (m *mirrored) Put(ctx context.Context, items []mirror.Item) error {
 
 // decodeRevision reads another coordinator's revision, and checks that it belongs to its key.
 func decodeRevision(key string, raw []byte) (v revision, ok bool) {
-	if !fileKeys.MatchString(key) || json.Unmarshal(raw, &v) != nil {
+	if !fileKeys().MatchString(key) || json.Unmarshal(raw, &v) != nil {
 		return v, false
 	}
 	if len(v.Content) == 0 {

@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -98,13 +97,13 @@ func startsDate(text string, at int) bool {
 }
 
 // findDates returns all matches of a pattern that is written for the beginning of a text.
-func findDates(pattern *regexp.Regexp, text string) (out [][]int) {
+func findDates(pattern lazyRegexp, text string) (out [][]int) {
 	text = spelled(text)
 	for at := 0; at < len(text); at++ {
 		if !startsDate(text, at) {
 			continue
 		}
-		if found := pattern.FindStringIndex(text[at:min(len(text), at+maxDateBytes)]); found != nil && found[1] > 0 {
+		if found := pattern().FindStringIndex(text[at:min(len(text), at+maxDateBytes)]); found != nil && found[1] > 0 {
 			out = append(out, []int{at, at + found[1]})
 			at += found[1] - 1
 		}

@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"regexp"
 	"strings"
 )
 
@@ -54,7 +53,7 @@ var (
 
 // starting returns an expression that matches at the beginning of a text. startsDate finds the
 // places to try.
-func starting(text string) *regexp.Regexp { return regexp.MustCompile(`^(?:` + text + `)`) }
+func starting(text string) lazyRegexp { return lazy(`^(?:` + text + `)`) }
 
 // dateMasks find dates and times. A date with its time is one match.
 var dateMasks = spelledMasks([]mask{
@@ -79,12 +78,12 @@ func spelledMasks(of []mask) []mask {
 
 // Words that distinguish dates from amounts that look alike.
 var (
-	dateWord   = regexp.MustCompile(`(?i)(?:\b(?:version|ver|dated?|built|build|snapshot|release|rev|nightly|stamp|generated|updated|made|created|compiled|modified|packed|printed|of|on|at)[\s:=._"'-]*|[0-9A-Za-z][-_.+~]|[a-z]*[g-z][a-z]*)$`)
-	timeWord   = regexp.MustCompile(`(?i)(?:\b(?:at|time|built|made|started|finished|updated|generated|created|um|since)[\s:="'(\[]*)$`)
-	amountWord = regexp.MustCompile(`(?i)(?:\b|_)(?:pass|passw(?:or)?d|pin|phone|tel|fax|account|serial|total|price|credits?|amount|sum|balance|size|bytes|count|id)\b`)
-	tookWord   = regexp.MustCompile(`(?i)\b(?:took|taken|elapsed|duration|finished|completed|done|built|passed|real|user|sys)\b|\bin $`)
-	waitWord   = regexp.MustCompile(`(?i)(?:\b|_)(?:time-?out|sleep|interval|delay|ttl|deadline|wait|period|limit|expir\w*|retry|age)(?:\b|_)`)
-	rightsWord = regexp.MustCompile(`(?i)(?:copyright|©|\(c\)|&copy;)[\s0-9,–-]*$`)
+	dateWord   = lazy(`(?i)(?:\b(?:version|ver|dated?|built|build|snapshot|release|rev|nightly|stamp|generated|updated|made|created|compiled|modified|packed|printed|of|on|at)[\s:=._"'-]*|[0-9A-Za-z][-_.+~]|[a-z]*[g-z][a-z]*)$`)
+	timeWord   = lazy(`(?i)(?:\b(?:at|time|built|made|started|finished|updated|generated|created|um|since)[\s:="'(\[]*)$`)
+	amountWord = lazy(`(?i)(?:\b|_)(?:pass|passw(?:or)?d|pin|phone|tel|fax|account|serial|total|price|credits?|amount|sum|balance|size|bytes|count|id)\b`)
+	tookWord   = lazy(`(?i)\b(?:took|taken|elapsed|duration|finished|completed|done|built|passed|real|user|sys)\b|\bin $`)
+	waitWord   = lazy(`(?i)(?:\b|_)(?:time-?out|sleep|interval|delay|ttl|deadline|wait|period|limit|expir\w*|retry|age)(?:\b|_)`)
+	rightsWord = lazy(`(?i)(?:copyright|©|\(c\)|&copy;)[\s0-9,–-]*$`)
 )
 
 // endsThere reports whether a number ends here, and is not the beginning of a longer one.
@@ -104,37 +103,37 @@ func dateAlone(before, found, after string) bool {
 // dateInDigits accepts eight digits only where a date is likely, because phone numbers and
 // passwords look the same.
 func dateInDigits(before, found, after string) bool {
-	if after != "" && wordByte(after[0]) && !strings.ContainsAny(after[:1], "_-.") || amountWord.MatchString(before) {
+	if after != "" && wordByte(after[0]) && !strings.ContainsAny(after[:1], "_-.") || amountWord().MatchString(before) {
 		return false
 	}
-	return len(found) > 8 && !hexBefore.MatchString(before) || before == "" && after == "" || dateWord.MatchString(before)
+	return len(found) > 8 && !hexBefore().MatchString(before) || before == "" && after == "" || dateWord().MatchString(before)
 }
 
 // hexBefore matches the beginning of a hexadecimal number.
-var hexBefore = regexp.MustCompile(`(?i)(?:^|[^0-9a-z])[0-9a-f]*[a-f]$`)
+var hexBefore = lazy(`(?i)(?:^|[^0-9a-z])[0-9a-f]*[a-f]$`)
 
 // shortDate accepts a date with a two-digit year only if a time follows, a word before it says
 // that it is a date, or it can be read in no other way.
 func shortDate(before, found, after string) bool {
 	return max(strings.Count(found, "/"), strings.Count(found, "."), strings.Count(found, "-")) == 2 && endsThere(before, found, after) &&
-		(timeWord.MatchString(before) || dateNamed.MatchString(before) || timeAfter.MatchString(after) ||
-			americanOrNot.MatchString(found) && !strings.HasSuffix(before, "/") && !strings.HasPrefix(after, "/"))
+		(timeWord().MatchString(before) || dateNamed().MatchString(before) || timeAfter().MatchString(after) ||
+			americanOrNot().MatchString(found) && !strings.HasSuffix(before, "/") && !strings.HasPrefix(after, "/"))
 }
 
 // dayOfYear asks of a year and three digits that a word says what they are, or that they
 // are all there is: numbers of reports look the same.
 func dayOfYear(before, found, after string) bool {
-	if !endsThere(before, found, after) || after != "" && (wordByte(after[0]) || after[0] == '-') || amountWord.MatchString(before) {
+	if !endsThere(before, found, after) || after != "" && (wordByte(after[0]) || after[0] == '-') || amountWord().MatchString(before) {
 		return false
 	}
-	return strings.Contains(found, "T") || strings.Contains(found, "-") && before == "" && after == "" || dateNamed.MatchString(before)
+	return strings.Contains(found, "T") || strings.Contains(found, "-") && before == "" && after == "" || dateNamed().MatchString(before)
 }
 
 var (
 	// americanOrNot is a month and a day that no month has for its number, of years 2000 to 2039.
-	americanOrNot = regexp.MustCompile(`^(?:(?:0[1-9]|1[0-2])/(?:1[3-9]|2[0-9]|3[01])|(?:1[3-9]|2[0-9]|3[01])/(?:0[1-9]|1[0-2]))/[0-3][0-9]$`)
-	dateNamed     = regexp.MustCompile(`(?i)\b(?:dated?|on|datum|built|build|made|created|compiled|modified|generated|updated)[\s:="'(\[]*$`)
-	timeAfter     = regexp.MustCompile(`^,? [0-9]{1,2}:[0-5][0-9]`)
+	americanOrNot = lazy(`^(?:(?:0[1-9]|1[0-2])/(?:1[3-9]|2[0-9]|3[01])|(?:1[3-9]|2[0-9]|3[01])/(?:0[1-9]|1[0-2]))/[0-3][0-9]$`)
+	dateNamed     = lazy(`(?i)\b(?:dated?|on|datum|built|build|made|created|compiled|modified|generated|updated)[\s:="'(\[]*$`)
+	timeAfter     = lazy(`^,? [0-9]{1,2}:[0-5][0-9]`)
 )
 
 // timeOfDay distinguishes a time from a part of a MAC or IPv6 address, and a time without seconds
@@ -146,20 +145,20 @@ func timeOfDay(before, found, after string) bool {
 	if before != "" && wordByte(before[len(before)-1]) && !strings.HasSuffix(before, "_") && !strings.HasSuffix(before, "-") {
 		return strings.HasSuffix(before, "T")
 	}
-	return strings.Count(found, ":") == 2 || strings.ContainsAny(found, "mM") || timeWord.MatchString(before)
+	return strings.Count(found, ":") == 2 || strings.ContainsAny(found, "mM") || timeWord().MatchString(before)
 }
 
 // copyrightYear reports whether a year follows a copyright mark.
 func copyrightYear(before, found, after string) bool {
-	return endsThere(before, found, after) && rightsWord.MatchString(before)
+	return endsThere(before, found, after) && rightsWord().MatchString(before)
 }
 
 func noAmount(before, found, after string) bool {
 	return endsThere(before, found, after) && (after == "" || !wordByte(after[0]) || strings.ContainsAny(after[:1], "_-.")) &&
-		!hexBefore.MatchString(before) && !amountWord.MatchString(before) && !amountWord.MatchString(after)
+		!hexBefore().MatchString(before) && !amountWord().MatchString(before) && !amountWord().MatchString(after)
 }
 
 // tookTime distinguishes measured durations from configured ones.
 func tookTime(before, found, _ string) bool {
-	return !waitWord.MatchString(before) && (strings.ContainsAny(found, ".,") || tookWord.MatchString(before))
+	return !waitWord().MatchString(before) && (strings.ContainsAny(found, ".,") || tookWord().MatchString(before))
 }

@@ -5,7 +5,6 @@ import (
 	"debug/elf"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 )
 
@@ -136,7 +135,7 @@ func sectionMember(s *session, b Blob, f *elf.File, x *elf.Section) member {
 		return m
 	}
 	m.means, m.note = sectionMeans(m.name)
-	m.table = linkerTable.MatchString(m.name)
+	m.table = linkerTable().MatchString(m.name)
 	if of, ok := strings.CutPrefix(m.name, ".rela."); ok && m.layout == "" && !strings.HasPrefix(of, "debug_") {
 		m.layout = "of " + of // it changes loaded content when the file is linked
 	}
@@ -169,7 +168,7 @@ func packing(f elf.SectionFlag) string {
 }
 
 // linkerTable matches the sections that compilers and linkers fill with references to others.
-var linkerTable = regexp.MustCompile(`^\.(?:rela?(?:\..*)?|symtab.*|strtab|shstrtab|dynsym|dynstr|dynamic|(?:pre)?init_array.*|fini_array.*|gnu\.hash|hash|gnu\.version.*|got.*|eh_frame.*|z?debug_.*)$`)
+var linkerTable = lazy(`^\.(?:rela?(?:\..*)?|symtab.*|strtab|shstrtab|dynsym|dynstr|dynamic|(?:pre)?init_array.*|fini_array.*|gnu\.hash|hash|gnu\.version.*|got.*|eh_frame.*|z?debug_.*)$`)
 
 // sectionMeans returns cause and meaning of sections with a known purpose.
 func sectionMeans(name string) (Cause, string) {

@@ -2,7 +2,6 @@ package diff
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -25,7 +24,7 @@ func (s *session) judge(fs *findings, where, a, b string) {
 		return
 	}
 	switch {
-	case compilerVersion.MatchString(a) && compilerVersion.MatchString(b):
+	case compilerVersion().MatchString(a) && compilerVersion().MatchString(b):
 		fs.add(Finding{Cause: Toolchain, Where: where, A: Quote(a), B: Quote(b), Note: "a compiler names itself"})
 		return
 	case isTarget(where) && path.Base(a) != path.Base(b):
@@ -50,7 +49,7 @@ func (s *session) judgeOrder(fs *findings, where, a, b string) bool {
 }
 
 // compilerVersion matches the name that a compiler or linker writes into its output.
-var compilerVersion = regexp.MustCompile(`^(?:GCC: \(|clang version |rustc version |Linker: |(?:[A-Z]\w+ )?clang version )`)
+var compilerVersion = lazy(`^(?:GCC: \(|clang version |rustc version |Linker: |(?:[A-Z]\w+ )?clang version )`)
 
 // linkTarget is the name of a field with a link's target. If the last name in the target differs,
 // the link points to something else.
@@ -157,7 +156,7 @@ func (m *masked) take(by *mask) {
 	if by.spelled {
 		places = findDates(by.pattern, m.text)
 	} else {
-		places = by.pattern.FindAllStringSubmatchIndex(m.text, -1)
+		places = by.pattern().FindAllStringSubmatchIndex(m.text, -1)
 	}
 	for _, at := range places {
 		from, to := at[0], at[1]

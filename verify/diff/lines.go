@@ -3,7 +3,6 @@ package diff
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -221,7 +220,7 @@ func (s *session) reordered(fs *findings, n int, x, y []string) bool {
 }
 
 // job matches the name of the job that wrote a line: "[3] ", "make[2]: ", "worker 1: ", "2> ".
-var job = regexp.MustCompile(`^\s*(?:\[[^\]\s]{1,32}\]|[A-Za-z]+\[[0-9]+\]:|(?i:job|worker|thread|task|shard)[ #-]?[0-9]+\b|[0-9]+>)`)
+var job = lazy(`^\s*(?:\[[^\]\s]{1,32}\]|[A-Za-z]+\[[0-9]+\]:|(?i:job|worker|thread|task|shard)[ #-]?[0-9]+\b|[0-9]+>)`)
 
 // interleaved reports whether two orders of the same lines come from jobs that ran at the same
 // time: each job's own lines have the same order on both sides.
@@ -229,7 +228,7 @@ func interleaved(a, b []string) bool {
 	lines := func(of []string) map[string][]string {
 		out := make(map[string][]string)
 		for _, l := range of {
-			j := job.FindString(l)
+			j := job().FindString(l)
 			if j == "" {
 				return nil
 			}

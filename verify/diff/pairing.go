@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"hash/maphash"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -12,11 +11,11 @@ import (
 
 // digestInName matches a digest in a name, or the first digits of one. Build ids are split over
 // two elements of a path.
-var digestInName = regexp.MustCompile(`\b[0-9a-f]{2}/[0-9a-f]{30,126}\b|\b[0-9a-f]{8,128}\b`)
+var digestInName = lazy(`\b[0-9a-f]{2}/[0-9a-f]{30,126}\b|\b[0-9a-f]{8,128}\b`)
 
 // withoutDigest returns a name without the digests in it. ok is false if it has none.
 func withoutDigest(name string) (rest string, ok bool) {
-	rest = digestInName.ReplaceAllStringFunc(name, func(found string) string {
+	rest = digestInName().ReplaceAllStringFunc(name, func(found string) string {
 		if len(found) < 32 && !mixed(found) {
 			return found
 		}

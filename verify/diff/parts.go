@@ -1,7 +1,6 @@
 package diff
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -95,7 +94,7 @@ func (p *partsReader) bracket(open byte, depth int) (string, bool) {
 			parts[i] = strings.TrimSpace(parts[i])
 		}
 		p.sort(parts)
-	case open == '[' && plainWords.MatchString(raw):
+	case open == '[' && plainWords().MatchString(raw):
 		parts, separator = strings.Split(raw, " "), " "
 		p.sort(parts)
 	}
@@ -104,7 +103,7 @@ func (p *partsReader) bracket(open byte, depth int) (string, bool) {
 
 // plainWords matches a list without commas, as Go prints it. A shell's test has spaces inside its
 // brackets.
-var plainWords = regexp.MustCompile(`^[\w./@+][^\s=;|&$<>(){}\[\]]*(?: [\w./@+][^\s=;|&$<>(){}\[\]]*)+$`)
+var plainWords = lazy(`^[\w./@+][^\s=;|&$<>(){}\[\]]*(?: [\w./@+][^\s=;|&$<>(){}\[\]]*)+$`)
 
 func (p *partsReader) sort(parts []string) {
 	p.most = max(p.most, len(parts))
