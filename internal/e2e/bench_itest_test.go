@@ -31,13 +31,11 @@ import (
 )
 
 const (
-	// window is how long bids are taken, by default: no build starts sooner.
-	window = 300 * time.Millisecond
 	// startTrips and settleTrips are the commands of which each waits for the one
-	// before it, from the submit to the award (submit, beacon, open, close, reveal,
-	// beacon, clear) and from the builder's commitment to settlement (commit,
+	// before it, from the submit to the award (submit, beacon, open, bid, reveal,
+	// clear) and from the builder's commitment to settlement (commit,
 	// beacon, a seat's commit, opening, stored).
-	startTrips  = 7
+	startTrips  = 6
 	settleTrips = 5
 	// promised bounds both on an idle farm.
 	promised = time.Second
@@ -246,7 +244,7 @@ func (f *benchFarm) ticks(b *testing.B) (sum int64) {
 }
 
 // BenchmarkIdleFarm holds the promise that on an idle farm with the default
-// windows a command starts within a second of its submit, uploading included,
+// settings a command starts within a second of its submit, uploading included,
 // and has settled within a second of its end, rebuilds included. Reported, next
 // to the medians: their ratios to the sum of the waits that the protocol cannot
 // do without, of which the round trips are measured in the same run.
@@ -273,7 +271,7 @@ func BenchmarkIdleFarm(b *testing.B) {
 	b.ReportMetric(millis(trip), "ms/round-trip")
 	b.ReportMetric(f.idle(b), "idle-cpu-ms/s")
 	b.ReportMetric(millis(start), "ms/submit-to-start")
-	b.ReportMetric(float64(start)/float64(window+startTrips*trip), "x-start-limit")
+	b.ReportMetric(float64(start)/float64(startTrips*trip), "x-start-limit")
 	b.ReportMetric(millis(settle), "ms/end-to-settled")
 	b.ReportMetric(float64(settle)/float64(rebuild+settleTrips*trip), "x-settle-limit")
 	b.Logf("median ms after the submit at which the requester saw: %s", shown(of))

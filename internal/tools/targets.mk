@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-reapi bench-ceiling bench-gate footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-start bench-reapi bench-ceiling bench-gate footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -118,6 +118,9 @@ bin/bench: build
 
 bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same builds without a farm; BENCH='-rtt 62ms' adds a network (needs bazel and c++)
 	@bin/bench builds $(BENCH)
+
+bench-start: bin/bench ## the time from gavel submit to the command's start, with an auction; BENCH='-against FILE' compares with another gavel
+	@bin/bench start $(BENCH)
 
 bench-reapi: bin/bench ## executions a second and more, beside their limits: of private farms, or of ADDRESS=HOST:PORT
 	@bin/bench reapi -address "$(ADDRESS)" $(BENCH)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -30,6 +31,7 @@ type ceiling struct {
 type capacity struct {
 	rate     float64   // settled builds a second
 	millis   []float64 // of processor time for a build, by coordinator, the busiest first
+	bids     float64   // of a build
 	logBytes float64   // for a build, in one coordinator's packed log
 }
 
@@ -47,6 +49,7 @@ func ceilingCommand() runner {
 	flag.IntVar(&c.inFlight, "in-flight", 96, "builds that are under way at once")
 	flag.DurationVar(&c.lasts, "for", 20*time.Second, "how long each cluster gets new builds")
 	list := flag.String("workers", "10,100,1000", "the `NUMBERS` of workers, with commas")
+	runs := flag.Int("runs", 1, "measurements with each number of workers; the one with the median rate counts")
 	against := flag.String("against", "", "another gavel `PROGRAM`, which is measured too")
 	metrics := flag.Int("metrics", 0, "the first `PORT` for the coordinators' metrics and profiles")
 	return func(ctx context.Context, f *farms) error {
@@ -58,8 +61,8 @@ func ceilingCommand() runner {
 			}
 			sizes = append(sizes, n)
 		}
-		if !slices.Contains([]string{"private", "rate", "spot"}, c.lane) || c.inFlight < 1 {
-			return errors.New("-lane must be private, rate or spot, and -in-flight at least 1")
+		if !slices.Contains([]string{"private", "rate", "spot"}, c.lane) || c.inFlight < 1 || *runs < 1 {
+			return errors.New("-lane must be private, rate or spot, and -in-flight and -runs at least 1")
 		}
 		programs := []string{f.gavel}
 		f.metrics = *metrics
@@ -68,17 +71,41 @@ func ceilingCommand() runner {
 		}
 		found := make([][]capacity, len(programs))
 		for _, workers := range sizes {
-			for i, program := range programs {
-				f.gavel = program
-				got, err := c.measure(ctx, f, fmt.Sprintf("ceiling-%d-%d", i, len(found[i])), workers)
-				if err != nil {
-					return fmt.Errorf("%s with %d workers: %w", program, workers, err)
-				}
-				found[i] = append(found[i], got)
+			medians, err := c.medians(ctx, f, programs, workers, *runs)
+			if err != nil {
+				return err
+			}
+			for i := range programs {
+				found[i] = append(found[i], medians[i])
 			}
 		}
 		return printCeiling(programs, sizes, found)
 	}
+}
+
+// medians lets the programs take turns, and returns the measurement with the median rate of each.
+func (c ceiling) medians(ctx context.Context, f *farms, programs []string, workers, runs int) ([]capacity, error) {
+	all := make([][]capacity, len(programs))
+	for range runs {
+		for i, program := range programs {
+			f.gavel = program
+			name := fmt.Sprintf("ceiling-%d", i)
+			got, err := c.measure(ctx, f, name, workers)
+			if err != nil {
+				return nil, fmt.Errorf("%s with %d workers: %w", program, workers, err)
+			}
+			if err := remove(f.path(name)); err != nil {
+				return nil, err
+			}
+			all[i] = append(all[i], got)
+		}
+	}
+	var medians []capacity
+	for _, got := range all {
+		slices.SortFunc(got, func(a, b capacity) int { return cmp.Compare(a.rate, b.rate) })
+		medians = append(medians, got[(runs-1)/2])
+	}
+	return medians, nil
 }
 
 // measure starts a cluster and a fleet, and ends both. Processor time counts until the log has the last build and is packed.
@@ -124,7 +151,7 @@ func (c ceiling) measure(ctx context.Context, f *farms, name string, workers int
 		}
 		fmt.Fprintf(os.Stderr, "%s: %d workers settled %d builds in %.1f s\n", name, workers, builds, took.Seconds())
 	}
-	got = capacity{rate: float64(builds) / took.Seconds(), logBytes: float64(logged[1]-logged[0]) / float64(builds)}
+	got = capacity{bids: all.MeanBids(), rate: float64(builds) / took.Seconds(), logBytes: float64(logged[1]-logged[0]) / float64(builds)}
 	for i := range nodes {
 		got.millis = append(got.millis, 1000*(spent[1][i]-spent[0][i]).Seconds()/float64(builds))
 	}
@@ -172,10 +199,10 @@ func packedLog(ctx context.Context, gavel, farm string) (bytes int64, err error)
 // printCeiling prints a row for each program and number of workers, and then the ratios.
 func printCeiling(programs []string, sizes []int, found [][]capacity) error {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "program\tworkers\tbuilds a second\tprocessor ms a build, by coordinator\tmean\tlog bytes a build")
+	fmt.Fprintln(table, "program\tworkers\tbuilds a second\tprocessor ms a build, by coordinator\tmean\tlog bytes a build\tbids a build")
 	for i, program := range programs {
 		for j, c := range found[i] {
-			fmt.Fprintf(table, "%s\t%d\t%.1f\t%.2f\t%.2f\t%.0f\n", program, sizes[j], c.rate, c.millis, c.meanMillis(), c.logBytes)
+			fmt.Fprintf(table, "%s\t%d\t%.1f\t%.2f\t%.2f\t%.0f\t%.1f\n", program, sizes[j], c.rate, c.millis, c.meanMillis(), c.logBytes, c.bids)
 		}
 	}
 	if err := table.Flush(); err != nil {
@@ -187,7 +214,7 @@ func printCeiling(programs []string, sizes []int, found [][]capacity) error {
 			sizes[last], sizes[0], many.meanMillis()/few.meanMillis(), many.logBytes/few.logBytes)
 	}
 	for j := 0; len(programs) > 1 && j < len(sizes); j++ {
-		fmt.Printf("%d workers: %.2f times the rate of %s (aim: at least 2)\n", sizes[j], found[0][j].rate/found[1][j].rate, programs[1])
+		fmt.Printf("%d workers: %.2f times the rate of %s\n", sizes[j], found[0][j].rate/found[1][j].rate, programs[1])
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 //
 //	bench figures     the Go benchmarks of each promised figure, as one table
 //	bench builds      builds of Bazel on farms, as ratios to the same builds without a farm
+//	bench start       the time from gavel submit to the command's start, with an auction
 //	bench reapi       executions a second, latency and transfers of a server of the Remote Execution API
 //	bench profile     where the processor time of a busy farm goes
 //	bench footprint   what a load leaves on a coordinator's disk
@@ -32,6 +33,7 @@ type runner func(context.Context, *farms) error
 var commands = map[string]func() runner{
 	"figures":   figuresCommand,
 	"builds":    buildsCommand,
+	"start":     startCommand,
 	"reapi":     reapiCommand,
 	"profile":   profileCommand,
 	"footprint": footprintCommand,

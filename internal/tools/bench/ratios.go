@@ -79,7 +79,7 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	case o.runs < 1 || o.warm < 0:
 		return errors.New("-runs must be at least 1, and -warm must be at least 0")
 	case len(o.ways) == 1:
-		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", and \"rate\" runs only \"c\", \"many\" and \"chain\"")
+		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", \"auction\" only \"chain\", and \"rate\" runs only \"c\", \"many\" and \"chain\"")
 	}
 	for _, program := range []string{"bazel", "cc", "c++", "openssl"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -129,9 +129,8 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 
 // openWays starts the farms of all ways. With -against, each way is followed by the same way on a farm of that program.
 func (o *options) openWays(ctx context.Context, f *farms) (doors map[string]door, err error) {
-	other := &farms{gavel: o.against, dir: f.path("against"), workers: f.workers, addresses: map[string]string{}}
-	f.stops = append(f.stops, other.stop)
-	if err := os.Mkdir(other.dir, 0o755); err != nil {
+	other, err := f.beside(o.against)
+	if err != nil {
 		return nil, err
 	}
 	doors, chosen := map[string]door{}, o.ways[1:]

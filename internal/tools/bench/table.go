@@ -84,7 +84,15 @@ func (r results) printAgainst(to io.Writer) error {
 			head = ""
 		}
 	}
-	return table.Flush()
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	auctioned, private := r[cell{"auction", "chain"}], r[cell{way{name: "proxy"}.earlier().name, "chain"}]
+	if len(auctioned) == 0 || len(private) == 0 {
+		return nil
+	}
+	_, err := fmt.Fprintf(to, "\nthe chain with auctions takes %.2f times the private chain of -against (aim: at most 1.5)\n", median(auctioned, wall)/median(private, wall))
+	return err
 }
 
 // printCosts writes a row for each build and way that has bills.

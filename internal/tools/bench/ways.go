@@ -32,6 +32,8 @@ var (
 
 	local = way{name: "local"}
 	ways  = []way{
+		// Each action of a chain has an auction. The workers of gavel up ask 1.1 to 1.8 credits, so the dearest passes.
+		{name: "auction", farm: "priced", flags: []string{"--max-price", "1.75"}, builds: []string{"chain"}, against: "proxy", againstAims: pricedAims},
 		{name: "proxy-early", trips: 7, farm: "direct", early: true, builds: usualBuilds, aims: provisionalAims, against: "proxy", againstAims: confirmedAims},
 		{name: "token-early", trips: 7, farm: "direct", token: true, early: true, builds: usualBuilds, aims: provisionalAims, against: "token", againstAims: confirmedAims},
 		{name: "proxy", trips: 10, farm: "private", aims: waitingAims},

@@ -26,6 +26,7 @@ import (
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/internal/base/retry"
+	"gavel/internal/protocol/joint"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -54,6 +55,7 @@ type Fleet struct {
 	actions    sync.Map      // by digest; the coordinators send them too, but the workers need not decode them
 	turns      chan struct{} // has a place for each command of the admin, the requester or a new worker
 	submitted  atomic.Int64
+	bids       atomic.Int64             // opened in the last auctions of the settled builds
 	last       atomic.Pointer[build.ID] // the build that settled last
 
 	life  context.Context
@@ -155,6 +157,7 @@ func (f *Fleet) hire(asAdmin func(build.Type, wire.Record) error, number int) er
 	if w.Client, err = f.dial(key, number); err != nil {
 		return err
 	}
+	w.answers = joint.NewSender(w.Client, func() build.Rules { return build.Rules(f.info.Rules) })
 	if err := asAdmin(build.TypeAdmit, &build.Admit{Operator: name, Members: []build.Member{{Account: key.ID, Machine: name}}}); err != nil {
 		return err
 	}
@@ -240,8 +243,12 @@ func (f *Fleet) order(ctx context.Context, c *api.Client, store cas.Uploader, po
 		return fmt.Errorf("build %x ended as %s: %s", id[:4], b.Verdict, b.Reason)
 	}
 	f.last.Store(&id)
+	f.bids.Add(int64(b.GetReveals()))
 	return err
 }
+
+// MeanBids returns how many opened bids a build has had on average. Fewer than were invited mean that bids came too late.
+func (f *Fleet) MeanBids() float64 { return float64(f.bids.Load()) / float64(f.submitted.Load()) }
 
 // AwaitLog returns when every coordinator has the last build in its public log.
 func (f *Fleet) AwaitLog() error {

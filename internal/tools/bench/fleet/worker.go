@@ -12,6 +12,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/protocol/joint"
 	"gavel/internal/protocol/salted"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -24,11 +25,12 @@ import (
 type worker struct {
 	*Fleet
 	*api.Client
-	self  build.Worker
-	key   *keys.Signer
-	price escrow.Credits // for a core-second; a bid is a hundred times as much
-	begun sync.Map       // the duties that are done or under way
-	made  sync.Map       // the result of each assignment, and the bid of each auction
+	answers *joint.Sender
+	self    build.Worker
+	key     *keys.Signer
+	price   escrow.Credits // for a core-second; a bid is a hundred times as much
+	begun   sync.Map       // the duties that are done or under way
+	made    sync.Map       // the result of each assignment, and the bid of each auction
 }
 
 // serve does what the farm asks, until ctx ends.
@@ -46,7 +48,7 @@ func (w *worker) serve(ctx context.Context) {
 		}
 		for _, id := range a.Reveals {
 			if r, ok := w.made.Load(string(id)); ok {
-				w.once("reveal"+string(id), func() error { return w.do(ctx, build.TypeReveal, r.(*build.Reveal)) })
+				w.once("reveal"+string(id), func() error { return w.answer(ctx, build.TypeReveal, r.(*build.Reveal)) })
 			}
 		}
 		for _, d := range a.Asks {
@@ -75,6 +77,15 @@ func (w *worker) once(duty string, do func() error) {
 // do sends a command. A refusal ends the duty, as it does for a bid that comes too late.
 func (w *worker) do(ctx context.Context, kind build.Type, m wire.Record) error {
 	_, err := w.Do(ctx, kind, m)
+	return unlessRefused(err)
+}
+
+// answer is do for a bid or a reveal.
+func (w *worker) answer(ctx context.Context, kind build.Type, m wire.Record) error {
+	return unlessRefused(w.answers.Send(ctx, kind, m))
+}
+
+func unlessRefused(err error) error {
 	if _, refused := errors.AsType[*api.RefusedError](err); refused {
 		return nil
 	}
@@ -85,7 +96,7 @@ func (w *worker) bid(ctx context.Context, o *gavelv1.Auction) error {
 	r := &build.Reveal{Build: build.ID(o.Build), Auction: build.ID(o.Auction), Price: 100 * w.price, FinishMillis: 1000, Nonce: w.self.ID}
 	w.made.Store(string(o.Auction), r)
 	sealed := build.BidCommitment(w.Cluster(), r.Auction, w.self.ID, r.Price, r.FinishMillis, r.Result, r.Nonce)
-	return w.do(ctx, build.TypeBid, &build.PlaceBid{Build: r.Build, Auction: r.Auction, Commitment: sealed})
+	return w.answer(ctx, build.TypeBid, &build.PlaceBid{Build: r.Build, Auction: r.Auction, Commitment: sealed})
 }
 
 // ask seals and opens the worker's rate, unless it stands already.
