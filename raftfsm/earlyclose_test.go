@@ -162,6 +162,20 @@ func TestTheAuctionWaitsForABusyWorker(t *testing.T) {
 	}
 }
 
+// Such auctions once followed each other as fast as Raft could go, until a bidder was free.
+func TestAnAuctionPausesIfTheBiddersAreBusyAndTheFreeWorkersPass(t *testing.T) {
+	f, _ := spot(t)
+	f.auctioned(f.submit(0, f.terms(build.LaneSpot)), prices(8)...)
+	id := f.opened(build.LaneSpot)
+	open := f.sealBid(id, 0, credit, 1000)
+	f.othersPass(id)
+	f.must(open)
+	f.duties()
+	if b := f.build(id); b.State != build.Queued || b.Dispatched || b.NotBefore != f.state().Now()+f.genesis.Params.RetryMillis {
+		t.Errorf("the build is %v in auction %d, and waits until %d at %d", b.State, b.AuctionNumber, b.NotBefore, f.state().Now())
+	}
+}
+
 func TestPassesOfAllEndABuildAfterFourAuctions(t *testing.T) {
 	f, _ := spot(t)
 	id := f.submit(0, f.terms(build.LaneSpot))

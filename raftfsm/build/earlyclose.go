@@ -50,6 +50,11 @@ func (b *Build) Pass(e *Env, worker *Worker, m *Pass) Outcome {
 
 func (b *Build) hasPassed(worker ID) bool { return slices.Contains(b.Passed, worker) }
 
+// answered says that a worker has bid or passed, or that bidding has ended without it because it may not bid.
+func (b *Build) answered(worker ID) bool {
+	return b.hasBid(worker) || b.hasPassed(worker) || slices.Contains(b.Barred, worker)
+}
+
 // unanswered returns how many invited workers can still bid or pass. barred are those that have not answered and may not bid:
 // workers of the auctioneer's operator, and those that are leased to another account.
 func (b *Build) unanswered(e *Env) (awaited int, barred []ID) {

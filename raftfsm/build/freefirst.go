@@ -96,11 +96,11 @@ func (a *Ask) codeFlags(c *wire.Coder) {
 }
 
 // retryBusy sends a build back to the queue whose bidders have become busy. It has no pause if an eligible
-// worker that has not bid is free now.
+// worker that has not answered is free now. One that has passed would pass again, and the auctions would follow without end.
 func (b *Build) retryBusy(e *Env) {
 	overtaken := slices.ContainsFunc(b.Bids, func(bid Bid) bool { w := e.Peek(bid.Worker); return bid.Skipped && w != nil && !w.Idle() })
 	atOnce := b.Rules.Has(RuleFreeWorkerFirst) && overtaken &&
-		slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return b.free(e, c.Worker, b.Stake) && !b.hasBid(c.Worker) })
+		slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return b.free(e, c.Worker, b.Stake) && !b.answered(c.Worker) })
 	b.requeue(e)
 	if atOnce && b.State == Queued {
 		b.NotBefore = 0
