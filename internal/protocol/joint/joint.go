@@ -1,16 +1,24 @@
 // Package joint sends a worker's answers to auctions. Answers that come while a command is under way share the next one, so a
-// busy farm checks one signature for many bids. An answer that comes alone is sent at once, as a command of its own.
+// busy farm checks one signature for many bids. An answer that comes alone is sent at once, as a command of its own, and none
+// waits so long that it could come too late.
 package joint
 
 import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+)
+
+// These are the longest times that an answer waits for the command before it. Bids are taken for 300 ms, and a reveal is fined after 2 s.
+const (
+	bidPatience    = 20 * time.Millisecond
+	revealPatience = 250 * time.Millisecond
 )
 
 // Farm signs and sends commands. api.Client implements it.
@@ -51,7 +59,7 @@ func (s *Sender) Send(ctx context.Context, kind build.Type, payload wire.Record)
 	s.mu.Lock()
 	s.waiting = append(s.waiting, own)
 	s.mu.Unlock()
-	go s.sendWaiting()
+	go s.sendWith(own)
 	select {
 	case err := <-own.outcome:
 		return err
@@ -60,11 +68,19 @@ func (s *Sender) Send(ctx context.Context, kind build.Type, payload wire.Record)
 	}
 }
 
-// sendWaiting waits for its turn, and sends the answers that wait then, if there are any.
-func (s *Sender) sendWaiting() {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
-	taken := s.take()
+// sendWith waits for its turn, or until own's patience is over. Unless another command has taken own meanwhile, it then sends the
+// answers that wait.
+func (s *Sender) sendWith(own *answer) {
+	patience := bidPatience
+	if own.kind == build.TypeReveal {
+		patience = revealPatience
+	}
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-time.After(patience):
+	}
+	taken := s.take(own)
 	ctx, cancel := whileWanted(taken)
 	defer cancel()
 	switch len(taken) {
@@ -77,13 +93,19 @@ func (s *Sender) sendWaiting() {
 	}
 }
 
-// take returns the oldest answers whose callers still wait.
-func (s *Sender) take() []*answer {
+// take returns own and the oldest other answers whose callers still wait. It returns none if own does not wait any more.
+func (s *Sender) take(own *answer) []*answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting = slices.DeleteFunc(s.waiting, func(a *answer) bool { return a.ctx.Err() != nil })
-	taken := slices.Clone(s.waiting[:min(len(s.waiting), build.MaxJoint)])
-	s.waiting = slices.Delete(s.waiting, 0, len(taken))
+	at := slices.Index(s.waiting, own)
+	if at < 0 {
+		return nil
+	}
+	s.waiting = slices.Delete(s.waiting, at, at+1)
+	others := min(len(s.waiting), build.MaxJoint-1)
+	taken := append([]*answer{own}, s.waiting[:others]...)
+	s.waiting = slices.Delete(s.waiting, 0, others)
 	return taken
 }
 

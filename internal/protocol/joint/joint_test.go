@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
@@ -119,4 +120,23 @@ func TestACallerThatLeavesStopsOnlyItsOwnAnswer(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// A bid once waited for the receipt of the command before it. Far from the farm it then missed the time for bids.
+func TestAnAnswerDoesNotWaitLongForASlowCommand(t *testing.T) {
+	for kind, patience := range map[build.Type]time.Duration{build.TypeBid: bidPatience, build.TypeReveal: revealPatience} {
+		synctest.Test(t, func(t *testing.T) {
+			s, f := senderUnder(build.RulesFair)
+			begin(t.Context(), s, 1)
+			go func() { _ = s.Send(t.Context(), kind, &build.Pass{}) }() // ends with the test
+			time.Sleep(patience - 1)
+			if got := f.came(); len(got) != 1 {
+				t.Errorf("%v: %d commands before its patience is over", kind, len(got))
+			}
+			time.Sleep(1)
+			if got := f.came(); len(got) != 1 {
+				t.Errorf("%v: %d more commands when its patience is over", kind, len(got))
+			}
+		})
+	}
 }
