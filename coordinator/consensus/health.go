@@ -35,6 +35,7 @@ func (n *Node) Health() (h Health) {
 type stallTimer struct {
 	mu           sync.Mutex
 	since, ended time.Time // since is zero outside such a period; ended is zero while a batch is in flight
+	inFlight     int
 }
 
 func (u *stallTimer) begin() {
@@ -44,14 +45,22 @@ func (u *stallTimer) begin() {
 		u.since = time.Now()
 	}
 	u.ended = time.Time{}
+	u.inFlight++
 }
 
 func (u *stallTimer) end(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.ended = time.Now()
-	if err == nil {
+	u.inFlight--
+	if u.inFlight == 0 {
+		u.ended = time.Now()
+	}
+	switch {
+	case err != nil:
+	case u.inFlight == 0:
 		u.since = time.Time{}
+	default: // the other batches may hang from now on
+		u.since = time.Now()
 	}
 }
 

@@ -3,11 +3,16 @@ package consensus
 import (
 	"slices"
 	"time"
+
+	"gavel/raftfsm/build"
 )
 
 // lingerTime is how long the leader keeps commands that nobody waits for, in case others come. Each entry costs every node two
 // syncs, and the bids of one auction would otherwise take five entries.
 const lingerTime = 25 * time.Millisecond
+
+// maxLingering is how many unhurried batches a follower has at the leader at once. Further calls wait in its queue.
+const maxLingering = 2 * build.MaxInvited
 
 // unhurried reports whether nothing waits for a batch. A barrier is always waited for.
 func (n *Node) unhurried(batch []*call) bool {

@@ -48,3 +48,21 @@ func TestTimeThatNoTickHasCountsTowardsTheDeadline(t *testing.T) {
 		}
 	})
 }
+
+// A follower has several unhurried batches at the leader.
+func TestOneBatchThatCommitsHidesNoOtherThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stall stallTimer
+		stall.begin()
+		stall.begin()
+		stall.end(nil)
+		time.Sleep(time.Minute)
+		if got := stall.duration(); got != time.Minute {
+			t.Errorf("the node has waited for %v, want a minute", got)
+		}
+		stall.end(nil)
+		if got := stall.duration(); got != 0 {
+			t.Errorf("the node still waits, for %v", got)
+		}
+	})
+}

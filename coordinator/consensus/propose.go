@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/errgroup"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -132,7 +132,8 @@ func (c *call) measure() error {
 // calls queue up for the next batch.
 func (n *Node) batchLoop() {
 	defer close(n.batching)
-	var forwarding sync.WaitGroup
+	var forwarding errgroup.Group
+	forwarding.SetLimit(maxLingering)
 	defer forwarding.Wait()
 	var first *call
 	for {
@@ -154,7 +155,7 @@ func (n *Node) batchLoop() {
 			batch, first = n.linger(batch)
 			n.decide(batch)
 		default: // the leader may keep this batch until it has the next one
-			forwarding.Go(func() { n.decide(batch) })
+			forwarding.Go(func() error { n.decide(batch); return nil })
 		}
 	}
 }
