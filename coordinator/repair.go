@@ -91,9 +91,10 @@ func (c *Config) setAside(paths ...string) error {
 
 // evidenceFiles returns the paths of the file index, the outbox (evidence.db) and the transparency log
 // with its journal, in the order in which they are moved aside. The index is first, because it is derived from the other two. A
-// crash after the outbox has moved leaves the log ahead of a new, empty outbox, which is harmless.
+// crash after the outbox has moved leaves the log ahead of a new, empty outbox, which is harmless. The journal goes before its
+// log, or it would be replayed into an empty one.
 func (c *Config) evidenceFiles() []string {
-	return []string{c.lineageFile(), c.outboxFile(), publish.LogDir(c.Dir), tlog.JournalPath(publish.LogDir(c.Dir))}
+	return []string{c.lineageFile(), c.outboxFile(), tlog.JournalPath(publish.LogDir(c.Dir)), publish.LogDir(c.Dir)}
 }
 
 func (c *Config) archiveFile() string { return filepath.Join(c.Dir, "archive.db") }

@@ -40,6 +40,9 @@ func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
 	if err := p.outbox.durable(math.MaxUint64); err != nil {
 		return nil, err
 	}
+	if err := p.outbox.commit(nil); err != nil { // packing may have read a position that is not on the disk yet
+		return nil, err
+	}
 	tx, err := p.outbox.db.file.Begin(false)
 	if err != nil {
 		return nil, err

@@ -256,7 +256,7 @@ func (p *Publisher) bind(to cosigned) error {
 			continue
 		}
 		if c.Size > p.log().Size() {
-			return fmt.Errorf("%w: this node cosigned a log of %d leaves, but its log now has only %d", ErrInconsistent, c.Size, p.log().Size())
+			return fmt.Errorf("%w: this node vouches for a log of %d leaves, but its log now has only %d", ErrInconsistent, c.Size, p.log().Size())
 		}
 		root, err := p.log().RootAt(c.Size)
 		if err != nil {
