@@ -22,6 +22,29 @@ import (
 // copies of the log never see it. Whoever moves a log that was not flushed must move its journal too.
 func JournalPath(dir string) string { return filepath.Clean(dir) + ".journal" }
 
+// JournalIsAhead reports whether the journal of the log in dir has a later checkpoint than the directory. That is so after a power
+// cut, until OpenLog has replayed the journal, and for a moment during a write.
+func JournalIsAhead(dir string) (bool, error) {
+	raw, err := os.ReadFile(JournalPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	files, err := readJournal(raw)
+	if err != nil {
+		return false, fmt.Errorf("%w: %s: %w", ErrDamaged, JournalPath(dir), err)
+	}
+	journaled, err := ReadUnverified(files[CheckpointPath])
+	if err != nil {
+		return false, nil // the journal has no checkpoint
+	}
+	note, _ := os.ReadFile(filepath.Join(dir, CheckpointPath)) // the cut may have left none
+	placed, err := ReadUnverified(note)
+	return err != nil || placed.Size < journaled.Size, nil
+}
+
 // UseJournal makes each later write cost one sync, however many files it has. The write first appends its files to the
 // journal, and then puts them in place without a sync. It is as durable as before, because OpenLog writes the files
 // of a journal again. Call Flush before the process ends.
@@ -216,7 +239,7 @@ func (d *directory) addRecord(files []stored) error {
 	if j.bytes == 0 {
 		flags |= os.O_CREATE | os.O_TRUNC
 	}
-	f, err := os.OpenFile(name, flags, 0o600)
+	f, err := os.OpenFile(name, flags, 0o644) // as the log's files, because an audit reads it too
 	if err != nil {
 		return err
 	}

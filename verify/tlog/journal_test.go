@@ -136,3 +136,22 @@ func FuzzReadJournal(f *testing.F) {
 		}
 	})
 }
+
+// An audit once passed the shorter log that a power cut had left in the directory.
+func TestAJournalIsAheadOfALostCheckpoint(t *testing.T) {
+	_, dir, all := journaled(t)
+	if must(JournalIsAhead(dir)) {
+		t.Error("the journal is ahead of a whole log")
+	}
+	k := newLogKey(t)
+	for name, note := range map[string][]byte{"an older": k.sign(t, Checkpoint{k.origin, 251, naive(all[:251])}), "an empty": nil} {
+		must(0, os.WriteFile(filepath.Join(dir, CheckpointPath), note, 0o644))
+		if !must(JournalIsAhead(dir)) {
+			t.Errorf("the journal is not ahead of %s checkpoint", name)
+		}
+	}
+	open(t, dir)
+	if must(JournalIsAhead(dir)) {
+		t.Error("the journal is ahead after its replay")
+	}
+}

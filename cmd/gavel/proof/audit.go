@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
@@ -152,6 +153,11 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err e
 	if r.Dir != "" || r.URL != "" {
 		if farm != "" || r.Dir != "" && r.URL != "" {
 			return cli.Usage("more than one log was given: give only one of --farm, --url and --dir")
+		}
+		if r.Dir != "" && holdsLog(r.Dir) {
+			if err := checkJournal(r.Dir); err != nil {
+				return err
+			}
 		}
 		return checkCopy(r.Dir)
 	}
@@ -303,6 +309,9 @@ func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 	longest := uint64(0)
 	for _, name := range names {
 		dir := format.Log(d.Node(name))
+		if err := checkJournal(dir); err != nil {
+			return err
+		}
 		note, err := farmdir.ReadFile(filepath.Join(dir, tlog.CheckpointPath), tlog.MaxNoteBytes)
 		if err != nil {
 			continue // this coordinator has no log yet, or runs on another machine
@@ -320,6 +329,27 @@ func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 		}
 	}
 	return nil
+}
+
+// journalLooks and journalPause give a running coordinator the time to end a write to its log.
+const (
+	journalLooks = 20
+	journalPause = 100 * time.Millisecond
+)
+
+// checkJournal refuses a coordinator's log that lacks what the coordinator has signed, as a power cut leaves it.
+func checkJournal(dir string) error {
+	for range journalLooks {
+		ahead, err := tlog.JournalIsAhead(dir)
+		if err != nil {
+			return cli.Refused(fmt.Errorf("reading the journal of the log in %s: %w", dir, err))
+		}
+		if !ahead {
+			return nil
+		}
+		time.Sleep(journalPause)
+	}
+	return cli.Refused(fmt.Errorf("the log in %s lacks its newest leaves, as after a power cut: start its coordinator, which restores them from %s", dir, tlog.JournalPath(dir)))
 }
 
 // showAudit prints a report. The exit status is 1 if there are differences, and 2 if there is
