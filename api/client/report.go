@@ -129,6 +129,11 @@ type Report struct {
 	// Overview summarises the build's outcome and how well it was checked, as the farm's web pages do. [NewReport] leaves it nil.
 	Overview *overview.Overview `json:"overview,omitempty"`
 
+	// Passes counts the invited workers that declined to bid in the last auction.
+	Passes uint32 `json:"passes,omitempty"`
+	// Ceiling is the most that the auction's winner is paid, because few workers were free. It is set after the verdict.
+	Ceiling int64 `json:"ceiling,omitempty"`
+
 	Command   []string `json:"-"` // the command line; set only if the build failed because a program was not found
 	Slashed   []string `json:"-"`
 	Lapsed    []Fine   `json:"-"` // the fines of workers that did not finish a run or open a bid
@@ -178,6 +183,8 @@ type Bid struct {
 	Defaulted    bool   `json:"defaulted,omitempty"`
 	// Score is what the bid's finish time is worth to the requester, minus Price. It is nil unless the requester pays for speed.
 	Score *int64 `json:"score,omitempty"`
+	// Skipped says that the award passed over the bid: its worker had no free slot or too little stake, or Price is above Report.Ceiling.
+	Skipped bool `json:"skipped,omitempty"`
 }
 
 // Seat is a validator or a member of a panel.
@@ -218,6 +225,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
 		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut, Finish: finishOf(b),
+		Passes: b.Passes, Ceiling: b.Ceiling,
 	}
 	for _, t := range b.Transfers {
 		if t.Purpose == "silence" || t.Purpose == "default" || t.Purpose == "forfeit" {
@@ -225,7 +233,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		}
 	}
 	for _, x := range b.Opened {
-		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score})
+		r.Bids = append(r.Bids, Bid{Worker: x.Worker, Price: x.Price, FinishMillis: x.FinishMillis, Finished: len(x.Result) > 0, Defaulted: x.Defaulted, Score: x.Score, Skipped: x.Skipped})
 	}
 	slices.SortStableFunc(r.Bids, func(a, b Bid) int { return cmp.Compare(a.Price, b.Price) })
 	if r.Verdict == build.TooFew.String() {

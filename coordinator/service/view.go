@@ -124,6 +124,10 @@ func showWinner(v *gavelv1.Build, b *build.Build, d directory) {
 func showMoney(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	v.Auctioneer, v.Stake, v.MaximumPrice = d.Name(b.Auctioneer), int64(b.Stake), int64(b.Terms.Reserve)
 	v.Bids, v.KindsLeftOut = uint32(len(b.Bids)), b.Kinds.LeftOut
+	v.Passes = uint32(len(b.Passed))
+	if b.Verdict != 0 { // the page of the build does not show the ceiling earlier either
+		v.Ceiling = int64(b.Ceiling)
+	}
 	for i := range b.Bids {
 		if b.Bids[i].Revealed {
 			v.Reveals++
@@ -253,7 +257,7 @@ func showBids(v *gavelv1.Build, b *build.Build, d directory) {
 		if len(b.Terms.Value.Steps) > 1 { // the score follows from it
 			finish = b.CountedFinish(bid)
 		}
-		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: finish, Defaulted: bid.Defaulted, Score: scoreOf(b, bid)}
+		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: finish, Defaulted: bid.Defaulted, Skipped: bid.Skipped, Score: scoreOf(b, bid)}
 		if bid.Result != (build.ID{}) {
 			opened.Result = raw(bid.Result)
 		}

@@ -174,3 +174,18 @@ func TestViewLeavesTheBuildAlone(t *testing.T) {
 		t.Error("the view changed the build")
 	}
 }
+
+// The view shows what the build's page does: the passes at once, and the ceiling and the skipped bids after the verdict.
+func TestCeilingAndSkippedBidsShowAfterTheVerdict(t *testing.T) {
+	for _, verdict := range []build.State{0, build.Agreed} {
+		for _, who := range []insight{outsider, insider} {
+			b := fullBuild(max(build.Running, verdict), verdict)
+			b.Ceiling, b.Passed, b.Bids[0].Skipped = 7, []build.ID{{8}, {9}}, true
+			v := view(b, phonebook{build.LaneSpot}, who)
+			decided, skipped := verdict != 0, len(v.Opened) > 0 && v.Opened[0].Skipped
+			if v.Passes != 2 || (v.Ceiling == 7) != decided || skipped != decided {
+				t.Errorf("verdict %v, insider %t: %d passes, the ceiling %d, the bids %v", verdict, who, v.Passes, v.Ceiling, v.Opened)
+			}
+		}
+	}
+}

@@ -1536,6 +1536,8 @@ type Build struct {
 	Interrupted        bool                   `protobuf:"varint,380,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                                  // it has no result because workers were silent, so another try may succeed; terms is set
 	SandboxProfile     string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`       // as in Pool
 	Draw               *ValidatorDraw         `protobuf:"bytes,750,opt,name=draw,proto3" json:"draw,omitempty"`                                                 // after the verdict, if validators were drawn; since rules 12
+	Passes             uint32                 `protobuf:"varint,780,opt,name=passes,proto3" json:"passes,omitempty"`                                            // invited workers that declined to bid in the last auction
+	Ceiling            int64                  `protobuf:"varint,781,opt,name=ceiling,proto3" json:"ceiling,omitempty"`                                          // the most that the winner is paid, because few workers were free; 0 for none; after the verdict
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2172,6 +2174,20 @@ func (x *Build) GetDraw() *ValidatorDraw {
 	return nil
 }
 
+func (x *Build) GetPasses() uint32 {
+	if x != nil {
+		return x.Passes
+	}
+	return 0
+}
+
+func (x *Build) GetCeiling() int64 {
+	if x != nil {
+		return x.Ceiling
+	}
+	return 0
+}
+
 type Scoring struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Falls         bool                   `protobuf:"varint,1,opt,name=falls,proto3" json:"falls,omitempty"`   // the build's value falls with time
@@ -2530,6 +2546,7 @@ type Bid struct {
 	Result        []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"` // commitment to a finished result, empty: the bid is for the slot
 	Defaulted     bool                   `protobuf:"varint,5,opt,name=defaulted,proto3" json:"defaulted,omitempty"`
 	Score         *int64                 `protobuf:"varint,180,opt,name=score,proto3,oneof" json:"score,omitempty"` // the value of its finish less its price, if the value falls with time
+	Skipped       bool                   `protobuf:"varint,780,opt,name=skipped,proto3" json:"skipped,omitempty"`   // passed over at the award: no free slot, too little stake, or a price above the ceiling
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2604,6 +2621,13 @@ func (x *Bid) GetScore() int64 {
 		return *x.Score
 	}
 	return 0
+}
+
+func (x *Bid) GetSkipped() bool {
+	if x != nil {
+		return x.Skipped
+	}
+	return false
 }
 
 // Attempt is one party building once: the builder, a validator, a panel seat, or a recheck.
@@ -8046,7 +8070,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vcoordinator\x18\x06 \x01(\fR\vcoordinator\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\"'\n" +
 	"\x0fGetBuildRequest\x12\x14\n" +
-	"\x05build\x18\x01 \x01(\fR\x05build\"\xeb\x15\n" +
+	"\x05build\x18\x01 \x01(\fR\x05build\"\x9f\x16\n" +
 	"\x05Build\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1c\n" +
 	"\trequester\x18\x02 \x01(\fR\trequester\x12\x14\n" +
@@ -8144,7 +8168,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04rows\x18\xf3\x02 \x01(\rR\x04rows\x12!\n" +
 	"\vinterrupted\x18\xfc\x02 \x01(\bR\vinterrupted\x12(\n" +
 	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\x12,\n" +
-	"\x04draw\x18\xee\x05 \x01(\v2\x17.gavel.v1.ValidatorDrawR\x04draw\"d\n" +
+	"\x04draw\x18\xee\x05 \x01(\v2\x17.gavel.v1.ValidatorDrawR\x04draw\x12\x17\n" +
+	"\x06passes\x18\x8c\x06 \x01(\rR\x06passes\x12\x19\n" +
+	"\aceiling\x18\x8d\x06 \x01(\x03R\aceiling\"d\n" +
 	"\aScoring\x12\x14\n" +
 	"\x05falls\x18\x01 \x01(\bR\x05falls\x12\x16\n" +
 	"\x06chance\x18\x02 \x01(\rR\x06chance\x12+\n" +
@@ -8173,14 +8199,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05tried\x18\x03 \x01(\rR\x05tried\"6\n" +
 	"\bExpected\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xb4\x01\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xcf\x01\n" +
 	"\x03Bid\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x14\n" +
 	"\x05price\x18\x02 \x01(\x03R\x05price\x12#\n" +
 	"\rfinish_millis\x18\x03 \x01(\x03R\ffinishMillis\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\fR\x06result\x12\x1c\n" +
 	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\x12\x1a\n" +
-	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01B\b\n" +
+	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01\x12\x19\n" +
+	"\askipped\x18\x8c\x06 \x01(\bR\askippedB\b\n" +
 	"\x06_score\"\xbf\x06\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
