@@ -1,6 +1,7 @@
 package builds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -93,11 +94,32 @@ func (n *narrator) auction(b *gavelv1.Build) {
 		n.once("bidding", "sealed bids are taken by %s", b.Auctioneer)
 	}
 	if b.State == build.Revealing.String() {
-		n.once("revealing", "%s, which are opened now", words.Count(b.Bids, "sealed bid"))
+		n.once("revealing", "opening %s", words.Count(b.Bids, "sealed bid"))
 	}
-	if b.Winner != "" {
-		n.once("winner "+b.Winner, "%s", won(b))
+	if b.Passes > 0 && (b.Winner != "" || b.Verdict != "") {
+		n.once("passes", "%s", declined(b.Passes))
 	}
+	if b.Winner == "" {
+		return
+	}
+	n.once("winner "+b.Winner, "%s", won(b))
+	if capped(b) { // the farm shows the ceiling only after the verdict, so the award may have been told without it
+		n.once("ceiling", "few workers were free, so the auction has a ceiling: %s is paid at most %s", b.Winner, escrow.Credits(b.Ceiling))
+	}
+}
+
+// declined counts the passes of an auction.
+func declined(passes uint32) string {
+	return words.Count(passes, "invited worker") + " declined to bid"
+}
+
+// capped reports whether the auction's ceiling is known, and is below the price that follows from the bids.
+func capped(b *gavelv1.Build) bool {
+	worth := b.MaximumPrice
+	if f := b.GetScoring().GetFinish(); f != nil {
+		worth = f.Value
+	}
+	return b.Ceiling > 0 && b.Ceiling < worth-b.Reference
 }
 
 // appointment says why a worker builds without having bid.
@@ -209,13 +231,21 @@ func won(b *gavelv1.Build) string {
 	if len(b.Defaulted) > 0 && !b.GetScoring().GetFalls() { // a default raises the price only as far as the rules say
 		return fmt.Sprintf("%s takes over: it asked for %s and will be paid at most %s", b.Winner, escrow.Credits(b.Price), escrow.Credits(b.MaximumPrice-b.Reference))
 	}
-	how, price := "won", "second"
-	if b.GetScoring().GetChance() > 1 {
-		how, price = "was drawn among the best", "next"
+	how, price, rival := "won", "second", "other "+cmp.Or(b.DomainKind, "operator")
+	if chance := b.GetScoring().GetChance(); chance > 1 && b.Bids > 2 { // one bid stays out of the draw, and sets the price
+		how, price, rival = fmt.Sprintf("was drawn among at most %d best bids", min(chance, b.Bids-1)), "next", "bid outside the draw"
 	}
 	head := fmt.Sprintf("%s %s, out of %s: it asked for %s and will be paid", b.Winner, how, words.Count(b.Bids, "sealed bid"), escrow.Credits(b.Price))
-	if b.GetScoring().GetFalls() {
+	falls := b.GetScoring().GetFalls()
+	switch {
+	case capped(b):
+		return fmt.Sprintf("%s the ceiling, %s", head, escrow.Credits(b.Ceiling))
+	case falls && b.Reference == 0:
+		return fmt.Sprintf("%s at most what its finish is worth, because no %s competed with a score above 0", head, rival)
+	case falls:
 		return fmt.Sprintf("%s what its finish is worth, less the %s score, %s", head, price, escrow.Credits(b.Reference))
+	case b.Reference == 0:
+		return fmt.Sprintf("%s at most the maximum price, %s, because no %s competed below it", head, escrow.Credits(b.MaximumPrice), rival)
 	}
 	return fmt.Sprintf("%s the %s price, %s", head, price, escrow.Credits(b.MaximumPrice-b.Reference))
 }

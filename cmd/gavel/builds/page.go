@@ -106,7 +106,10 @@ func (r page) write(term *cli.Terminal) error {
 			term.Print("  ask of %s: %s for a core-second", x.Worker, escrow.Credits(x.Price))
 			continue
 		}
-		term.Print("  bid of %s: %s%s%s", x.Worker, escrow.Credits(x.Price), promise(&x), remark(&x))
+		term.Print("  bid of %s: %s%s%s", x.Worker, escrow.Credits(x.Price), promise(&x), r.remark(&x))
+	}
+	if r.Passes > 0 {
+		term.Print("  %s", declined(r.Passes))
 	}
 	if r.PriorityCharge > 0 {
 		term.Print("  moving up in the queue cost %s", escrow.Credits(r.PriorityCharge))
@@ -284,10 +287,14 @@ func (r page) wages() string {
 }
 
 // remark describes special bids.
-func remark(b *client.Bid) string {
+func (r page) remark(b *client.Bid) string {
 	switch {
 	case b.Defaulted:
 		return ", won and did not deliver"
+	case b.Skipped && r.Ceiling > 0 && b.Price > r.Ceiling:
+		return fmt.Sprintf(", passed over: above the ceiling of %s", escrow.Credits(r.Ceiling))
+	case b.Skipped:
+		return ", passed over: no free slot or too little stake"
 	case b.Finished:
 		return ", for a result that it already had"
 	}
@@ -419,11 +426,14 @@ func promise(b *client.Bid) string {
 	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
 }
 
-// writeWorth explains a payment that follows from the finish, or is below 0.
+// writeWorth explains a payment that follows from the finish or the ceiling, or is below 0.
 func (r page) writeWorth(term *cli.Terminal) {
 	if f := r.Finish; f != nil && r.Reference != nil {
 		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
 			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
+	}
+	if r.Payment != nil && r.Ceiling > 0 && *r.Payment == r.Ceiling {
+		term.Print("  few workers were free, so it was paid the ceiling, %s", escrow.Credits(r.Ceiling))
 	}
 	if r.Payment != nil && *r.Payment < 0 {
 		term.Print("  the price is below 0: %s paid the requester %s out of its stake", r.Winner, escrow.Credits(-*r.Payment))

@@ -137,3 +137,52 @@ func TestOutvotedBuilderHasNotTheSameResult(t *testing.T) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }
+
+// The maximum price and a price above the ceiling were both called the second price, and one candidate was "drawn".
+func TestAwardNamesWhatSetsThePrice(t *testing.T) {
+	const asked = ": it asked for 1 and will be paid "
+	for want, b := range map[string]*gavelv1.Build{
+		"w won, out of 1 sealed bid" + asked + "at most the maximum price, 10, because no other operator competed below it":                {Bids: 1},
+		"w won, out of 1 sealed bid" + asked + "the ceiling, 2.4":                                                                          {Bids: 1, Ceiling: 2_400_000},
+		"w won, out of 3 sealed bids" + asked + "the second price, 2":                                                                      {Bids: 3, Ceiling: 2_400_000, Reference: 8_000_000},
+		"w won, out of 2 sealed bids" + asked + "the second price, 2":                                                                      {Bids: 2, Reference: 8_000_000, Scoring: &gavelv1.Scoring{Chance: 3}},
+		"w was drawn among at most 2 best bids, out of 3 sealed bids" + asked + "the next price, 2":                                        {Bids: 3, Reference: 8_000_000, Scoring: &gavelv1.Scoring{Chance: 3}},
+		"w won, out of 1 sealed bid" + asked + "at most what its finish is worth, because no other operator competed with a score above 0": {Bids: 1, Scoring: &gavelv1.Scoring{Falls: true}},
+	} {
+		b.Winner, b.Price, b.MaximumPrice = "w", 1_000_000, 10_000_000
+		if got := won(b); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
+
+// Cheaper bids stood above the winner's without a reason, and nothing named the ceiling or the passes.
+func TestCrowdedAuctionIsExplained(t *testing.T) {
+	b := &gavelv1.Build{State: "revealing", Lane: "spot", Bids: 3, Passes: 5, MaximumPrice: 10_000_000}
+	n := newNarrator()
+	told := n.newEvents(b)
+	b.State, b.Winner, b.Price = "running", "b", 2_000_000
+	told = append(told, n.newEvents(b)...)
+	b.State, b.Verdict, b.Ceiling, b.Payment = "settled", "agreed", 2_400_000, 2_400_000
+	b.Opened = []*gavelv1.Bid{{Worker: "a", Price: 1_000_000, Skipped: true}, {Worker: "b", Price: 2_000_000}, {Worker: "c", Price: 3_000_000, Skipped: true}}
+	told = append(told, n.newEvents(b)...)
+	for _, want := range []string{"opening 3 sealed bids", "5 invited workers declined to bid", "few workers were free, so the auction has a ceiling: b is paid at most 2.4"} {
+		if !slices.Contains(told, want) {
+			t.Errorf("%q is not in %q", want, told)
+		}
+	}
+	var out bytes.Buffer
+	if err := (page{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
+		t.Fatal(err)
+	}
+	const want = `  built by b, which asked for 2 and was paid 2.4
+  few workers were free, so it was paid the ceiling, 2.4
+  bid of a: 1, passed over: no free slot or too little stake
+  bid of b: 2
+  bid of c: 3, passed over: above the ceiling of 2.4
+  5 invited workers declined to bid
+`
+	if !strings.Contains(out.String(), want) {
+		t.Errorf("got\n%swant\n%s", &out, want)
+	}
+}
