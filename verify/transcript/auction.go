@@ -333,8 +333,28 @@ func (j *judge) winning() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
 	if j.chance() == 1 {
-		j.proven("the auction's winner has the best score (value at its finish time minus price), and its pay is computed from the best score of another independent party")
+		j.provenAward(1, w.reference)
 	}
+}
+
+// provenAward says how the winner was chosen among the given number of candidates, and what its pay follows from.
+func (j *judge) provenAward(candidates int, reference escrow.Credits) {
+	choice, rival := "has the best score (value at its finish time minus price)", "another independent party"
+	if candidates > 1 {
+		choice = fmt.Sprintf("was drawn among the %d best scores (value at the finish time minus price) of different independent parties", candidates)
+		rival = "a party outside that group"
+	}
+	if slices.ContainsFunc(j.b.Bids, func(x build.Bid) bool { return x.Revealed && (x.Skipped || x.Defaulted) }) {
+		choice += ", apart from bids that were skipped or whose workers failed"
+	}
+	pay := "its pay is computed from the best score of " + rival
+	if reference == 0 {
+		pay = "its pay is computed from the build's value alone, because no bid of " + rival + " competed with a score above 0"
+	}
+	if j.b.Ceiling > 0 {
+		pay += fmt.Sprintf(", but is at most the recorded ceiling of %v", j.b.Ceiling)
+	}
+	j.proven("the auction's winner %s, and %s", choice, pay)
 }
 
 // earner checks which coordinator is paid for the auction. It must be the auctioneer of the first auction with an award.

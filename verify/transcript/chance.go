@@ -59,7 +59,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	}
 	drawn := slices.MinFunc(best[:m], func(x, y scored) int { return bytes.Compare(lot(x), lot(y)) })
 	expect(j, w.attempt.field("Worker"), drawn.worker, w.attempt.Worker)
-	j.proven("the auction's winner was drawn among the %d best scores (value at the finish time minus price) of different independent parties, and its pay is computed from the best score outside that group", m)
+	j.provenAward(m, w.reference)
 	return passed
 }
 

@@ -89,6 +89,9 @@ func (j *judge) closing() {
 		expect(j, "Build.ClosedAt", 0, b.ClosedAt)
 	case b.ClosedAt < limit:
 		j.deviatef("Build.ClosedAt", fmt.Sprintf("the end of the time for bids (time %d) or later, because %s not answered", limit, plural.Of(len(j.unanswered()), "invited worker has", "invited workers have")), "%d", b.ClosedAt)
+	default:
+		j.proven("bidding ended after its time: of %s, %d bid, %d passed, and %d did not answer",
+			plural.Of(len(j.invited()), "invited worker", "invited workers"), len(b.Bids), len(b.Passed), len(j.unanswered()))
 	}
 	j.after("Build.VerdictAt", b.VerdictAt, "the end of bidding", b.ClosedAt)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 )
 
@@ -108,6 +109,44 @@ func TestALoneBidIsNotedOnlyIfAWorkerDidNotAnswer(t *testing.T) {
 		j.loneBid()
 		if mentions(j.report.NotChecked, "only one independent party") != c.noted {
 			t.Errorf("%s: %q", name, j.report.NotChecked)
+		}
+	}
+}
+
+func TestACloseByTimeCountsTheSilent(t *testing.T) {
+	j := answered()
+	j.b.Barred, j.b.ClosedAt = nil, 1300
+	j.closing()
+	if want := "bidding ended after its time: of 4 invited workers, 1 bid, 1 passed, and 2 did not answer"; !mentions(j.report.Proven, want) {
+		t.Errorf("%q is not in %q", want, j.report.Proven)
+	}
+}
+
+// The report named another party's score for a lone bid, left out the ceiling, and drew "among the 1 best scores".
+func TestTheAwardSaysNoMoreThanIsSo(t *testing.T) {
+	rival := build.Bid{Worker: build.ID{2}, Domain: "b", Price: 2, Revealed: true}
+	for name, c := range map[string]struct {
+		change    func(*judge)
+		want, not string
+	}{
+		"lone":    {func(*judge) {}, "from the build's value alone", "best score of another"},
+		"a rival": {func(j *judge) { j.b.Bids = append(j.b.Bids, rival) }, "price), and its pay is computed from the best score of another independent party", "ceiling"},
+		"ceiling": {func(j *judge) { j.b.Ceiling = 2_400_000 }, "at most the recorded ceiling of 2.4", "best score of another"},
+		"skipped": {func(j *judge) {
+			j.b.Bids = append(j.b.Bids, build.Bid{Worker: build.ID{2}, Domain: "b", Revealed: true, Skipped: true})
+		}, "apart from bids that were skipped", "best score of another"},
+		"one candidate": {func(j *judge) {
+			j.t.Pool.Settings.Chance, j.b.Bids = 3, append(j.b.Bids, rival)
+		}, "has the best score", "drawn"},
+	} {
+		j := answered()
+		j.b.Terms = build.Terms{Reserve: 10_000_000, Value: auction.Constant(10_000_000)}
+		j.b.Bids[0].Price, j.b.Bids[0].Revealed = 1, true
+		j.awards = []award{{attempt: at{Attempt: &build.Attempt{Worker: build.ID{1}}}}}
+		c.change(j)
+		j.clear()
+		if got := j.report.Proven; !mentions(got, c.want) || mentions(got, c.not) {
+			t.Errorf("%s: %q", name, got)
 		}
 	}
 }
