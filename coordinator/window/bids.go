@@ -211,7 +211,7 @@ func (a auctioned) award() string {
 	switch {
 	case a.succeeded():
 		how = "took over after a default,"
-	case a.drawn() && a.Bids > 1:
+	case a.drawn() && a.Bids > 2: // one bid stays out of the draw
 		how = fmt.Sprintf("was drawn among at most %d best bids,", a.Scoring.Chance)
 	case !a.scored() && a.Reference > 0 && a.score(&gavelv1.Bid{Price: a.Price}) == a.Reference:
 		how = "won a tie"
@@ -226,12 +226,16 @@ func (a auctioned) price(rival bool) string {
 		return fmt.Sprintf(" The price is the value of its finish less the %s, %s.", a.referenceName(), escrow.Credits(a.Reference))
 	case a.scored():
 		return " No other " + a.DomainKind + " competed with a score above 0, so the price is the value of its finish."
-	case contested && a.succeeded() && a.Payment != a.worth()-a.Reference:
+	case contested && a.succeeded() && a.State == build.Settled.String() && a.Payment != a.worth()-a.Reference:
 		return fmt.Sprintf(" The %s is %s, but a default raises the price only as far as the successor's bid.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
 	case contested:
 		return fmt.Sprintf(" The %s is %s.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
 	case a.Bids == 1:
 		return fmt.Sprintf(" It was the only bid, so the %s, %s, counts as the second price.", a.worthName(), escrow.Credits(a.worth()))
+	case slices.ContainsFunc(a.Opened, func(bid *gavelv1.Bid) bool { return bid.Skipped }):
+		return fmt.Sprintf(" Bids that were passed over set no price, so the %s, %s, counts as the %s.", a.worthName(), escrow.Credits(a.worth()), a.referenceName())
+	case a.Verdict == "": // the reader may not know yet whether a lower bid was passed over
+		return fmt.Sprintf(" No other %s that could take the build bid below the %s, %s.", a.DomainKind, a.worthName(), escrow.Credits(a.worth()))
 	}
 	return fmt.Sprintf(" No other %s competed below the %s, %s.", a.DomainKind, a.worthName(), escrow.Credits(a.worth()))
 }

@@ -55,7 +55,7 @@ func (s sale) played(t *testing.T) (*gavelv1.Build, *build.Build) {
 		if o.unopened {
 			continue
 		}
-		opened := &gavelv1.Bid{Worker: o.worker, Price: int64(bid.Price), FinishMillis: bid.Finish, Defaulted: o.defaulted}
+		opened := &gavelv1.Bid{Worker: o.worker, Price: int64(bid.Price), FinishMillis: bid.Finish, Defaulted: o.defaulted, Skipped: o.skipped}
 		if view.Scoring.Falls {
 			opened.Score = new(int64(record.Terms.Value.At(uint64(bid.Finish)) - bid.Price))
 		}
@@ -138,6 +138,9 @@ func TestBidsAreToldAsTheyWereCleared(t *testing.T) {
 			"c was drawn among at most 3 best bids, with a bid of 3. The next price is 4. The winner was paid 4. a 1 not drawn; b 2 not drawn; c 3 won; d 4 next price; e 5; next price 4"},
 		"ceiling": {sale{paid: 2, ceiling: 2, bids: []bidder{{worker: "a", price: 1}, {worker: "b", price: 9}}},
 			"a won with a bid of 1. The second price is 9. Few workers were free, so the winner was paid the ceiling, 2. a 1 won; b 9 second price; second price 9 ceiling 2"},
+		"ceiling, the others busy": {sale{paid: 3, ceiling: 3, bids: []bidder{{worker: "a", price: 1, skipped: true}, {worker: "b", price: 2}}},
+			"b won with a bid of 2. Bids that were passed over set no price, so the maximum price, 10, counts as the second price. Few workers were free, so the winner was paid the ceiling, 3. " +
+				"a 1 passed over; b 2 won; maximum price 10 ceiling 3 Passed over: no free slot or too little stake at the award."},
 		"above the ceiling": {sale{ceiling: 2, bids: []bidder{{worker: "a", price: 3, skipped: true}}}, "The auction ended without a builder. a 3 above the ceiling; ceiling 2"},
 		"winner not paid": {sale{bids: []bidder{{worker: "a", price: 1}, {worker: "b", price: 2}}},
 			"a won with a bid of 1. The second price is 2. The winner was paid nothing. a 1 won; b 2 second price; second price 2"},
@@ -180,7 +183,7 @@ func TestSealedPricesDoNotShow(t *testing.T) {
 func TestPassesAreCounted(t *testing.T) {
 	view, record := sale{bids: []bidder{{worker: "a", price: 1}}}.played(t)
 	record.Passed = []build.ID{{1}, {2}}
-	const want = "Auction 1 sealed bid, 2 passed · drawn auctioneer: coordinator-2 "
+	const want = "Auction 1 sealed bid, 2 declined · drawn auctioneer: coordinator-2 "
 	if got := spoken(rendered(t, "build", "glance-bids", pageOf(view, record))); !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want it to begin with %q", got, want)
 	}
@@ -192,6 +195,15 @@ func TestNoPaymentIsToldBeforeTheSettlement(t *testing.T) {
 	view.State = build.Agreed.String()
 	if got := chartOfBids(view, record).Summary; strings.Contains(got, "paid") {
 		t.Errorf("the page says %q", got)
+	}
+}
+
+// A successor's payment of 0 before the settlement was taken for a lowered price.
+func TestNoLoweredPriceIsToldBeforeTheSettlement(t *testing.T) {
+	view, record := sale{bids: []bidder{{worker: "a", price: 1, defaulted: true}, {worker: "b", price: 2}, {worker: "c", price: 3}}}.played(t)
+	view.State = build.Agreed.String()
+	if got, want := chartOfBids(view, record).Summary, "b took over after a default, with a bid of 2. The second price is 3."; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -221,5 +233,16 @@ func TestEveryInvitedBidderHasABar(t *testing.T) {
 	c := chartOfBids(s.played(t))
 	if len(c.Bars) != build.MaxInvited || !c.Many() || len(c.Bars) > 2*bidsPerColumn {
 		t.Errorf("%d bids have %d bars, and two columns hold %d", build.MaxInvited, len(c.Bars), 2*bidsPerColumn)
+	}
+}
+
+// The page of a build without bids pointed to an error and a log, although nothing had run.
+func TestNoLogIsNamedIfNothingRan(t *testing.T) {
+	for _, attempts := range [][]*gavelv1.Attempt{nil, {{Worker: "a"}}} {
+		view, record := sale{}.played(t)
+		view.Id, view.Verdict, view.Attempts = make([]byte, 32), build.NoBids.String(), attempts
+		if got := rendered(t, "build", "main", pageOf(view, record)); strings.Contains(got, `id="yours"`) != (attempts != nil) {
+			t.Errorf("with %d attempts: %s", len(attempts), spoken(got))
+		}
 	}
 }
