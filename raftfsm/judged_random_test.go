@@ -86,6 +86,17 @@ func usualKind(w int) string {
 	return "intel"
 }
 
+// allAnswer lets every worker answer its open auctions, so that they close early. By chance that would be rare.
+func (c *oddities) allAnswer() {
+	for w := range c.workers {
+		for _, o := range c.state().Assignments(build.AccountID(c.workers[w])).Auctions {
+			if !o.Committed {
+				c.send(c.answerAuction(w, o))
+			}
+		}
+	}
+}
+
 // turn is one entry, and what coordinators do after it.
 func (c *oddities) turn() {
 	s := c.state()
@@ -106,6 +117,9 @@ func (c *oddities) turn() {
 		if b.State.Delivering() && c.rng.IntN(8) == 0 {
 			c.send(c.storedWithSomeLacking(b))
 		}
+	}
+	if c.rng.IntN(10) == 0 {
+		c.allAnswer()
 	}
 	for w := range c.workers {
 		c.work(w)
@@ -258,7 +272,7 @@ func (c *oddities) look() {
 		b := s.builds.byID[s.builds.settled[i]]
 		c.ends[b.Verdict]++
 		c.unstaked += len(b.Unstaked)
-		if len(b.Passed) > 0 && len(b.Bids)+len(b.Passed)+len(b.Barred) == len(b.Bidders()) {
+		if len(b.Passed) > 0 && b.BiddingDone && b.ClosedAt < b.OpenedAt+s.genesis.Params.In(s.PoolOf(b)).BiddingMillis {
 			c.answered++
 		}
 		for k := range b.Attempts {
