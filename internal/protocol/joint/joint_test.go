@@ -129,11 +129,11 @@ func TestAnAnswerDoesNotWaitLongForASlowCommand(t *testing.T) {
 			s, f := senderUnder(build.RulesFair)
 			begin(t.Context(), s, 1)
 			go func() { _ = s.Send(t.Context(), kind, &build.Pass{}) }() // ends with the test
-			time.Sleep(patience - 1)
+			time.Sleep(patience - time.Millisecond)
 			if got := f.came(); len(got) != 1 {
 				t.Errorf("%v: %d commands before its patience is over", kind, len(got))
 			}
-			time.Sleep(1)
+			time.Sleep(time.Millisecond)
 			if got := f.came(); len(got) != 1 {
 				t.Errorf("%v: %d more commands when its patience is over", kind, len(got))
 			}
