@@ -38,6 +38,9 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 // published is a tlog.Source that reads the transparency log from a farm's coordinators.
 type published struct{ from *api.Client }
 
+// Grows tells an audit that the farm runs, so that it may wait for what is not published yet.
+func (published) Grows() {}
+
 // Read implements tlog.Source.
 func (p published) Read(ctx context.Context, path string, limit int64) ([]byte, error) {
 	content, err := p.from.Published(ctx, path, limit)

@@ -102,8 +102,13 @@ type auditor struct {
 }
 
 // Run audits a log and puts every violation into the report. The error wraps ErrUnusable if there
-// is no log. Other errors come from the context or the source.
+// is no log. Other errors come from the context or the source. If src is a running farm that has not published its
+// first epoch yet, Run waits a few seconds for it.
 func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
+	return awaitFirstEpoch(ctx, src, func() (*Report, error) { return runOnce(ctx, src, o) })
+}
+
+func runOnce(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	if o.Period != nil {
 		return runPeriod(ctx, src, o)
 	}
@@ -440,7 +445,7 @@ func (a *auditor) nothingReplayed() error {
 	if n := a.report.Unpublished; n > 1 {
 		of = fmt.Sprintf("of all %d epochs", n)
 	}
-	return fmt.Errorf("%w: no epoch could be replayed: the entries %s are not published yet, or were removed. Wait a moment and audit again, or get a complete export", ErrUnusable, of)
+	return fmt.Errorf("%w: %w: the entries %s are not published yet, or were removed. Wait a moment and audit again, or get a complete export", ErrUnusable, errNoEpoch, of)
 }
 
 func (a *auditor) faults(faults []tlog.Fault) {
