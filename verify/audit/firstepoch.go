@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"gavel/internal/base/retry"
-	"gavel/verify/tlog"
 )
 
 const (
@@ -20,9 +19,8 @@ var errNoEpoch = errors.New("no epoch could be replayed")
 // growing is a source that reads from a running farm.
 type growing interface{ Grows() }
 
-// awaitFirstEpoch repeats an audit while a running farm has published no epoch. A new farm's first build ends before its first epoch.
-func awaitFirstEpoch(ctx context.Context, src tlog.Source, audit func() (*Report, error)) (*Report, error) {
-	_, grows := src.(growing)
+// awaitFirstEpoch repeats an audit while a log that may grow has no epoch. A new farm's first build ends before its first epoch.
+func awaitFirstEpoch(ctx context.Context, grows bool, audit func() (*Report, error)) (*Report, error) {
 	for deadline := time.Now().Add(firstEpochPatience); ; {
 		report, err := audit()
 		if !grows || !errors.Is(err, errNoEpoch) || !time.Now().Before(deadline) || !retry.Pause(ctx, firstEpochPause) {

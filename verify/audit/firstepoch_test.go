@@ -5,28 +5,22 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"gavel/verify/tlog"
 )
-
-type runningFarm struct{ tlog.Source }
-
-func (runningFarm) Grows() {}
 
 // When auctions began to close early, a program that audited a new farm after its first build found no epoch.
 func TestAnAuditWaitsOnlyForARunningFarmsFirstEpoch(t *testing.T) {
 	for name, c := range map[string]struct {
-		src         tlog.Source
+		grows       bool
 		comes, took time.Duration
 		want        error
 	}{
-		"a running farm":  {runningFarm{}, 2 * time.Second, 2 * time.Second, nil},
-		"no epoch at all": {runningFarm{}, time.Hour, firstEpochPatience, errNoEpoch},
-		"a copy":          {tlog.DirSource("copy"), 2 * time.Second, 0, errNoEpoch},
+		"a running farm":  {true, 2 * time.Second, 2 * time.Second, nil},
+		"no epoch at all": {true, time.Hour, firstEpochPatience, errNoEpoch},
+		"a copy":          {false, 2 * time.Second, 0, errNoEpoch},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			_, err := awaitFirstEpoch(t.Context(), c.src, func() (*Report, error) {
+			_, err := awaitFirstEpoch(t.Context(), c.grows, func() (*Report, error) {
 				if time.Since(began) < c.comes {
 					return nil, errNoEpoch
 				}

@@ -218,7 +218,8 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	bar := NewBar(r.Out, r.Live)
 	defer bar.End()
 	o.Progress, o.Period = bar.Show, r.Period
-	report, err := Run(ctx, src, o)
+	isCopy := r.Dir != ""
+	report, err := awaitFirstEpoch(ctx, !isCopy, func() (*Report, error) { return runOnce(ctx, src, o) })
 	if ctx.Err() != nil && err != nil && o.Resume != nil && o.Period == nil {
 		err = fmt.Errorf("%w. Run the same command again: the audit continues where it stopped", err)
 	}

@@ -105,7 +105,8 @@ type auditor struct {
 // is no log. Other errors come from the context or the source. If src is a running farm that has not published its
 // first epoch yet, Run waits a few seconds for it.
 func Run(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
-	return awaitFirstEpoch(ctx, src, func() (*Report, error) { return runOnce(ctx, src, o) })
+	_, grows := src.(growing)
+	return awaitFirstEpoch(ctx, grows, func() (*Report, error) { return runOnce(ctx, src, o) })
 }
 
 func runOnce(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
