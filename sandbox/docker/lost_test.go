@@ -3,6 +3,7 @@
 package docker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -26,6 +27,8 @@ type proxy struct {
 	// refuse is how many further connections are cut at once; a negative number means all.
 	refuse  int
 	refused chan struct{} // gets one value for each that was, as far as it has room
+	// was is replaced by now in the engine's answers.
+	was, now []byte
 }
 
 func newProxy(t *testing.T) *proxy {
@@ -70,17 +73,36 @@ func (p *proxy) serve() {
 		}
 		p.mu.Lock()
 		p.conns[c], p.conns[engine] = true, true
+		answers := rewriter{engine, p.was, p.now}
 		p.mu.Unlock()
 		go pass(engine, c)
-		go pass(c, engine)
+		go pass(c, answers)
 	}
 }
 
 // pass copies one direction of a connection. At its end it closes only that direction,
 // because the other one may go on.
-func pass(to, from net.Conn) {
+func pass(to net.Conn, from io.Reader) {
 	io.Copy(to, from)
 	to.(*net.UnixConn).CloseWrite()
+}
+
+// rewriteAnswers replaces a text by another of the same length, on all further connections.
+func (p *proxy) rewriteAnswers(was, now string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.was, p.now = []byte(was), []byte(now)
+}
+
+type rewriter struct {
+	from     io.Reader
+	was, now []byte
+}
+
+func (r rewriter) Read(b []byte) (int, error) {
+	n, err := r.from.Read(b)
+	copy(b, bytes.ReplaceAll(b[:n], r.was, r.now))
+	return n, err
 }
 
 func (p *proxy) turnAway() bool {

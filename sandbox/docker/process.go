@@ -14,6 +14,7 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/container/pid1"
+	"gavel/sandbox/oom"
 )
 
 // process is one container, from before it is made until it is dead. All its methods run in
@@ -26,6 +27,7 @@ type process struct {
 	container string // its name
 	id        string // the engine's id of the container, which its cgroup has, too
 	course    *container.Course
+	oomKills  int64 // oom.MachineKills before the command was sent
 
 	stream  *types.HijackedResponse // nil if not attached
 	drained chan error              // receives the error with which the stream ended, once; nil before command
@@ -74,6 +76,7 @@ func (p *process) attach(ctx context.Context) error {
 
 // command sends the order to PID 1, and passes its log and report to course.
 func (p *process) command(order pid1.Order, course *container.Course) {
+	p.oomKills = oom.MachineKills()
 	stream := p.stream
 	drained := make(chan error, 1)
 	p.course, p.drained, course.Input = course, drained, stream.Conn
@@ -182,7 +185,7 @@ func (p *process) follow(ctx context.Context) (sandbox.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return sandbox.Result{}, err
 	}
-	return p.course.Result(func() bool { return p.r.oomKilled(ctx, p.container) }, drainErr, fmt.Sprintf("with exit code %d", exitCode))
+	return p.course.Result(func() bool { return p.killedForMemory(ctx, exitCode) }, drainErr, fmt.Sprintf("with exit code %d", exitCode))
 }
 
 // kill sends SIGKILL to PID 1, and the kernel then kills everything in the container. If
@@ -230,27 +233,4 @@ func (p *process) awaitStream(patience time.Duration) error {
 	}
 	p.drained = nil
 	return err
-}
-
-// oomKilled returns whether the engine saw that a container was killed for memory. The
-// engine may report that later than the exit.
-func (r *Runner) oomKilled(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, oomTimeout)
-	defer cancel()
-	tick := time.NewTicker(oomPoll)
-	defer tick.Stop()
-	for {
-		found, err := r.engine.ContainerInspect(ctx, name)
-		if err != nil {
-			return false
-		}
-		if found.State.OOMKilled {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-tick.C:
-		}
-	}
 }

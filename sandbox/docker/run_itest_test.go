@@ -153,29 +153,51 @@ func TestRootsAreImageIDs(t *testing.T) {
 	}
 }
 
-// If the kernel kills PID 1 itself for memory, there is no report, and the engine's
-// information counts.
-func TestFirstProcessKilledForMemory(t *testing.T) {
-	r := newRunner(t)
-	closing(t, r)
-	// The memory of files in /tmp belongs to no process, so the kernel kills all processes.
-	s, log := shell(t, busybox, "dd if=/dev/zero of=/tmp/big bs=1048576 count=200; dd if=/dev/zero of=/tmp/more bs=1048576 count=200; sleep 100")
+// The memory of files in /tmp belongs to no process, so the kernel kills all processes.
+const fillMemoryWithFiles = "dd if=/dev/zero of=/tmp/big bs=1048576 count=200; dd if=/dev/zero of=/tmp/more bs=1048576 count=200; sleep 100"
+
+func wantFirstProcessKilledForMemory(t *testing.T, r *Runner) {
+	t.Helper()
+	s, log := shell(t, busybox, fillMemoryWithFiles)
 	s.Limits = sandbox.Limits{MemoryBytes: 16 << 20, DiskBytes: 1 << 30, TimeMillis: 20_000}
 	if res := mustRun(t, r, s); res.Status != sandbox.OOM || !strings.Contains(res.Detail, "16777216") {
 		t.Errorf("%+v, log %q", res, log)
 	}
+}
+
+// If the kernel kills PID 1 itself for memory, there is no report.
+func TestFirstProcessKilledForMemory(t *testing.T) {
+	r := newRunner(t)
+	closing(t, r)
+	wantFirstProcessKilledForMemory(t, r)
 	noLeftovers(t, r)
 }
 
+// The engine now and then misses that kill. The worker then gave the build up, which can cost stake.
+func TestEngineMissesTheKillForMemory(t *testing.T) {
+	p := newProxy(t)
+	p.rewriteAnswers(`"OOMKilled":true`, `"OOMKilled":null`)
+	r := newRunner(t, func(c *Config) { c.Host = p.host })
+	closing(t, r)
+	wantFirstProcessKilledForMemory(t, r)
+}
+
+// The kill of another build for memory does not make a kill from outside look like one.
 func TestKilledFromOutside(t *testing.T) {
 	r := newRunner(t)
 	closing(t, r)
+	neighbour, _ := shell(t, busybox, fillMemoryWithFiles)
+	neighbour.Limits = sandbox.Limits{MemoryBytes: 16 << 20, DiskBytes: 1 << 30, TimeMillis: 20_000}
 	s, _ := shell(t, busybox, "echo ready; sleep 1000000")
 	log := newSignal("ready")
 	s.Log = log
 	go func() {
 		<-log.seen
-		for run := range r.currentRuns() {
+		victims := r.currentRuns()
+		if res, err := r.Run(context.Background(), neighbour); err != nil || res.Status != sandbox.OOM {
+			t.Errorf("the neighbour ends with %+v, %v", res, err)
+		}
+		for run := range victims {
 			if err := r.engine.ContainerKill(context.Background(), containerName(run), "KILL"); err != nil {
 				t.Error(err)
 			}

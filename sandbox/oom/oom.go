@@ -37,6 +37,14 @@ func In(dir string) (Kills, error) {
 	return g.Kills()
 }
 
+// MachineKills returns how many processes the kernel has killed for memory since the machine started, in any group.
+// It returns 0 if the kernel does not say.
+func MachineKills() int64 {
+	text, _ := os.ReadFile("/proc/vmstat")
+	kills, _ := field(string(text), "oom_kill")
+	return kills
+}
+
 // Forget makes In ignore what has happened in a group so far. It returns false if it cannot,
 // because a process was killed or memory was refused.
 func Forget(dir string) bool {

@@ -1,0 +1,73 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/docker/docker/api/types/events"
+	"github.com/docker/docker/api/types/filters"
+
+	"gavel/sandbox/oom"
+)
+
+// exitKilled is the exit code of a container whose first process got SIGKILL.
+const exitKilled = 128 + int64(syscall.SIGKILL)
+
+// killedForMemory returns whether the kernel killed a process of the dead container for memory.
+//
+// The engine can miss that the first process was killed: the container's cgroup, which counts the kills, may be gone
+// before the engine has read it. The machine's count stays. If it has risen, and nobody asked the engine to kill the
+// container, then the SIGKILL came from the kernel.
+func (p *process) killedForMemory(ctx context.Context, exitCode int64) bool {
+	if p.r.reportsOOM(ctx, p.container) {
+		return true
+	}
+	return exitCode == exitKilled && oom.MachineKills() > p.oomKills && p.r.diedUnasked(ctx, p.id)
+}
+
+// reportsOOM returns whether the engine saw that a container was killed for memory. The
+// engine may report that later than the exit.
+func (r *Runner) reportsOOM(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, oomTimeout)
+	defer cancel()
+	tick := time.NewTicker(oomPoll)
+	defer tick.Stop()
+	for {
+		found, err := r.engine.ContainerInspect(ctx, name)
+		if err != nil {
+			return false
+		}
+		if found.State.OOMKilled {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+	}
+}
+
+// diedUnasked returns whether the engine's recent events have a container's death, and no request to kill it.
+func (r *Runner) diedUnasked(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, killCallTimeout)
+	defer cancel()
+	past, ended := r.engine.Events(ctx, events.ListOptions{
+		Since:   "1",
+		Until:   strconv.FormatInt(time.Now().Unix()+1, 10),
+		Filters: filters.NewArgs(filters.Arg("container", id)),
+	})
+	seen := map[events.Action]bool{}
+	for {
+		select {
+		case event := <-past:
+			seen[event.Action] = true
+		case err := <-ended:
+			return errors.Is(err, io.EOF) && seen[events.ActionDie] && !seen[events.ActionKill]
+		}
+	}
+}
