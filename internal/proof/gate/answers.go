@@ -115,9 +115,43 @@ func (j *judge) judgeAnswers(twins []*walk.Step) {
 			j.add(f)
 		}
 	}
+	varying := varyingSteps(findings)
 	for _, f := range findings {
-		j.addWithInputs(f, heirs[f.Step])
+		j.addWithInputs(f, heirs[f.Step], worstBelow(f.Step, varying))
 	}
+}
+
+// varyingSteps returns the steps whose answers are not reproducible, and none of them refuted.
+func varyingSteps(findings []Finding) map[lineage.Step]bool {
+	varying := map[lineage.Step]bool{}
+	for _, f := range findings {
+		if f.Kind == NotReproducible {
+			varying[f.Step.Step] = true
+		}
+	}
+	for _, f := range findings {
+		if f.Kind == Refuted {
+			delete(varying, f.Step.Step)
+		}
+	}
+	return varying
+}
+
+// worstBelow returns the worst flaw below a step, or nil. The farm's index calls each outvoted answer refuted, also
+// one that holds the time of day. If its step is among the varying ones, the file is only not reproducible.
+func worstBelow(s *walk.Step, varying map[lineage.Step]bool) *walk.Flaw {
+	if s.Below == nil || !s.Below.Refuted || !varying[s.Below.Step] {
+		return s.Below
+	}
+	for flaw := range s.RefutedBelow() {
+		if !varying[flaw.Step] {
+			return flaw
+		}
+	}
+	milder := *s.Below
+	milder.Refuted = false
+	milder.Assurance = assurance.Assurance{Verdict: assurance.NotReproducible}
+	return &milder
 }
 
 func (j *judge) judgeUploads(wrong map[lineage.Sum]string) {
@@ -279,9 +313,8 @@ func (j *judge) heirsOf(findings []Finding, wrong map[lineage.Sum]string) map[*w
 }
 
 // addWithInputs reports an answer that is not refuted itself. A refuted input comes before the answer's own flaw, and that comes before
-// a weak input. wrongInput is the answer's entry of heirsOf.
-func (j *judge) addWithInputs(f Finding, wrongInput string) {
-	below := f.Step.Below
+// a weak input. wrongInput is the answer's entry of heirsOf, and below its worstBelow.
+func (j *judge) addWithInputs(f Finding, wrongInput string, below *walk.Flaw) {
 	ownFlaw := f.Kind == Weak || f.Kind == NotReproducible
 	switch {
 	case f.Kind == Refuted:

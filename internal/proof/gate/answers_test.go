@@ -82,6 +82,22 @@ func TestAForgedAnswerSpoilsWhatWasBuiltFromIt(t *testing.T) {
 	f.wants(t, q, "refuted lib, refuted zip with lib, refuted app with lib")
 }
 
+// An answer held the time of day, and the rebuilds agreed on the next second. The gate called its copy refuted.
+func TestTheCopyOfAVaryingAnswerIsNotRefuted(t *testing.T) {
+	f := newFakeFarm()
+	stamp := f.run("date", nil, files{"stamp": "second 2"}, confirmed)
+	f.refute(files{"stamp": "second 1"}).Step = stamp.Step
+	f.refute(files{"tool": "forged"})
+	outvoted := stamp.early(files{"stamp": "second 1"})
+	outvoted.Early.Held = true
+	copied := f.run("copy", files{"stamp": "second 1"}, files{"copy": "C"}, confirmed)
+	f.wants(t, Question{Answers: []Answer{outvoted, copied.answer()}}, "varies stamp, varies copy with stamp")
+
+	packed := f.run("pack", files{"copy": "C", "tool": "forged"}, files{"zip": "Z"}, confirmed)
+	f.wants(t, Question{Answers: []Answer{outvoted, packed.answer()}}, "varies stamp, refuted zip with tool")
+	f.wants(t, answers(copied), "refuted copy with stamp") // nothing shows that the action varies
+}
+
 // In a farm of four, a worker answered early that a failing test passed. No panel could convict it, so the test counted as flaky.
 func TestATestNeedsAnotherMachineWithItsStatus(t *testing.T) {
 	failed := confirmed

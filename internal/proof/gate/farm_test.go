@@ -123,11 +123,18 @@ func (f *fakeFarm) Evidence(_ context.Context, of []lineage.Producer) (*lineage.
 	p := &lineage.Proof{Blobs: slices.Collect(maps.Values(f.blobs))}
 	for _, asked := range of {
 		s := f.step(asked.Build)
+		if at := slices.IndexFunc(f.steps, func(r *fakeStep) bool { return r.Build == asked.Build && r.refuted }); at >= 0 && asked.Refuted {
+			s = f.steps[at]
+		}
 		a := lineage.Action{Row: s.Row, Digest: s.action}
 		if s.refuted {
 			a.Refuted = wire.Encode(s.Result)
 		}
-		p.Builds = append(p.Builds, lineage.Build{ID: s.Build, Actions: []lineage.Action{a}})
+		if at := slices.IndexFunc(p.Builds, func(b lineage.Build) bool { return b.ID == s.Build }); at >= 0 {
+			p.Builds[at].Actions = append(p.Builds[at].Actions, a)
+		} else {
+			p.Builds = append(p.Builds, lineage.Build{ID: s.Build, Actions: []lineage.Action{a}})
+		}
 	}
 	return p, nil
 }

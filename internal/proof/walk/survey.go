@@ -42,6 +42,24 @@ func (s *Step) Inputs() iter.Seq[lineage.Sum] {
 	}
 }
 
+// RefutedBelow yields each refuted or withdrawn step below this one.
+func (s *Step) RefutedBelow() iter.Seq[*Flaw] {
+	return func(yield func(*Flaw) bool) {
+		seen := map[*file]bool{}
+		for queue := slices.Clone(s.inputs); len(queue) > 0; queue = queue[1:] {
+			f := queue[0]
+			if seen[f] || f.flaw == nil {
+				continue
+			}
+			seen[f] = true
+			if f.maker.Refuted && !yield(flawOf(f)) {
+				return
+			}
+			queue = append(queue, f.maker.inputs...)
+		}
+	}
+}
+
 // Flaw is a step that was refuted or withdrawn, or else one that fails --strict.
 type Flaw struct {
 	lineage.Producer
