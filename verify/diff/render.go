@@ -33,7 +33,7 @@ func (r *Report) Text(w io.Writer) error {
 	for _, path := range r.Unreadable {
 		fmt.Fprintf(out, "  %s: not compared, because you may not read it\n", Quote(path))
 	}
-	for _, n := range r.Notes {
+	for _, n := range append(packingAdvice(r.Differences), r.Notes...) {
 		fmt.Fprintf(out, "  %s\n", harmless(n))
 	}
 	if r.Diffoscope != "" {
