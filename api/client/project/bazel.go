@@ -16,7 +16,7 @@ import (
 
 const (
 	bazelKind = "Bazel"
-	// bazelDownloads is the repository cache, in the build's copy of the workspace.
+	// bazelDownloads has the files for the repository cache, in the build's copy of the workspace.
 	bazelDownloads = ".downloads"
 	// Bazel's server runs beside the compilers, and has several threads for each processor.
 	bazelGiB, bazelPids = 4, "4096"
@@ -32,8 +32,10 @@ const bazelScript = `targets="%s"
 ram=%s # the memory limit of the job
 bazel="bazel --batch --nohome_rc --host_jvm_args=$ram --output_user_root=/tmp/bazel --output_base=/tmp/bazel/base"
 flags="-c opt --incompatible_strict_action_env --remote_executor= --remote_cache= --bes_backend="
-flags="$flags --repository_cache=$PWD/` + bazelDownloads + ` --repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
+flags="$flags --repository_cache=/tmp/downloads --repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
 flags="$flags --action_env=JAVA_TOOL_OPTIONS=$ram --host_action_env=JAVA_TOOL_OPTIONS=$ram"
+[ ! -d ` + bazelDownloads + ` ] || mv ` + bazelDownloads + ` /tmp/downloads # Bazel 8.3 and newer refuse a cache in the workspace
+mkdir /tmp/bin && ln -s /bin/false /tmp/bin/gavel && PATH=$PATH:/tmp/bin # a .bazelrc may name this credential helper, and nothing calls it
 if [ -d /usr/share/bazel/embedded_tools ]; then # Debian's Bazel
   export USE_BAZEL_VERSION=latest
   bazel="$bazel --install_base=/usr/share/bazel --trust_install_base"

@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,13 +9,15 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"mvdan.cc/sh/v3/syntax"
+
 	"gavel/api/client/deps"
 )
 
 // fuzzed are the files that Look reads. Each is tried beside a source file of every language.
 var fuzzed = []string{
 	"go.mod", "go.work", "Cargo.toml", "pom.xml", "settings.gradle", "package.json", "tsconfig.json", "pyproject.toml", "requirements.txt",
-	"meson.build", "CMakeLists.txt", "configure", "Makefile", "build.sh", "debian/control", "WORKSPACE", "MODULE.bazel",
+	"meson.build", "CMakeLists.txt", "configure", "Makefile", "build.sh", "debian/control", "WORKSPACE", "MODULE.bazel", ".goreleaser.yml",
 }
 
 // Whatever a file has in it, Look returns an error or a command that submit takes: its words are
@@ -46,6 +49,9 @@ func FuzzLook(f *testing.F) {
 		if name == "tsconfig.json" {
 			files["package.json"] = &fstest.MapFile{Data: []byte(`{"scripts":{"build":"tsc"}}`)}
 		}
+		if name == ".goreleaser.yml" {
+			files["go.mod"] = &fstest.MapFile{Data: []byte("module example.org/app")}
+		}
 		p, err := look(files, nil)
 		if err != nil {
 			return
@@ -56,6 +62,11 @@ func FuzzLook(f *testing.F) {
 		for _, file := range p.Fetch {
 			if _, err := deps.ParseFile(file); err != nil {
 				t.Errorf("%s: %v", name, err)
+			}
+		}
+		for _, j := range cmp.Or(p.Release, &Release{}).Jobs {
+			if _, err := syntax.NewParser().Parse(strings.NewReader(j.Script), ""); err != nil {
+				t.Errorf("%s: %v in the script\n%s", name, err, j.Script)
 			}
 		}
 		for _, out := range p.Outputs {

@@ -30,6 +30,7 @@ type goProject struct {
 	packages  []goPackage
 	version   string             // that the language needs
 	toolchain *modfile.Toolchain // asks for another version, which go would download
+	parsed    int                // files that the current search has read
 }
 
 func lookGo(t *tree, file string) *Project {
@@ -65,6 +66,7 @@ func lookGo(t *tree, file string) *Project {
 	}
 	g.command(p)
 	p.Test = g.test()
+	p.Release = g.release(p)
 	return p
 }
 
@@ -131,7 +133,7 @@ func (g *goProject) read(dir string, entries []fs.DirEntry) {
 			continue
 		}
 		text, err := g.head(path.Join(dir, name), maxHeadBytes)
-		if err != nil || !built(name, text) {
+		if err != nil || !built("linux", name, text) {
 			continue
 		}
 		if test {
@@ -145,10 +147,10 @@ func (g *goProject) read(dir string, entries []fs.DirEntry) {
 	}
 }
 
-// built reports whether a file belongs to a build on Linux, by its name and its constraints.
-func built(name string, text []byte) bool {
+// built reports whether a file belongs to a build for a system, by its name and its constraints.
+func built(os, name string, text []byte) bool {
 	c := build.Default
-	c.GOOS, c.CgoEnabled = "linux", true
+	c.GOOS, c.CgoEnabled = os, true
 	c.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(string(text))), nil }
 	ok, err := c.MatchFile("", name)
 	return ok && err == nil

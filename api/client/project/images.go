@@ -18,11 +18,11 @@ type Image struct {
 var official = map[string]struct {
 	always, usually []string
 }{
-	"golang":          {[]string{"go"}, []string{"cc", "c++", "make", "pkg-config"}},
-	"rust":            {[]string{"cargo", "cc"}, []string{"c++", "make", "pkg-config"}},
-	"node":            {[]string{"node", "npm"}, []string{"cc", "c++", "make", "python3", "pkg-config"}},
-	"python":          {[]string{"python3", "pip"}, []string{"cc", "c++", "make", "pkg-config"}},
-	"gcc":             {[]string{"cc", "c++", "make"}, []string{"autoreconf", "bison", "flex", "pkg-config"}},
+	"golang":          {[]string{"go"}, []string{"cc", "c++", "make", "pkg-config", "git"}},
+	"rust":            {[]string{"cargo", "cc"}, []string{"c++", "make", "pkg-config", "git", "xz"}},
+	"node":            {[]string{"node", "npm"}, []string{"cc", "c++", "make", "python3", "pkg-config", "git", "xz", "yarnpkg"}},
+	"python":          {[]string{"python3", "pip"}, []string{"cc", "c++", "make", "pkg-config", "git", "xz"}},
+	"gcc":             {[]string{"cc", "c++", "make"}, []string{"autoreconf", "bison", "flex", "pkg-config", "git", "xz"}},
 	"maven":           {[]string{"mvn", "javac"}, nil},
 	"gradle":          {[]string{"gradle", "javac"}, nil},
 	"eclipse-temurin": {[]string{"javac"}, nil},
@@ -93,22 +93,18 @@ func (p *Project) ImageFor(images []Image) string {
 }
 
 // Proposal returns the source of an image that has all tools, for gavel image add, and a name that
-// no other image has.
+// no other image has. It prefers an official image, because anybody can get that for a rebuild.
 func (p *Project) Proposal(images []Image) (name, source string) {
-	name, source = p.fromDebian()
-	taken := func(name string) bool {
-		return slices.ContainsFunc(images, func(i Image) bool { return slices.Contains(i.Names, name) })
+	name = p.officialImage()
+	if name == "" {
+		return p.DebianProposal(images)
 	}
-	free := name
-	for n := 2; taken(free); n++ {
-		free = fmt.Sprintf("%s-%d", name, n)
-	}
-	return free, source
+	return freeName(name, images), "docker://docker.io/library/" + name
 }
 
-// fromDebian chooses the oldest suite with all versions. Where Debian has none, the language's
-// official image is proposed.
-func (p *Project) fromDebian() (name, source string) {
+// DebianProposal is Proposal for a machine that reaches no registry. It chooses the oldest suite of Debian with all
+// versions, or else the newest.
+func (p *Project) DebianProposal(images []Image) (name, source string) {
 	var include []string
 	for _, t := range p.Tools {
 		include = append(include, programs[t.Program].packages...)
@@ -118,38 +114,52 @@ func (p *Project) fromDebian() (name, source string) {
 	if len(include) > 0 {
 		query = "?include=" + strings.Join(slices.Compact(include), ",")
 	}
-	proposed := func(suite string) (name, source string) {
-		return strings.ToLower(p.Kind) + "-" + suite, "debootstrap:" + suite + query
-	}
-	first := firstSuite
+	at := firstSuite
 	if p.Kind == bazelKind { // the Bazel of trixie lacks a Java class, and crashes on every tar archive
-		first = 0
+		at = 0
 	}
-	for at := first; at < len(suites); at++ {
-		if !slices.ContainsFunc(p.Tools, func(t Tool) bool {
-			return older(programs[t.Program].versions[at], t.Version)
-		}) {
-			return proposed(suites[at])
-		}
+	for at < len(suites)-1 && slices.ContainsFunc(p.Tools, func(t Tool) bool { return older(programs[t.Program].versions[at], t.Version) }) {
+		at++
+	}
+	return freeName(strings.ToLower(p.Kind)+"-"+suites[at], images), "debootstrap:" + suites[at] + query
+}
+
+func freeName(name string, images []Image) string {
+	free := name
+	for n := 2; slices.ContainsFunc(images, func(i Image) bool { return slices.Contains(i.Names, free) }); n++ {
+		free = fmt.Sprintf("%s-%d", name, n)
+	}
+	return free
+}
+
+// officialImage returns the name and the tag of an official image that has all tools, or "".
+func (p *Project) officialImage() string {
+	if len(p.Tools) == 0 {
+		return "debian:" + suites[firstSuite]
 	}
 	for _, repository := range sortedKeys(official) {
-		if official[repository].always[0] == p.Tools[0].Program {
-			name = repository + ":" + tag(repository, p.Tools[0].Version)
-			return name, "docker://docker.io/library/" + name
+		first := official[repository].always[0]
+		at := slices.IndexFunc(p.Tools, func(t Tool) bool { return t.Program == first })
+		version := programs[first].versions[firstSuite]
+		if at >= 0 && older(version, p.Tools[at].Version) {
+			version = p.Tools[at].Version
+		}
+		name := repository + ":" + tag(repository, version)
+		forIt := at >= 0 || repository == "gcc" // which also serves a project that needs only make
+		if forIt && p.ImageFor([]Image{{Names: []string{name}}}) != "" {
+			return name
 		}
 	}
-	return proposed(suites[len(suites)-1])
+	return ""
 }
 
 // tag returns the tag of an official image for the lowest version of its first program.
 func tag(repository, version string) string {
 	parts := strings.Split(numbers.FindString(version), ".")
-	switch {
-	case version == "" && repository == "node":
-		return "lts"
-	case version == "":
+	switch repository {
+	case "gradle", "maven": // Debian's are far behind, and their tags do not name the version of Java
 		return "latest"
-	case repository == "node": // 20.19.0 asks for no more than the newest 20
+	case "node", "gcc": // 20.19.0 asks for no more than the newest 20
 		return parts[0]
 	}
 	return strings.Join(parts[:min(2, len(parts))], ".")

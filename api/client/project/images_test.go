@@ -44,21 +44,26 @@ func TestImageFor(t *testing.T) {
 
 // The proposed image has what the build needs, so that the same command finds it once it is there.
 func TestProposal(t *testing.T) {
+	const library = "docker://docker.io/library/"
 	for _, c := range []struct {
 		needs        *project.Project
 		name, source string
 	}{
-		{needs("Go", project.Tool{Program: "go", Version: "1.22"}), "go-trixie-2", "debootstrap:trixie?include=gcc,golang-go,libc6-dev"},
-		{needs("Go", project.Tool{Program: "go", Version: "1.26.8"}), "go-testing", "debootstrap:testing?include=gcc,golang-go,libc6-dev"},
-		{needs("Go", project.Tool{Program: "go", Version: "1.30.1"}), "golang:1.30", "docker://docker.io/library/golang:1.30"},
+		{needs("Go", project.Tool{Program: "go", Version: "1.12"}, project.Tool{Program: "git"}), "golang:1.24-2", library + "golang:1.24"},
+		{needs("Go", project.Tool{Program: "go", Version: "1.30.1"}), "golang:1.30", library + "golang:1.30"},
+		{needs("Go", project.Tool{Program: "go", Version: "1.22"}, project.Tool{Program: "xz"}), "go-trixie-2", "debootstrap:trixie?include=gcc,golang-go,libc6-dev,xz-utils"},
+		{needs("Go", project.Tool{Program: "go", Version: "1.26.8"}, project.Tool{Program: "xz"}), "go-testing", "debootstrap:testing?include=gcc,golang-go,libc6-dev,xz-utils"},
 		{needs("Bazel", project.Tool{Program: "bazel"}), "bazel-bookworm", "debootstrap:bookworm?include=bazel-bootstrap"},
-		{needs("Shell"), "shell-trixie", "debootstrap:trixie"},
-		{needs("Rust", project.Tool{Program: "cargo"}), "rust-trixie", "debootstrap:trixie?include=cargo,libc6-dev"},
-		{needs("Node", project.Tool{Program: "node"}, project.Tool{Program: "npm"}), "node-trixie", "debootstrap:trixie?include=nodejs,npm"},
-		{needs("Node", project.Tool{Program: "node", Version: "22.12.0"}, project.Tool{Program: "npm"}), "node-testing", "debootstrap:testing?include=nodejs,npm"},
+		{needs("Shell"), "debian:trixie", library + "debian:trixie"},
+		{needs("Make", project.Tool{Program: "make"}), "gcc:14", library + "gcc:14"},
+		{needs("Autotools", project.Tool{Program: "cc"}, project.Tool{Program: "autoreconf"}), "gcc:14", library + "gcc:14"},
+		{needs("Rust", project.Tool{Program: "cargo", Version: "1.56.1"}), "rust:1.85", library + "rust:1.85"},
+		{needs("Node", project.Tool{Program: "node", Version: "22.12.0"}, project.Tool{Program: "npm"}), "node:22", library + "node:22"},
+		{needs("Python", project.Tool{Program: "pip"}, project.Tool{Program: "python3", Version: "3.8"}), "python:3.13", library + "python:3.13"},
+		{needs("Python", project.Tool{Program: "python3"}, project.Tool{Program: "flit_core"}), "python-trixie", "debootstrap:trixie?include=flit,python3"},
 		{needs("CMake", project.Tool{Program: "cmake"}, project.Tool{Program: "c++"}), "cmake-trixie", "debootstrap:trixie?include=cmake,g++"},
 	} {
-		name, source := c.needs.Proposal([]project.Image{{Names: []string{"go-trixie"}}})
+		name, source := c.needs.Proposal([]project.Image{{Names: []string{"go-trixie", "golang:1.24"}}})
 		if name != c.name || source != c.source {
 			t.Errorf("for %v: %s from %s, want %s from %s", c.needs.Tools, name, source, c.name, c.source)
 		}

@@ -49,6 +49,8 @@ func lookJava(t *tree, file string) *Project {
 		look = lookMaven
 	}
 	p := look(t, file)
+	downloads := map[bool]string{true: mavenRepository, false: gradleHome}[file == "pom.xml"]
+	p.Notes = append(p.Notes, "the build reads its packages from "+downloads+". A release gets only the files of its commit, so commit that directory first")
 	p.Env = append(p.Env, jvm.Variable+"="+jvm.Flag(javaGiB<<30))
 	p.Notes = append(p.Notes, maxRAMNote+`. Each JVM prints "Picked up `+jvm.Variable+`"`)
 	return p

@@ -20,6 +20,14 @@ const (
 	maxStarlarkDepth = 100
 	// maxStarlarkBytes limits a string or a list that such a file computes. Addresses are far shorter.
 	maxStarlarkBytes = 4096
+	// maxTemplateBytes limits a template of GoReleaser's settings, and its result. Long lists of -X flags have a tenth of it.
+	maxTemplateBytes = 8192
+	// maxReplacements limits how often a template's replace changes a text, so that nested calls stay small.
+	maxReplacements = 16
+	// maxGoBuilds limits the builds and the archives of those settings, and maxGoPlatforms their platforms. A job file has at most 256 jobs.
+	maxGoBuilds, maxGoPlatforms = 50, 200
+	// maxGoFiles limits how many Go files are searched for imports that only some platforms have.
+	maxGoFiles = 3_000
 	// maxOutputs is how many outputs are named one by one. With more, the command line is hard to
 	// read.
 	maxOutputs = 12

@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -51,6 +52,10 @@ type cmakeLists struct {
 	tested    bool
 	read      int
 	onlyC     bool
+
+	name               string // of the first project()
+	shared             bool   // it may install a shared library
+	cpack, cpackSource bool   // it includes CPack, and has settings for its source archive
 }
 
 // cmakeCommand matches a command of CMake with its arguments, which have no parentheses in the
@@ -80,7 +85,11 @@ func lookCMake(t *tree, file string) *Project {
 		}
 		steps = append(steps, install)
 		p.Outputs, p.Tree = []string{to}, true
+		p.Release = c.release(p)
 	} else {
+		if c.shared && len(c.targets) > 0 {
+			p.Notes = append(p.Notes, "the project has no install(), so the result lacks the shared libraries that its programs may need")
+		}
 		if len(c.targets) == 0 {
 			c.targets = c.libraries
 		}
@@ -123,8 +132,13 @@ func (c *cmakeLists) expand(text string) string {
 }
 
 func (c *cmakeLists) command(dir, name string, args []string) {
+	c.shared = c.shared || name == "add_library" && hasAny(args, "SHARED") || args[0] == "BUILD_SHARED_LIBS" && hasAny(args, "ON", "TRUE", "1")
+	c.cpackSource = c.cpackSource || strings.HasPrefix(args[0], "CPACK_SOURCE_")
 	switch name {
+	case "include":
+		c.cpack = c.cpack || args[0] == "CPack"
 	case "project":
+		c.name = cmp.Or(c.name, args[0])
 		c.vars["PROJECT_NAME"], c.vars["CMAKE_PROJECT_NAME"] = args[0], args[0]
 		c.onlyC = slices.Contains(args, "C") && !slices.Contains(args, "CXX")
 	case "set":
@@ -188,7 +202,7 @@ var (
 
 func lookMeson(t *tree, file string) *Project {
 	var programs, wanted []string
-	var installs, tested bool
+	var installs, tested, shared bool
 	seen := 0
 	var read func(dir string)
 	read = func(dir string) {
@@ -199,6 +213,7 @@ func lookMeson(t *tree, file string) *Project {
 		installs = installs || mesonInstall.MatchString(text)
 		tested = tested || mesonTest.MatchString(text)
 		for _, m := range mesonTarget.FindAllStringSubmatch(text, -1) {
+			shared = shared || m[1] != "executable" && m[1] != "static_library"
 			if at := path.Join(dir, m[2]); m[1] == "executable" && plain(at) {
 				programs = append(programs, at)
 			}
@@ -223,6 +238,7 @@ func lookMeson(t *tree, file string) *Project {
 		to := t.installDir()
 		steps = append(steps, fmt.Sprintf(`meson install -C %s --destdir "$PWD/%s"`, out, to))
 		p.Outputs, p.Tree = []string{to}, true
+		p.Release = mesonRelease(t, p, shared)
 	} else {
 		for _, name := range programs {
 			p.Outputs = append(p.Outputs, path.Join(out, name))
@@ -256,6 +272,7 @@ func lookConfigure(t *tree, file string) *Project {
 		steps = []string{"autoreconf --force --install"}
 		p.Tools = append(p.Tools, tool("autoreconf", ""))
 	}
+	prepare, destdir := slices.Clone(steps), true
 	steps = append(steps, "./configure", `make -j "$(nproc)"`)
 	install := []string{fmt.Sprintf(`make install DESTDIR="$PWD/%s"`, to)}
 	switch {
@@ -269,8 +286,11 @@ func lookConfigure(t *tree, file string) *Project {
 			p.Outputs, p.Tree, install = made, false, nil
 		} else if m.rules["install"] != nil && !strings.Contains(m.text, "DESTDIR") {
 			steps[len(steps)-2] += fmt.Sprintf(` --prefix="$PWD/%s"`, to)
-			install = []string{"make install"}
+			install, destdir = []string{"make install"}, false
 		}
+	}
+	if install != nil {
+		p.Release = configureRelease(t, p, file, prepare, destdir)
 	}
 	p.Command = []string{"sh", "-c", strings.Join(append(steps, install...), " && ")}
 	return p

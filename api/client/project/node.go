@@ -83,6 +83,9 @@ func lookNode(t *tree, file string) *Project {
 			p.Outputs = n.published()
 		}
 		n.remark(p)
+		if !n.Private && n.Name != "" && n.Version != "" {
+			p.Release = n.release(p, steps[:len(steps)-1])
+		}
 	case !n.Private && n.Name != "" && n.Version != "":
 		p.weak = true
 		if !n.packs() {
@@ -108,6 +111,16 @@ func lookNode(t *tree, file string) *Project {
 		p.Command = []string{"sh", "-c", strings.Join(steps, " && ")}
 	}
 	return p
+}
+
+// release packs what the job build has made, as npm would publish it. install has the steps that bring the project's packages.
+func (n *nodeProject) release(p *Project, install []string) *Release {
+	if !n.packs() {
+		install = nil
+	}
+	out := n.freeDir("packed", "npm-package")
+	script := lines(slices.Concat(install, []string{"mkdir -p " + out, "npm pack --pack-destination " + out})...)
+	return &Release{Jobs: []Job{{Name: packageJob, Needs: []string{BuildJob}, Outputs: []string{out}, Script: script}}, Tools: withTools(p.Tools, "npm")}
 }
 
 // engine returns the version of node that package.json asks for.

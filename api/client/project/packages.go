@@ -53,6 +53,8 @@ var programs = map[string]packaged{
 	"cmake":          {[]string{"cmake"}, [3]string{"3.25", "3.31", "4.3"}},
 	"meson":          {[]string{"meson"}, [3]string{"1.0.1", "1.7", "1.12"}},
 	"autoreconf":     {[]string{"autoconf", "automake", "libtool"}, [3]string{}},
+	"git":            {[]string{"git"}, [3]string{}},
+	"xz":             {[]string{"xz-utils"}, [3]string{}},
 	"pkg-config":     {[]string{"pkgconf"}, [3]string{}},
 	"bison":          {[]string{"bison"}, [3]string{}},
 	"flex":           {[]string{"flex"}, [3]string{}},

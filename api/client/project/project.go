@@ -29,6 +29,8 @@ type Project struct {
 	Fetch []string `json:"fetch,omitempty"`
 	// Tree says that the names of the result's files need their directories, as those of a site do.
 	Tree bool `json:"tree,omitempty"`
+	// Release is nil if the project publishes the Outputs themselves.
+	Release *Release `json:"release,omitempty"`
 
 	// weak says that the files name tools, such as for formatting, but not what is built.
 	weak bool
@@ -155,6 +157,7 @@ func (p *Project) complete(from string, others, outputs []string) (*Project, err
 	}
 	if len(outputs) > 0 {
 		p.Outputs = outputs
+		p.Release = nil
 	}
 	if len(p.Outputs) == 0 {
 		return nil, fmt.Errorf("%s does not show which files `%s` writes: list the output files with --output", from, Line(p.Command))

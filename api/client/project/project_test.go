@@ -42,7 +42,7 @@ func readExamples(t testing.TB, path string) (all []example) {
 }
 
 // says is what gavel finds out about a directory, a line for each fact.
-func says(dir string) string {
+func says(dir string, withRelease bool) string {
 	p, err := project.Look(dir)
 	if err != nil {
 		return fmt.Sprintf("error: %v\n", err)
@@ -70,6 +70,23 @@ func says(dir string) string {
 	for _, note := range p.Notes {
 		fmt.Fprintln(&out, "note:", note)
 	}
+	if p.Release != nil && withRelease {
+		out.WriteString(releases(p.Release))
+	}
+	return out.String()
+}
+
+// releases is what gavel finds out about a project's release.
+func releases(r *project.Release) string {
+	var out strings.Builder
+	for _, j := range r.Jobs {
+		script := j.Script
+		j.Script = ""
+		fmt.Fprintf(&out, "job: %v\n\t%s\n", j, strings.ReplaceAll(strings.TrimSpace(script), "\n", "\n\t"))
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintln(&out, "of a release:", note)
+	}
 	return out.String()
 }
 
@@ -85,7 +102,7 @@ func TestProjects(t *testing.T) {
 			for _, e := range readExamples(t, path) {
 				dir := t.TempDir()
 				files.Write(t, dir, e.files)
-				fmt.Fprintf(&got, "=== %s\n%s%s", e.name, says(dir), e.text)
+				fmt.Fprintf(&got, "=== %s\n%s%s", e.name, says(dir, filepath.Base(path) == "releases.txt"), e.text)
 			}
 			files.Golden(t, filepath.Base(path), []byte(got.String()))
 		})

@@ -12,7 +12,9 @@ import (
 func lookPython(t *tree, _ string) *Project {
 	settings := t.toml("pyproject.toml")
 	if settings["build-system"] != nil || settings["project"] != nil || t.isFile("setup.py") || t.isFile("setup.cfg") && strings.Contains(t.text("setup.cfg"), "[metadata]") {
-		return wheel(t, settings)
+		p := wheel(t, settings)
+		p.Release = distributions(t, p, settings.table("build-system"))
+		return p
 	}
 	if t.isFile("requirements.txt") {
 		return installed(t)
@@ -58,6 +60,47 @@ func wheel(t *tree, settings table) *Project {
 		p.Tools = append(p.Tools, tool("setuptools_scm", version))
 	}
 	return p
+}
+
+// buildTools is the file that pins the packages of a project's build backend by their hashes.
+const buildTools = "requirements-build.txt"
+
+// backendName matches the module of a build backend, and the object in it (PEP 517).
+var backendName = regexp.MustCompile(`^([\w.]+)(?::([\w.]+))?$`)
+
+// steadyBackends take the times in an sdist from SOURCE_DATE_EPOCH.
+var steadyBackends = []string{"flit_core", "hatchling", "poetry"}
+
+// distributions returns the job that makes the sdist and the wheel. It calls the backend itself, so the image needs no module build.
+func distributions(t *tree, p *Project, system table) *Release {
+	backend := backendName.FindStringSubmatch(cmp.Or(system.text("build-backend"), "setuptools.build_meta"))
+	if backend == nil {
+		return nil
+	}
+	r, out := &Release{Tools: p.Tools}, p.Outputs[0]
+	var steps, search []string
+	if some, bare := t.requirements(buildTools); some && !bare {
+		r.Locks, r.Tools = []string{buildTools}, p.Tools[:2] // pip and Python
+		steps, search = []string{"pip install --require-hashes --target /tmp/tools --requirement " + buildTools}, []string{"/tmp/tools"}
+	} else {
+		r.Notes = []string{"Python's official image has no build backend. To use that image, pin the backend with " +
+			"`pip-compile --generate-hashes --allow-unsafe --only-build-deps --all-build-deps --output-file " + buildTools + "`, and run gavel init again"}
+	}
+	search = append(search, slices.DeleteFunc(system.texts("backend-path"), func(dir string) bool { return !plain(dir) })...)
+	if len(search) > 0 {
+		steps = append(steps, "export PYTHONPATH="+Line([]string{strings.Join(search, ":")}))
+	}
+	sdist := func(dir string) []string {
+		object := strings.TrimSuffix("backend."+backend[2], ".")
+		return []string{"mkdir -p " + dir, fmt.Sprintf(`python3 -c 'import %s as backend; %s.build_sdist("%s")'`, backend[1], object, dir)}
+	}
+	if module, _, _ := strings.Cut(backend[1], "."); slices.Contains(steadyBackends, module) {
+		steps = append(steps, sdist(out)...)
+	} else {
+		steps = slices.Concat(steps, sdist("/tmp/made"), repackLines(out))
+	}
+	r.Jobs = []Job{{Name: BuildJob, Outputs: p.Outputs, Script: lines(append(steps, Line(p.Command))...)}}
+	return r
 }
 
 // buildRequirement matches a package's name and its versions, without extras and markers.

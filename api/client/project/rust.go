@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
@@ -101,7 +102,26 @@ func lookRust(t *tree, file string) *Project {
 	}
 	slices.Sort(p.Outputs)
 	p.Outputs = slices.Compact(p.Outputs)
+	p.Release = c.published(p)
 	return p
+}
+
+// published returns the archive of the programs, or else the crates.
+func (c *crates) published(p *Project) *Release {
+	out := c.releaseDir(p)
+	if len(c.programs) > 0 {
+		copied := Line(slices.Concat([]string{"cp", "-R"}, p.Outputs, c.documents()))
+		job := binaryJob(cmp.Or(c.root.table("package").text("name"), c.programs[0]), out, copied+" "+packDir)
+		job.Needs = []string{BuildJob}
+		return &Release{Jobs: []Job{job}, Tools: p.Tools}
+	}
+	pack := "cargo package --no-verify --target-dir /tmp/target"
+	if c.root["package"] == nil {
+		pack += " --workspace"
+	}
+	job := Job{Name: packageJob, Outputs: []string{out}, Script: lines(pack, "mkdir -p "+out, "cp /tmp/target/package/*.crate "+out)}
+	job.Manual = true // cargo refuses files that are not committed
+	return &Release{Jobs: []Job{job}, Tools: p.Tools}
 }
 
 // config reads Cargo's settings, whose file has two names.

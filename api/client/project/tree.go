@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -124,6 +125,9 @@ func (t *tree) walk(dir string, visit func(dir string, entries []fs.DirEntry) bo
 		}
 	}
 }
+
+// fileName matches a name that needs no quotes in a shell, and that a release page keeps.
+var fileName = regexp.MustCompile(`^\w[\w.+-]{0,99}$`)
 
 // plain reports whether a name from a project's file can stand in a command line and in a path:
 // it is short, and people see all of it.

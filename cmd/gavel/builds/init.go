@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"gavel/api/client"
 	"gavel/api/client/access"
@@ -27,8 +26,8 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/internal/ociimage"
 	"gavel/internal/protocol/trial"
+	"gavel/internal/release/drafting"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/recipe"
 	"gavel/sandbox"
@@ -74,8 +73,17 @@ this machine and this machine has the tools. Otherwise init says how to make an
 image. Without a farm it assumes that you start one here. --image names an image
 whose tools init cannot know.
 
---write pins the image by its digest, and writes the table [release] with this
-farm and this account, for gavel release. Such a release has no directories, and
+--write also writes the jobs that make what such a project publishes:
+  Go      archives for each platform, as .goreleaser.yml has them, or else for
+          Linux, macOS and Windows. init names the settings that it leaves out
+  C, C++  an archive of the installed tree, and the source archive
+  Python  the wheel and the sdist
+  Rust    an archive of the programs, or the crate of a library
+  npm     the package
+With --output, a release has those outputs instead.
+
+It pins the image by its digest, and writes the table [release] with this farm
+and this account, for gavel release. Such a release has no directories, and
 stops if its result depends on the clock.
 
 Exit status:
@@ -110,6 +118,9 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 		return err
 	}
 	term.Say("%s says how it is built", p.File)
+	if f.write && p.Release != nil {
+		p.Tools = p.Release.Tools
+	}
 	r := &InitReport{Project: p}
 	has, err := f.ask(ctx)
 	if err != nil {
@@ -150,34 +161,16 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	if pinned != nil {
 		image = pinned.Digest
 	}
-	job := &jobfile.Job{Name: "build", Command: r.Command}
-	_, flags := NewSubmitFlags()
-	err := flags.ParseAll(r.Project.Submit(dir, image), func(flag *pflag.Flag, value string) error {
-		if flag.Name != "git" { // every job has it
-			job.Options = append(job.Options, jobfile.Option{Flag: flag.Name, Value: value})
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	jobs := []*jobfile.Job{job}
-	if r.Test != nil {
-		test := &jobfile.Job{Name: "test", Command: r.Test.Command}
-		test.Options = slices.DeleteFunc(slices.Clone(job.Options), func(o jobfile.Option) bool { return o.Flag == "output" })
-		for _, report := range r.Test.Reports {
-			if inOutput := func(out string) bool { return strings.HasPrefix(report+"/", out+"/") }; !slices.ContainsFunc(r.Outputs, inOutput) {
-				test.Options = append(test.Options, jobfile.Option{Flag: "report", Value: report})
-			}
-		}
-		jobs = append(jobs, test)
-	}
+	jobs, published := drafting.Jobs(r.Project, image)
 	text, err := jobfile.Write(jobs...)
-	released := has.release != nil && !has.weak && len(job.Outputs()) > 0
+	released, loose := has.release != nil && !has.weak, r.Tree && r.Release == nil
 	if released {
-		has.release.Jobs, has.release.Images = jobs[:1], inRegistry(pinned)
+		for _, name := range published {
+			has.release.Jobs = append(has.release.Jobs, &jobfile.Job{Name: name})
+		}
+		has.release.Images = drafting.Addresses(pinned)
 		has.release.Recipe, has.release.Flat, has.release.VaryClock = recipe.Version, true, true
-		if r.Tree {
+		if loose {
 			has.release.Names = "{path}"
 		}
 		text = append(text, has.release.Text()...)
@@ -192,20 +185,17 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	if err != nil {
 		return cli.Refused(fmt.Errorf("writing %s: %w", name, err))
 	}
-	switch {
-	case has.weak:
-		term.Say("%s gets no table [release], because %v", jobfile.Name, trial.Lacks("releases"))
-	case pinned != nil:
-		term.Say("the jobs pin image %s by its digest, so that others can rebuild a release", r.Image)
-	case r.Image == "" || r.Image == sandbox.HostRoot:
-		term.Say("the jobs have no image, so nobody else can rebuild a release. To change that, add an image to the farm, and set image to its digest")
-	default:
-		term.Say("a release needs the image's digest in place of its name: `gavel image add` prints it. Until then nobody else can rebuild one")
+	if r.Release != nil {
+		for _, note := range r.Release.Notes {
+			term.Say("%s", note)
+		}
 	}
+	term.Say("%s", f.aboutRebuilds(r, has))
 	if has.release == nil {
-		term.Say(`no farm was reached. For gavel release, add a table [release] with jobs = ["build"], farm = "CLUSTER" and account = "ACCOUNT": ` + "`gavel release --help` explains it")
+		term.Say(`no farm was reached. For gavel release, add a table [release] with jobs = ["%s"], farm = "CLUSTER" and account = "ACCOUNT": `+"`gavel release --help` explains it",
+			strings.Join(published, `", "`))
 	}
-	if released && r.Tree {
+	if released && loose {
 		term.Say("a release page has no directories or links, so a release names each file by its path, with - for /. To publish the tree, let the job pack it into an archive, or remove flat and names from [release]")
 	}
 	next := append([]string{called(), "run"}, f.farmAndKeyArgs()...)
@@ -214,21 +204,26 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	}
 	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), project.Line(next))
 	if released {
-		term.Say("for a release: commit it, tag the commit, and run `%s`", project.Line(append([]string{called(), "release"}, f.farmAndKeyArgs()...)))
+		term.Say("for a release: commit it, tag the commit, and run `%s`", project.Line(slices.Concat([]string{called(), "release"}, f.farmAndKeyArgs())))
 	}
 	return nil
 }
 
-// inRegistry returns where others get an image that the farm has from a registry. img may be nil.
-func inRegistry(img *gavelv1.Image) []string {
-	ref, err := ociimage.ParseReference(img.GetSource())
-	if err != nil || ref.Registry == "" || !strings.HasPrefix(img.Source, ociimage.Scheme) {
-		return nil
+// aboutRebuilds says whether a stranger can rebuild a release of the written jobs.
+func (f *InitFlags) aboutRebuilds(r *InitReport, has offer) string {
+	const again = "remove " + jobfile.Name + ", and run gavel init --write again"
+	pinned := has.image(r.Image)
+	switch addresses := drafting.Addresses(pinned); {
+	case has.weak:
+		return fmt.Sprintf("%s gets no table [release], because %v", jobfile.Name, trial.Lacks("releases"))
+	case len(addresses) > 0:
+		return fmt.Sprintf("the jobs pin image %s by its digest, and others get it from %s to rebuild a release", r.Image, addresses[0])
+	case pinned != nil:
+		return fmt.Sprintf("the jobs pin image %s by its digest. No registry has that image, so others can rebuild a release only if you make it with --with-inputs", r.Image)
+	case r.Image == "" || r.Image == sandbox.HostRoot:
+		return fmt.Sprintf("the jobs have no image, so nobody else can rebuild a release. To change that, add image %s. Then %s", f.imageAdvice(r.Project, has), again)
 	}
-	if ref.Digest == "" && len(img.Manifests) > 0 { // a tag moves
-		ref.Digest = img.Manifests[0]
-	}
-	return []string{ref.Source()}
+	return "a release needs the image's digest and address, which are not known yet. Add the image, " + again
 }
 
 // farmAndKeyArgs returns the flags that name the farm and the account, for the commands that init prints.
@@ -296,12 +291,20 @@ func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitRepor
 		why = lacks(lacking[0])
 	}
 	r.Image, r.ImageSource = r.Proposal(has.images)
-	add := append([]string{called(), "image", "add"}, f.farmAndKeyArgs()...)
-	as := ""
-	if strings.HasPrefix(r.ImageSource, "debootstrap:") {
-		as = ", as root"
+	term.Say("%s. First add image %s", why, f.imageAdvice(r.Project, has))
+}
+
+// imageAdvice names an image with a project's tools, and the command that adds it.
+func (f *InitFlags) imageAdvice(p *project.Project, has offer) string {
+	add := func(name, source string) string {
+		return project.Line(slices.Concat([]string{called(), "image", "add"}, f.farmAndKeyArgs(), []string{name, source}))
 	}
-	term.Say("%s. First add image %s%s: `%s`", why, r.Image, as, project.Line(append(add, r.Image, r.ImageSource)))
+	name, source := p.Proposal(has.images)
+	ownName, ownSource := p.DebianProposal(has.images)
+	if source == ownSource {
+		return fmt.Sprintf("%s, as root: `%s`", name, add(name, source))
+	}
+	return fmt.Sprintf("%s: `%s`. Without a registry, run as root `%s`", name, add(name, source), add(ownName, ownSource))
 }
 
 // listed names tools with their lowest versions.

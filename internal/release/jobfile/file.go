@@ -151,8 +151,21 @@ func Find(dir string) (string, error) {
 	}
 }
 
-// Load reads the jobs of a file.
-func Load(name string) ([]*Job, error) {
+// Load reads the jobs of a file, and its table [release] or nil.
+func Load(name string) ([]*Job, *Release, error) {
+	raw, err := Content(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	jobs, release, err := ReadRelease(raw)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return jobs, release, nil
+}
+
+// Content returns as much of a file as Read needs.
+func Content(name string) ([]byte, error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a file", name)
 	}
@@ -161,15 +174,7 @@ func Load(name string) ([]*Job, error) {
 		return nil, err
 	}
 	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, 2*MaxBytes+3)) // UTF-16 with its mark, and one more
-	if err != nil {
-		return nil, err
-	}
-	jobs, err := Read(raw)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return jobs, nil
+	return io.ReadAll(io.LimitReader(f, 2*MaxBytes+3)) // UTF-16 with its mark, and one more
 }
 
 // Select returns the named jobs and those that they need, in the file's order. Without names it takes all that are not
@@ -190,19 +195,29 @@ func Select(jobs []*Job, names []string) ([]*Job, error) {
 			choose(j)
 		}
 	}
-	for _, name := range names {
-		found, err := named(jobs, name)
-		if err != nil {
-			return nil, err
-		}
-		for _, j := range found {
-			choose(j)
-		}
+	found, err := Named(jobs, names)
+	if err != nil {
+		return nil, err
+	}
+	for _, j := range found {
+		choose(j)
 	}
 	if len(chosen) == 0 {
 		return nil, errors.New("all jobs are manual: name the job to run")
 	}
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return !chosen[j] }), nil
+}
+
+// Named returns the jobs with some names, without those that they need.
+func Named(jobs []*Job, names []string) (all []*Job, _ error) {
+	for _, name := range names {
+		found, err := named(jobs, name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
 }
 
 // named returns the job with a name, or all combinations of a matrix that begin with it.

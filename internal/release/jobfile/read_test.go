@@ -167,8 +167,8 @@ func FuzzRead(f *testing.F) {
 				continue
 			}
 			variables := slices.DeleteFunc(j.Options, func(o Option) bool { return o.Flag != "env" })
-			j.Name, j.Options = "a", variables
-			text, err := Write(j)
+			j.Options = variables
+			text, err := Write(&Draft{Name: "a", Command: j.Command, Options: variables})
 			again, _ := Read(text)
 			if err != nil || !slices.Equal(again[0].values("env"), j.values("env")) ||
 				!slices.Equal(again[0].Command, j.Command) && again[0].Command[2] != strings.Join(j.Command, " ") && again[0].Command[2] != j.Command[2] {

@@ -8,8 +8,52 @@ import (
 	"unicode"
 )
 
+// Draft is a job as the file has it, before its matrix is expanded.
+type Draft struct {
+	Name    string
+	Command []string
+	Options []Option
+	Needs   []string
+	Manual  bool
+	// Variables are the names of a matrix, and Values has the values of each. An entry of Exclude has values of the first variables.
+	Variables       []string
+	Values, Exclude [][]string
+}
+
+func (d *Draft) values(flag string) []string { return (&Job{Options: d.Options}).values(flag) }
+
+// head returns the lines that stand before the job's command.
+func (d *Draft) head() (text string) {
+	if d.Manual {
+		text += "manual = true\n"
+	}
+	if len(d.Needs) > 0 {
+		text += "needs = " + quoteList(d.Needs) + "\n"
+	}
+	var lists, tables []string
+	for i, name := range d.Variables {
+		lists = append(lists, name+" = "+quoteList(d.Values[i]))
+	}
+	for _, values := range d.Exclude {
+		var pairs []string
+		for i, value := range values {
+			pairs = append(pairs, d.Variables[i]+" = "+quote(value))
+		}
+		tables = append(tables, inlineTable(pairs))
+	}
+	if len(lists) > 0 {
+		text += "matrix = " + inlineTable(lists) + "\n"
+	}
+	if len(tables) > 0 {
+		text += "exclude = [\n  " + strings.Join(tables, ",\n  ") + ",\n]\n"
+	}
+	return text
+}
+
+func inlineTable(pairs []string) string { return "{ " + strings.Join(pairs, ", ") + " }" }
+
 // Write returns a file with jobs. Options that several jobs share become defaults.
-func Write(jobs ...*Job) ([]byte, error) {
+func Write(jobs ...*Draft) ([]byte, error) {
 	for _, j := range jobs {
 		for _, o := range j.Options {
 			if _, ok := fieldOf(o.Flag); !ok {
@@ -21,7 +65,7 @@ func Write(jobs ...*Job) ([]byte, error) {
 	tables := make([]string, len(jobs))
 	for _, f := range fields {
 		first := jobs[0].values(f.flag)
-		if len(jobs) > 1 && f.shape != paths && !slices.ContainsFunc(jobs, func(j *Job) bool { return !slices.Equal(j.values(f.flag), first) }) {
+		if len(jobs) > 1 && f.shape != paths && !slices.ContainsFunc(jobs, func(j *Draft) bool { return !slices.Equal(j.values(f.flag), first) }) {
 			defaults.WriteString(f.line(first))
 			continue
 		}
@@ -34,7 +78,7 @@ func Write(jobs ...*Job) ([]byte, error) {
 		text += "\n[defaults]\n" + defaults.String()
 	}
 	for i, j := range jobs {
-		text += fmt.Sprintf("\n[jobs.%s]\ncommand = %s\n%s", j.Name, commandValue(j.Command), tables[i])
+		text += fmt.Sprintf("\n[jobs.%s]\n%scommand = %s\n%s", j.Name, j.head(), commandValue(j.Command), tables[i])
 	}
 	_, err := Read([]byte(text))
 	return []byte(text), err
@@ -65,7 +109,7 @@ func (f field) line(values []string) string {
 			}
 			pairs = append(pairs, name+" = "+quote(value))
 		}
-		text = "{ " + strings.Join(pairs, ", ") + " }"
+		text = inlineTable(pairs)
 	case yesOrNo:
 		text = values[0]
 	}

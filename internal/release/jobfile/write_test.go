@@ -8,7 +8,7 @@ import (
 
 func TestAScriptAndItsDownloadsAreWrittenInLines(t *testing.T) {
 	for script, inLines := range map[string]bool{"a=\"x\"\necho '\\n'\n": true, "\n\necho\n": true, "echo '''\n": false, "echo\r\n": false} {
-		j := &Job{Name: "build", Command: []string{"sh", "-ec", script}, Options: []Option{{Flag: "fetch", Value: "one"}, {Flag: "fetch", Value: "two"}}}
+		j := &Draft{Name: "build", Command: []string{"sh", "-ec", script}, Options: []Option{{Flag: "fetch", Value: "one"}, {Flag: "fetch", Value: "two"}}}
 		text, err := Write(j)
 		if err != nil || strings.Contains(string(text), "'''\n"+script) != inLines || !strings.Contains(string(text), "\n  \"two\",\n") {
 			t.Fatalf("%v:\n%s", err, text)

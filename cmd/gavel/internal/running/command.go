@@ -175,7 +175,7 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 			return nil, cli.Refused(err)
 		}
 	}
-	all, err := jobfile.Load(s.file)
+	all, _, err := jobfile.Load(s.file)
 	if err != nil {
 		return nil, cli.Refused(err)
 	}

@@ -1,0 +1,221 @@
+package project
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// goreleaserFiles are the places of GoReleaser's settings, in the order in which it tries them.
+var goreleaserFiles = []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
+
+// goreleaser is what gavel follows of those settings, in the spellings of versions 1 and 2. Each Rest has the other keys.
+// Source: https://goreleaser.com/customization/
+type goreleaser struct {
+	ProjectName string `yaml:"project_name"`
+	Env         []string
+	Build       *goBuild
+	Builds      []goBuild
+	Archive     *goArchive
+	Archives    []goArchive
+	Source      struct {
+		Enabled        bool
+		Format         string
+		NameTemplate   string         `yaml:"name_template"`
+		PrefixTemplate string         `yaml:"prefix_template"`
+		Rest           map[string]any `yaml:",inline"`
+	}
+	Release struct{ GitHub, GitLab, Gitea struct{ Name string } }
+	Rest    map[string]any `yaml:",inline"`
+}
+
+// goBuild is one program, for several platforms.
+type goBuild struct {
+	ID, Dir, Main, Binary, Builder, Skip string
+	Platforms                            platformLists `yaml:",inline"`
+	Flags                                goFlags       `yaml:",inline"`
+	Targets                              []string
+	Ignore                               []platformLists
+	Overrides                            []struct {
+		Platform platformLists `yaml:",inline"`
+		Flags    goFlags       `yaml:",inline"`
+	}
+	Rest map[string]any `yaml:",inline"`
+}
+
+type goFlags struct {
+	Env                        []string
+	Flags, Tags                wordList
+	Ldflags, Gcflags, Asmflags textList
+	Buildmode                  string
+}
+
+// goArchive packs the programs of one platform.
+type goArchive struct {
+	IDs, Builds     []string
+	NameTemplate    string `yaml:"name_template"`
+	Format, Formats textList
+	FormatOverrides []formatOverride  `yaml:"format_overrides"`
+	Wrap            string            `yaml:"wrap_in_directory"`
+	Strip           bool              `yaml:"strip_binary_directory"`
+	StripParent     bool              `yaml:"strip_parent_binary_folder"`
+	Replacements    map[string]string // of the names of systems and processors
+	Files           []archivedFile
+	Meta            bool
+	Rest            map[string]any `yaml:",inline"`
+}
+
+type formatOverride struct {
+	Goos            string
+	Format, Formats textList
+}
+
+// archivedFile is a pattern of further files in an archive.
+type archivedFile struct {
+	Src, Dst    string
+	StripParent bool `yaml:"strip_parent"`
+}
+
+// UnmarshalYAML also takes a pattern alone.
+func (f *archivedFile) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		return n.Decode(&f.Src)
+	}
+	type fields archivedFile
+	return n.Decode((*fields)(f))
+}
+
+// textList is a list of texts, or one text.
+type textList []string
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (l *textList) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		*l = textList{n.Value}
+		return nil
+	}
+	return n.Decode((*[]string)(l))
+}
+
+// wordList is a list of texts, or a text with blanks between them.
+type wordList []string
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (l *wordList) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		*l = strings.Fields(n.Value)
+		return nil
+	}
+	return n.Decode((*[]string)(l))
+}
+
+// harmlessKeys change no published file. A release's SHA256SUMS takes the place of checksum, and its archives have fixed times and owners.
+var harmlessKeys = []string{
+	"version", "dist", "changelog", "snapshot", "checksum", "git", "announce", "milestones", "metadata", "report_sizes", "retry", "force_token", "env_files",
+	"github_urls", "gitlab_urls", "gitea_urls", "id", "mod_timestamp", "no_unique_dist_dir", "no_main_check", "builds_info", "allow_different_binary_count", "rlcp",
+}
+
+// readGoreleaser reads the settings, and moves the older spellings to the newer ones.
+func readGoreleaser(t *tree, file string) (*goreleaser, error) {
+	alone, c := &tree{files: t.files}, &goreleaser{} // an error in this file does not stop the developer's build
+	text := alone.text(file)
+	if alone.err != nil {
+		return nil, alone.err
+	}
+	if err := yaml.Unmarshal([]byte(text), c); err != nil {
+		return nil, fmt.Errorf("%s", strings.Join(strings.Fields(err.Error()), " "))
+	}
+	if c.Build != nil {
+		c.Builds = append(c.Builds, *c.Build)
+	}
+	if c.Archive != nil {
+		c.Archives = append(c.Archives, *c.Archive)
+	}
+	c.ProjectName = cmp.Or(c.ProjectName, c.Release.GitHub.Name, c.Release.GitLab.Name, c.Release.Gitea.Name)
+	return c, nil
+}
+
+// unfollowed returns the keys that the jobs do not follow, such as nfpms and builds.hooks.
+func (c *goreleaser) unfollowed() (keys []string) {
+	add := func(prefix string, rest map[string]any) {
+		for key := range rest {
+			if !slices.Contains(harmlessKeys, key) && fileName.MatchString(key) {
+				keys = append(keys, prefix+strings.Replace(key, "before", "before.hooks", 1))
+			}
+		}
+	}
+	add("", c.Rest)
+	add("source.", c.Source.Rest)
+	for _, b := range c.Builds {
+		add("builds.", b.Rest)
+	}
+	for _, a := range c.Archives {
+		add("archives.", a.Rest)
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// GoReleaser's defaults.
+const (
+	defaultLdflags    = "-s -w -X main.version={{.Version}} -X main.commit={{.Commit}} -X main.date={{.Date}} -X main.builtBy=goreleaser"
+	defaultNameEnd    = `_{{.Version}}_{{.Os}}_{{.Arch}}{{with .Arm}}v{{.}}{{end}}{{with .Mips}}_{{.}}{{end}}{{if ne .Amd64 "v1"}}{{.Amd64}}{{end}}`
+	defaultSourceName = "{{.ProjectName}}-{{.Version}}"
+)
+
+// formats returns the formats of the archive for a system.
+func (a *goArchive) formats(os string) []string {
+	for _, o := range a.FormatOverrides {
+		if chosen := slices.Concat(o.Formats, o.Format); o.Goos == os && len(chosen) > 0 {
+			return chosen
+		}
+	}
+	if chosen := slices.Concat(a.Formats, a.Format); len(chosen) > 0 {
+		return chosen
+	}
+	return []string{"tar.gz"}
+}
+
+// defaultName returns the template of the archive's name if the settings have none.
+func (a *goArchive) defaultName() string {
+	if slices.Contains(slices.Concat(a.Formats, a.Format), "binary") {
+		return "{{.Binary}}" + defaultNameEnd
+	}
+	return "{{.ProjectName}}" + defaultNameEnd
+}
+
+// packs reports whether the archive has the program of a build.
+func (a *goArchive) packs(b *goBuild) bool {
+	ids := slices.Concat(a.IDs, a.Builds)
+	return !a.Meta && (len(ids) == 0 || slices.Contains(ids, b.ID))
+}
+
+// flagsFor returns the flags of the build, with those of a platform's override.
+func (b *goBuild) flagsFor(p platform) goFlags {
+	for _, o := range b.Overrides {
+		if !slices.Contains(o.Platform.all(), p) {
+			continue
+		}
+		f := o.Flags
+		f.Env = slices.Concat(b.Flags.Env, f.Env)
+		f.Flags = listOr(f.Flags, b.Flags.Flags)
+		f.Tags = listOr(f.Tags, b.Flags.Tags)
+		f.Ldflags = listOr(f.Ldflags, b.Flags.Ldflags)
+		f.Gcflags = listOr(f.Gcflags, b.Flags.Gcflags)
+		f.Asmflags = listOr(f.Asmflags, b.Flags.Asmflags)
+		f.Buildmode = cmp.Or(f.Buildmode, b.Flags.Buildmode)
+		return f
+	}
+	return b.Flags
+}
+
+// listOr returns list, or otherwise if that is empty.
+func listOr[L ~[]E, E any](list, otherwise L) L {
+	if len(list) > 0 {
+		return list
+	}
+	return otherwise
+}

@@ -1,0 +1,191 @@
+package project
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+	"unicode"
+)
+
+// A text of GoReleaser's settings is a template. init fills it in once for each platform. A value that only the build knows,
+// such as the version, is filled in as a mark, which becomes a variable of the job's script.
+
+const markStart, markEnd = "\uE000", "\uE001"
+
+func mark(variable string) string { return markStart + variable + markEnd }
+
+var marks = regexp.MustCompile(markStart + `(\w+)` + markEnd)
+
+// lateValue is a value that only the build knows.
+type lateValue struct {
+	variable string
+	line     string   // that sets the variable; it may use earlier ones
+	fields   []string // of a template
+	samples  [2]string
+}
+
+var lateValues = []lateValue{
+	{"tag", "tag=${GAVEL_GIT_DESCRIBE:-dev}", []string{"Tag", "Summary"}, [2]string{"v1.2.3", "v10.20.30"}},
+	{"version", setVersion, []string{"Version"}, [2]string{"1.2.3", "10.20.30"}},
+	{"numbers", "numbers=${version%%[-+]*}", []string{"RawVersion"}, [2]string{"1.2.3", "10.20.30"}},
+	{"major", `major=$(echo "$numbers" | cut -d. -f1)`, []string{"Major"}, [2]string{"1", "10"}},
+	{"minor", `minor=$(echo "$numbers" | cut -d. -f2)`, []string{"Minor"}, [2]string{"2", "20"}},
+	{"patch", `patch=$(echo "$numbers" | cut -d. -f3)`, []string{"Patch"}, [2]string{"3", "30"}},
+	{"commit", "commit=$(git rev-parse HEAD)", []string{"Commit", "FullCommit"}, [2]string{strings.Repeat("1a", 20), strings.Repeat("b2", 20)}},
+	{"short", "short=$(git rev-parse --short=7 HEAD)", []string{"ShortCommit"}, [2]string{"1a1a1a1", "b2b2b2b"}},
+	{"date", "date=$(date -u -d @$SOURCE_DATE_EPOCH +%FT%TZ)", []string{"CommitDate", "Date"}, [2]string{"2026-01-02T03:04:05Z", "2027-11-12T13:14:15Z"}},
+	{"SOURCE_DATE_EPOCH", "", []string{"CommitTimestamp", "Timestamp"}, [2]string{"1767323045", "1826025255"}},
+}
+
+// prologue returns the lines that set the late values which a script uses.
+func prologue(script string) (set []string) {
+	for _, v := range slices.Backward(lateValues) {
+		if v.line != "" && regexp.MustCompile(`\$\{?`+v.variable+`\b`).MatchString(script) {
+			set = append([]string{v.line}, set...)
+			script += "\n" + v.line
+		}
+	}
+	return set
+}
+
+// templateData is what a template can ask for, but for the late values.
+type templateData struct {
+	project, module, binary string
+	platform
+	replacements map[string]string // of the names of systems and processors
+	env          map[string]string
+}
+
+// variantFields are the fields of a template that have a variant, by its variable.
+var variantFields = map[string]string{"GO386": "I386", "GOAMD64": "Amd64", "GOARM": "Arm", "GOARM64": "Arm64", "GOMIPS": "Mips", "GOMIPS64": "Mips", "GOPPC64": "Ppc64", "GORISCV64": "Riscv64"}
+
+// fields returns the template's fields. late replaces the marks in a value.
+func (d templateData) fields(late func(string) string) map[string]any {
+	env := maps.Clone(d.env)
+	for name, value := range env {
+		env[name] = late(value)
+	}
+	all := map[string]any{
+		"ProjectName": d.project, "ModulePath": d.module, "Binary": d.binary, "Env": env,
+		"Os": cmp.Or(d.replacements[d.os], d.os), "Arch": cmp.Or(d.replacements[d.arch], d.arch), "Ext": d.extension(),
+		"Target":     strings.TrimSuffix(d.os+"_"+d.arch+"_"+d.variant, "_"),
+		"IsSnapshot": false, "IsNightly": false, "IsDraft": false, "IsGitDirty": false, "IsGitClean": true, "GitTreeState": "clean",
+	}
+	for _, field := range variantFields {
+		all[field] = ""
+	}
+	if v, has := variants[d.arch]; has {
+		all[variantFields[v.variable]] = d.variant
+	}
+	for _, v := range lateValues {
+		for _, field := range v.fields {
+			all[field] = late(mark(v.variable))
+		}
+	}
+	return all
+}
+
+var templateFunctions = template.FuncMap{
+	"tolower": strings.ToLower, "toupper": strings.ToUpper, "trim": strings.TrimSpace, "trimsuffix": strings.TrimSuffix,
+	"contains": strings.Contains, "dir": path.Dir, "base": path.Base,
+	"replace": func(text, old, new string) string { return strings.Replace(text, old, new, maxReplacements) },
+	"title": func(text string) string {
+		return strings.ToUpper(text[:min(1, len(text))]) + strings.ToLower(text[min(1, len(text)):])
+	},
+	"trimprefix": func(text, prefix string) string {
+		if text == mark("tag") && prefix == "v" {
+			return mark("version")
+		}
+		return strings.TrimPrefix(text, prefix)
+	},
+}
+
+// repeating finds the parts of a template that can run for ever.
+var repeating = regexp.MustCompile(`\{\{[^}]*\b(range|define|block|template)\b|:=`)
+
+var errTemplate = errors.New("gavel cannot follow the template")
+
+// fill returns the text of a template, with marks. It fails if the template computes with a late value, as incpatch would.
+func (d templateData) fill(text string) (string, error) {
+	if len(text) > maxTemplateBytes || repeating.MatchString(text) || strings.ContainsAny(text, markStart+markEnd) {
+		return "", errTemplate
+	}
+	parsed, err := template.New("").Option("missingkey=error").Funcs(templateFunctions).Parse(text)
+	if err != nil {
+		return "", errTemplate
+	}
+	execute := func(late func(string) string) (string, error) {
+		var out strings.Builder
+		err := parsed.Execute(&out, d.fields(late))
+		return out.String(), err
+	}
+	marked, err := execute(func(value string) string { return value })
+	if err != nil || len(marked) > maxTemplateBytes {
+		return "", errTemplate
+	}
+	for i := range 2 {
+		if got, err := execute(sampler(i).Replace); err != nil || got != sampler(i).Replace(marked) {
+			return "", errTemplate
+		}
+	}
+	if strings.Contains(text, ".Os") || strings.Contains(text, ".Arch") {
+		marked = d.withPlatformMarks(marked)
+	}
+	return marked, nil
+}
+
+// sampler replaces each mark by one of its samples.
+func sampler(i int) *strings.Replacer {
+	var pairs []string
+	for _, v := range lateValues {
+		pairs = append(pairs, mark(v.variable), v.samples[i])
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+var nameWords = regexp.MustCompile(`[A-Za-z0-9]+`)
+
+// withPlatformMarks replaces the words that name the platform, so that one script serves several platforms.
+func (p platform) withPlatformMarks(text string) string {
+	return nameWords.ReplaceAllStringFunc(text, func(word string) string {
+		switch {
+		case word == p.os:
+			return mark("GOOS")
+		case word == p.arch:
+			return mark("GOARCH")
+		case p.arch == "arm" && word == "armv"+p.variant:
+			return "armv" + mark("GOARM")
+		}
+		return word
+	})
+}
+
+// shellWord returns a text as one word of a script, with a variable for each mark.
+func shellWord(text string) string {
+	if !marks.MatchString(text) {
+		return Line([]string{text})
+	}
+	text = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`").Replace(text)
+	var word strings.Builder
+	for {
+		before, rest, found := strings.Cut(text, markStart)
+		word.WriteString(before)
+		if !found {
+			return `"` + word.String() + `"`
+		}
+		var variable string
+		variable, text, _ = strings.Cut(rest, markEnd)
+		if next := []rune(text + " ")[0]; next == '_' || unicode.IsLetter(next) || unicode.IsDigit(next) {
+			variable = "{" + variable + "}"
+		}
+		word.WriteString("$" + variable)
+	}
+}
+
+// isLocalPath reports whether a text with marks is a path below a directory.
+func isLocalPath(text string) bool { return plain(marks.ReplaceAllString(text, "x")) }

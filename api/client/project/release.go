@@ -1,0 +1,123 @@
+package project
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/verify/diff"
+)
+
+// Release is how the files are made that a project publishes. Command makes what a developer needs.
+type Release struct {
+	Jobs  []Job    `json:"jobs"`
+	Tools []Tool   `json:"tools"`           // that these jobs and the project's others run
+	Locks []string `json:"locks,omitempty"` // if not empty, they replace the project's
+	Notes []string `json:"notes,omitempty"` // what the jobs leave out, or do differently from the project's own files
+}
+
+// Job is a job of a release. It has the project's variables and limits.
+type Job struct {
+	// Name is BuildJob if the job replaces the one that runs the project's Command.
+	Name    string   `json:"name"`
+	Script  string   `json:"script"` // for sh -e
+	Outputs []string `json:"outputs"`
+	Env     []string `json:"env,omitempty"`
+	Needs   []string `json:"needs,omitempty"`
+	// Manual says that a run leaves the job out, because it takes long or needs a commit.
+	Manual bool `json:"manual,omitempty"`
+	// Matrix makes a job for each combination of values. Each entry of Exclude has the first values of combinations to leave out.
+	Matrix  []Variable `json:"matrix,omitempty"`
+	Exclude [][]string `json:"exclude,omitempty"`
+}
+
+// Variable is one dimension of a job's matrix.
+type Variable struct {
+	Name   string   `json:"name"`
+	Values []string `json:"values"`
+}
+
+// BuildJob is the name of the job that runs a project's Command.
+const BuildJob = "build"
+
+const (
+	packageJob = "package"
+	sourceJob  = "source"
+)
+
+// tarGzAlike packs a .tar.gz that has the same bytes on every machine and day. Without -n, gzip may store the time.
+const tarGzAlike = diff.SteadyTar + " -I 'gzip -n'"
+
+// setVersion sets $version to the tag without its directory and its v.
+const setVersion = `version=$(basename "${GAVEL_GIT_DESCRIBE:-dev}" | sed s/^v//)`
+
+// lines returns a script with a command in each line.
+func lines(commands ...string) string { return strings.Join(commands, "\n") + "\n" }
+
+// releaseDir is the directory for the files of a release. It is not among the project's own files or its outputs.
+func (t *tree) releaseDir(p *Project) string {
+	names := slices.DeleteFunc([]string{"dist", "packages", "released"}, func(name string) bool {
+		return slices.ContainsFunc(p.Outputs, func(out string) bool { return strings.HasPrefix(out+"/", name+"/") })
+	})
+	return t.freeDir(append(names, "gavel-dist")...)
+}
+
+// packDir is where the steps of binaryJob leave the files of the archive.
+const packDir = `"/tmp/pack/$name"`
+
+// binaryJob returns a job whose steps fill packDir, which becomes NAME-VERSION-linux-ARCH.tar.gz in the directory out.
+func binaryJob(name, out string, steps ...string) Job {
+	out += "/linux"
+	if !fileName.MatchString(name) {
+		name = "project"
+	}
+	return Job{Name: packageJob, Outputs: []string{out}, Script: lines(slices.Concat(
+		[]string{setVersion, "name=" + name + "-$version-linux-$(uname -m)", "mkdir -p " + packDir + " " + out},
+		steps,
+		[]string{packLine(out)},
+	)...)}
+}
+
+func packLine(out string) string {
+	return fmt.Sprintf(`%s -cf "%s/$name.tar.gz" -C /tmp/pack "$name"`, tarGzAlike, out)
+}
+
+// repackLines pack the archive in /tmp/made again, into the directory out. They are for tools that store the time of the build.
+func repackLines(out string) []string {
+	return []string{
+		"# That archive has the time of the build, so it is packed again.",
+		"mkdir -p /tmp/pack " + out,
+		"tar -xf /tmp/made/*.tar.gz -C /tmp/pack",
+		"name=$(ls /tmp/pack)",
+		packLine(out),
+	}
+}
+
+// sourceArchiveJob returns a job whose steps write a source archive into out/source.
+func sourceArchiveJob(out string, steps ...string) Job {
+	return Job{Name: sourceJob, Outputs: []string{out + "/" + sourceJob}, Script: lines(steps...), Manual: true}
+}
+
+// documents returns the licence, the README and the changelog, which belong in an archive of programs.
+func (t *tree) documents() (names []string) {
+	for _, e := range t.list(".") {
+		for _, prefix := range []string{"license", "readme", "changelog"} {
+			named := strings.HasPrefix(e.Name(), prefix) || strings.HasPrefix(e.Name(), strings.ToUpper(prefix))
+			if named && plain(e.Name()) {
+				names = append(names, e.Name())
+			}
+		}
+	}
+	return names
+}
+
+// withTools returns a list of tools with further programs.
+func withTools(have []Tool, more ...string) []Tool {
+	all := slices.Clone(have)
+	for _, name := range more {
+		if !slices.ContainsFunc(all, func(t Tool) bool { return t.Program == name }) {
+			all = append(all, tool(name, ""))
+		}
+	}
+	return all
+}

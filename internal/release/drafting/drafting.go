@@ -1,0 +1,69 @@
+// Package drafting turns what package project has found out about a directory into the jobs of a gavel.toml. gavel init
+// writes them, and gavel rebuild runs them for a tag that has no such file. It talks to no farm.
+package drafting
+
+import (
+	"slices"
+	"strings"
+
+	"gavel/api/client/project"
+	"gavel/internal/release/jobfile"
+)
+
+// Jobs returns the jobs of a project, and the names of those whose outputs it publishes. image may be "".
+func Jobs(p *project.Project, image string) (jobs []*jobfile.Draft, released []string) {
+	shared := sharedOptions(p, image)
+	build := &jobfile.Draft{Name: project.BuildJob, Command: p.Command, Options: with(shared, "output", p.Outputs)}
+	jobs = []*jobfile.Draft{build}
+	if p.Test != nil {
+		reports := slices.DeleteFunc(slices.Clone(p.Test.Reports), func(report string) bool {
+			return slices.ContainsFunc(p.Outputs, func(out string) bool { return strings.HasPrefix(report+"/", out+"/") })
+		})
+		jobs = append(jobs, &jobfile.Draft{Name: "test", Command: p.Test.Command, Options: with(shared, "report", reports)})
+	}
+	if p.Release == nil {
+		return jobs, []string{build.Name}
+	}
+	if len(p.Release.Locks) > 0 {
+		shared = with(slices.DeleteFunc(slices.Clone(shared), func(o jobfile.Option) bool { return o.Flag == "lock" }), "lock", p.Release.Locks)
+	}
+	for _, j := range p.Release.Jobs {
+		released = append(released, j.Name)
+		if j.Name == build.Name {
+			*build = *draftOf(j, shared)
+		} else {
+			jobs = append(jobs, draftOf(j, shared))
+		}
+	}
+	return jobs, released
+}
+
+// sharedOptions returns the flags of the project's gavel submit, but for its outputs.
+func sharedOptions(p *project.Project, image string) (options []jobfile.Option) {
+	for args := p.Submit(".", image); strings.HasPrefix(args[0], "--"); args = args[2:] { // each flag has a value, and the directory follows
+		if args[0] != "--output" {
+			options = append(options, jobfile.Option{Flag: args[0][len("--"):], Value: args[1]})
+		}
+	}
+	return options
+}
+
+func with(options []jobfile.Option, flag string, values []string) []jobfile.Option {
+	options = slices.Clone(options)
+	for _, value := range values {
+		options = append(options, jobfile.Option{Flag: flag, Value: value})
+	}
+	return options
+}
+
+func draftOf(j project.Job, shared []jobfile.Option) *jobfile.Draft {
+	d := &jobfile.Draft{
+		Name: j.Name, Command: []string{"sh", "-ec", j.Script}, Options: with(with(shared, "env", j.Env), "output", j.Outputs),
+		Needs: j.Needs, Manual: j.Manual, Exclude: j.Exclude,
+	}
+	for _, v := range j.Matrix {
+		d.Variables = append(d.Variables, v.Name)
+		d.Values = append(d.Values, v.Values)
+	}
+	return d
+}
