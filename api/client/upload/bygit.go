@@ -105,7 +105,7 @@ func (s *selection) likeEveryClone(ctx context.Context, entries []tree.Entry, ep
 	return entries, nil
 }
 
-// describeVariable has the answer of git describe in a build of a commit, whose inputs cannot have a .git.
+// describeVariable has the answer of git describe for a build whose image has no git, or whose inputs have no .git.
 const describeVariable = "GAVEL_GIT_DESCRIBE"
 
 // setCommitVariables tells the build of its commit, unless the user or the image has set the same variables.
@@ -121,7 +121,7 @@ func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) e
 		}
 		o.setDefault("SOURCE_DATE_EPOCH", seconds)
 	}
-	if o.Action.Source == "" {
+	if o.Action.Source == "" && !o.Git {
 		return nil
 	}
 	described, err := c.Describe(ctx, commit)

@@ -86,6 +86,7 @@ Files that git ignores are uploaded too, and gavel names them. With --git they
 stay here, and so do untracked outputs. Every clone of a commit then gives the
 same inputs, and SOURCE_DATE_EPOCH is the commit's time. The build gets a small
 .git for git describe and git status, also from a worktree or a subdirectory.
+GAVEL_GIT_DESCRIBE has the answer of git describe.
 
 The packages that a project depends on come from its lock file: go.sum,
 package-lock.json, Cargo.lock or requirements.txt. This machine downloads them

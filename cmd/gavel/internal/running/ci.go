@@ -97,16 +97,9 @@ func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
 		if !checkout.InWorkTree(t.order.Dir) {
 			return t.order.Dir + " is in no git repository"
 		}
-		args := []string{"--", ".", ":(exclude,glob)**/*.proof"}
-		for _, p := range t.order.Products {
-			args = append(args, ":(exclude,literal)"+p)
-		}
-		lines, err := checkout.Status(ctx, t.order.Dir, args...)
+		lines, err := t.changedFiles(ctx)
 		if err != nil {
 			return err.Error()
-		}
-		for i, line := range lines {
-			lines[i] = line[min(len(line), len("XY ")):]
 		}
 		if len(lines) > 0 {
 			return "these files are not as in the commit: " + words.Paths(lines)

@@ -39,6 +39,7 @@ type settings struct {
 	voice                            console.Voice
 	atOnce                           int
 	overrides                        ordering.Options
+	releases                         bool // the file has a table [release]
 }
 
 // Command makes gavel run.
@@ -87,6 +88,10 @@ and cache. gavel release --help explains the table [release].
 A terminal shows what the jobs print, a line for each job that ends, and then at
 most six lines: outcome, trust, time and cost, outputs, link, and the error.
 A pipe gets the output on standard error, in blocks that CI services fold.
+
+If the file has a table [release], a run rehearses gavel release. At a tag without
+changes, the release's jobs see what they would see in the release. Otherwise
+gavel names the files that the commit lacks.
 
 After Ctrl-C the builds go on. The next run in this checkout follows those that
 it still needs, and cancels those that it replaces. gavel cancel --stopped
@@ -157,6 +162,8 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 		if err := r.planRelease(ctx); err != nil {
 			return err
 		}
+	} else {
+		defer r.rehearse(ctx)()
 	}
 	r.openNotes(ctx)
 	defer r.closeNotes(ctx)
@@ -175,10 +182,11 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 			return nil, cli.Refused(err)
 		}
 	}
-	all, _, err := jobfile.Load(s.file)
+	all, release, err := jobfile.Load(s.file)
 	if err != nil {
 		return nil, cli.Refused(err)
 	}
+	s.releases = release != nil
 	chosen := all
 	if len(names) > 0 || !s.list {
 		if chosen, err = jobfile.Select(all, names); err != nil {

@@ -32,6 +32,7 @@ type release struct {
 
 	images    map[string]sandbox.Image // by digest
 	manifests [][]byte                 // for the proof
+	followed  []check.ImageAddress     // those of the commit's addresses that have a digest
 	report    *check.Report            // on the proof, once it is gathered
 	result    *ReleaseResult           // nil until the proof is written
 }
@@ -163,18 +164,11 @@ func (r *run) planRelease(ctx context.Context) error {
 	}
 	byJob := map[*jobfile.Job]*task{}
 	for _, j := range c.All {
-		config, err := r.release.openImage(ctx, r.farm, j)
+		prepared, config, err := r.release.prepare(ctx, r.farm, j)
 		if err != nil {
 			return err
 		}
-		prepared, err := c.Prepare(ctx, j, config)
-		if err != nil {
-			return cli.Refused(err)
-		}
-		if secrets := prepared.Secrets(); len(secrets) > 0 {
-			return cli.Refused(fmt.Errorf("the commit has gavel's private keys or other secrets, so nothing was submitted: %s. Remove them from the repository, and replace the keys", words.Paths(secrets)))
-		}
-		t, o := &task{Job: j, order: new(*prepared.Order), recipe: prepared}, prepared.Order
+		t, o := &task{Job: j, order: new(*prepared.Order), recipe: prepared, proved: true}, prepared.Order
 		if len(o.Warm) > 0 || o.Once || o.SamplePPM != 0 || o.Validators < verifying.Validators {
 			r.note(t, "a release is built cold and by at least %d validators, whatever warm, verify and validators say", verifying.Validators)
 		}
@@ -198,7 +192,27 @@ func (r *run) planRelease(ctx context.Context) error {
 		r.tasks, byJob[j] = append(r.tasks, t), t
 	}
 	r.warnOfEqualNames()
-	return r.release.followAddresses(ctx)
+	if err := r.release.followAddresses(ctx); err != nil {
+		return err
+	}
+	r.warnOfPrivateImages()
+	return nil
+}
+
+// prepare reads a job's files and packages. It also returns the configuration of the job's image, or nil.
+func (rel *release) prepare(ctx context.Context, farm *client.Farm, j *jobfile.Job) (_ *recipe.Job, config []byte, _ error) {
+	config, err := rel.openImage(ctx, farm, j)
+	if err != nil {
+		return nil, nil, err
+	}
+	prepared, err := rel.commit.Prepare(ctx, j, config)
+	if err != nil {
+		return nil, nil, cli.Refused(err)
+	}
+	if secrets := prepared.Secrets(); len(secrets) > 0 {
+		return nil, nil, cli.Refused(fmt.Errorf("the commit has gavel's private keys or other secrets, so nothing was submitted: %s. Remove them from the repository, and replace the keys", words.Paths(secrets)))
+	}
+	return prepared, config, nil
 }
 
 // openImage returns the configuration of a job's image, or nil if the job has none.

@@ -97,7 +97,7 @@ func (t *task) about(badge bool) string {
 	case t.state != passed:
 	case t.exitStatus(false) != client.ExitDone:
 		parts = append(parts, "NOT verified")
-	case t.recipe != nil: // the workers of a release may share a machine, and its last lines count the machines
+	case t.proved: // the workers of a release may share a machine, and its last lines count the machines
 		parts = append(parts, "confirmed by "+words.Count(r.Overview.ReproducedBy, "other worker"))
 	case same == 0:
 		parts = append(parts, "not rebuilt")

@@ -42,7 +42,8 @@ const (
 type task struct {
 	*jobfile.Job
 	order  *client.Order
-	recipe *recipe.Job // nil unless the run is a release
+	recipe *recipe.Job // nil unless the run is a release, or rehearses one
+	proved bool        // the run is a release
 	warn   bool        // a result that is not verified counts as a success
 	clock  bool        // only the table [release] asks for variation
 	needs  []*task
