@@ -85,7 +85,10 @@ that recipe made every file under its name, and SHA256SUMS lists just those. Two
 more workers must have got each result, on the farm and for the account or CI job
 that the commit names. --cluster or the policy's release_farms name other farms.
 FILE --release TAG checks one file in that way, with the release.proof beside it
-or above it, or with --proof. Packages come from the folder, or their registries.
+or above it, or with --proof. If no farm is named, FILE alone takes the tag from
+that proof, and must have its released name. A folder that only lacks files, or
+has foreign ones, is "NOT verified as a whole". Packages come from the folder, or
+their registries.
 A file that a CI job built with Bazel's own remote execution has no recipe. It
 needs --proof, and a --policy that names that job's repository, ref and workflow.
 
@@ -150,7 +153,7 @@ Exit status:
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
 			s.request.Known = proving.KnownFarms()
 			s.request.ReadOnce()
-			if s.release != "" || len(args) == 1 && verifying.IsFolder(args[0]) {
+			if s.release != "" || len(args) == 1 && (verifying.IsFolder(args[0]) || s.isDownload(c, args[0])) {
 				return s.verifyRelease(ctx, c, args)
 			}
 			if s.online {

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/proof/check"
@@ -33,16 +35,27 @@ func (f proofsFlag) Set(path string) error {
 	return nil
 }
 
+// isDownload reports whether a file lies beside the proof of a release, and nothing else says how to check it.
+func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
+	if slices.ContainsFunc(append(notForReleases, "proof"), c.Flags().Changed) || proving.NamesBuild(file) || isProof(file) {
+		return false
+	}
+	_, unnamed := access.Locate("")
+	return unnamed != nil && farmdir.Named("") == "" && verifying.InFolder(file)
+}
+
+// notForReleases are the flags that the check of a release has no use for.
+var notForReleases = []string{"with", "alone", "open", "url", "dir", "farm", "key"}
+
 // verifyRelease checks that the recipe of a tag's commit made a file, or all files of a folder.
 func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, args []string) error {
-	others := []string{"with", "alone", "open", "url", "dir", "farm", "key"}
-	if i := slices.IndexFunc(others, c.Flags().Changed); i >= 0 {
-		return cli.Usage("the check of a release needs only its files and a clone: leave --%s out", others[i])
+	if i := slices.IndexFunc(notForReleases, c.Flags().Changed); i >= 0 {
+		return cli.Usage("the check of a release needs only its files and a clone: leave --%s out", notForReleases[i])
 	}
 	if len(args) > 1 {
 		return cli.Usage("the check of a release takes one argument: gavel verify FOLDER, or gavel verify FILE --release TAG")
 	}
-	r := verifying.Request{Request: s.request, Tag: s.release, Source: s.further.source, Proofs: s.proofs, Online: s.online}
+	r := verifying.Request{Request: s.request, Tag: s.release, ByName: s.release == "", Source: s.further.source, Proofs: s.proofs, Online: s.online}
 	r.File = args[0]
 	if err := r.SortAddresses(); err != nil {
 		return cli.Usage("%w", err)

@@ -31,6 +31,8 @@ type Release struct {
 	Renamed bool   `json:"renamed,omitempty"`
 	// Files are the paths of all released files, if the whole folder was checked. Job is then empty.
 	Files []string `json:"files,omitempty"`
+	// Folder is set if the release is verified, but the folder that was checked is not the release.
+	Folder *Folder `json:"folder,omitempty"`
 	// Dissent has a sentence for each job in which a worker got another result.
 	Dissent []string `json:"dissent,omitempty"`
 	// Notes lists warnings to show to the reader.
@@ -49,6 +51,22 @@ type Release struct {
 	Recoveries   []string `json:"-"` // the hex ids of the farm's disaster recoveries that the commit accepts
 	FarmByCommit bool     `json:"-"` // the farm was taken from the commit, because the user named none
 	Source       string   `json:"-"` // git+URL@COMMIT; set if the builds must have been ordered by a CI job of that repository
+}
+
+// Folder lists how a folder differs from its release, by the paths in the folder.
+type Folder struct {
+	Changed []string `json:"changed,omitempty"`
+	Missing []string `json:"missing,omitempty"`
+	Foreign []string `json:"foreign,omitempty"` // the release has no such entry
+}
+
+// Partial reports whether a folder fails only because files are missing or foreign.
+func (r *Report) Partial() bool {
+	if r.Release == nil || r.Release.Folder == nil {
+		return false
+	}
+	f := r.Release.Folder
+	return len(r.Failures) == len(f.Missing)+len(f.Foreign)
 }
 
 // Project returns the released project's directory in the commit, or ".".

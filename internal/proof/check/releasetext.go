@@ -18,6 +18,9 @@ func (r *Report) OfTag(name string) string {
 		tag = "the project " + x.Project() + " in " + tag
 	}
 	switch {
+	case r.Partial():
+		here := slices.DeleteFunc(slices.Clone(x.Files), func(p string) bool { return slices.Contains(x.Folder.Missing, p) })
+		return fmt.Sprintf("%s has %d of the %s of %s, and none of them is changed", name, len(here), count(len(x.Files), "file"), tag)
 	case !r.Verified():
 		return name + " as a release of " + tag
 	case x.Workflow != "":
@@ -46,6 +49,11 @@ func (r *Report) releaseLines() string {
 			b.WriteString(label + ": " + plain(line) + "\n")
 		}
 	}
+	if f := r.Release.Folder; f != nil {
+		add("changed", names(f.Changed)...)
+		add("missing", names(f.Missing)...)
+		add("foreign", names(f.Foreign)...)
+	}
 	add("from", r.origin())
 	for _, a := range r.Release.Addresses {
 		add("image", a.Address+" has "+a.Image+", which the commit pins")
@@ -65,6 +73,18 @@ func (r *Report) releaseLines() string {
 	}
 	add("note", r.Release.Notes...)
 	return b.String()
+}
+
+// names returns a line with the first of some paths, or no line without paths.
+func names(paths []string) []string {
+	if len(paths) == 0 {
+		return nil
+	}
+	var quoted []string
+	for _, p := range paths {
+		quoted = append(quoted, shown(p))
+	}
+	return []string{few(quoted, ", ")}
 }
 
 // FewestMachines returns the step that has the fewest independent machines. The report must have steps.

@@ -16,6 +16,8 @@ import (
 // Headline returns the outcome, such as "verified", that precedes the file's name in the first line of a report.
 func (r *Report) Headline() string {
 	switch {
+	case r.Partial():
+		return "NOT verified as a whole"
 	case !r.Verified():
 		return "NOT verified"
 	case r.Confirmed() && r.InRelease:

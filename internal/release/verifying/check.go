@@ -41,6 +41,7 @@ type Wanted struct {
 	check.Options // if Cluster is nil, the farm that the commit names is required
 	File          lineage.Sum
 	Name          string   // the path of the user's file, with slashes; the check fails if this is the name of another released file
+	ByName        bool     // the file must have its released name
 	Whole         bool     // check all released files, and ignore File and Name
 	Account       build.ID // the account that must have submitted the builds; if zero, the commit's account or CI job is required
 }

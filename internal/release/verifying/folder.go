@@ -31,6 +31,8 @@ type folder struct {
 	// wanted maps each path that the folder must have to the function that checks it. visit deletes each path that it finds.
 	wanted map[string]func(name string, d fs.DirEntry) error
 	dirs   map[string]bool // the directories that the folder may have
+	tally  check.Folder
+	others []string // the failures for missing and foreign files, which follow those for changed ones
 }
 
 // checkFolder adds a failure for each entry of the folder that is changed, missing, or not part of the release. `of` is the
@@ -68,13 +70,25 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 		return f.visit(c, name, d)
 	})
 	for _, p := range slices.Sorted(maps.Keys(f.wanted)) {
-		f.fail(p, errors.New("is missing. To check only a single file, run gavel verify FILE --release TAG"))
+		f.tally.Missing = append(f.tally.Missing, p)
+		f.others = append(f.others, failure(p, errors.New("is missing. To check only a single file, run gavel verify FILE --release TAG")))
+	}
+	f.report.Failures = append(f.report.Failures, f.others...)
+	if !f.report.Verified() {
+		f.report.Release.Folder = &f.tally
 	}
 	return err
 }
 
+func failure(p string, wrong error) string { return fmt.Sprintf("%.400q %v", p, wrong) }
+
+// fail records an entry that is not as the release has it.
 func (f *folder) fail(p string, wrong error) {
-	f.report.Failures = append(f.report.Failures, fmt.Sprintf("%.400q %v", p, wrong))
+	if errors.Is(wrong, errForeign) {
+		f.tally.Foreign, f.others = append(f.tally.Foreign, p), append(f.others, failure(p, wrong))
+		return
+	}
+	f.tally.Changed, f.report.Failures = append(f.tally.Changed, p), append(f.report.Failures, failure(p, wrong))
 }
 
 func (f *folder) note(format string, args ...any) {
@@ -119,11 +133,13 @@ func (f *folder) visit(c *Checked, name string, d fs.DirEntry) error {
 func (f *folder) stray(name string, d fs.DirEntry) error {
 	if sum, err := digestOf(name, d); err == nil && sum != lineage.EmptySum {
 		if at := slices.IndexFunc(f.layout, func(p Placed) bool { return p.Type == tree.File && p.Digest.Sum() == sum }); at >= 0 {
-			return fmt.Errorf("is not part of the release, but has the content of the released file %q: rename it or remove it", f.layout[at].Path)
+			return fmt.Errorf("%w, but has the content of the released file %q: rename it or remove it", errForeign, f.layout[at].Path)
 		}
 	}
-	return errors.New("is not part of the release: move it out of the folder")
+	return fmt.Errorf("%w: move it out of the folder", errForeign)
 }
+
+var errForeign = errors.New("is not part of the release")
 
 // errNoFile says that an entry is a link, a directory or a pipe, where the release has a regular file.
 var errNoFile = errors.New("is not a regular file, but the release has a regular file there")

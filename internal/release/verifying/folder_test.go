@@ -124,6 +124,25 @@ func TestAnyChangeOfAFolderFailsAndIsNamed(t *testing.T) {
 	}
 }
 
+// A reader who had downloaded only one file, or whose file manager had left one, was told the same as for a forgery.
+func TestMissingAndForeignFilesAreToldFromChangedOnes(t *testing.T) {
+	p := releasetest.New(t, prooftest.New(t))
+	r := p.Release(releasetest.Order{Release: releasetest.Flat})
+	dir := r.Publish(r.Proof(p.All()))
+	released := strings.Fields(string(must(os.ReadFile(filepath.Join(dir, verifying.SumsName))))) // sums and names
+	must(0, os.Remove(filepath.Join(dir, released[1])))
+	replace(filepath.Join(dir, ".DS_Store"), nil)
+	passes, said := checked(t, p.Clone, dir)
+	want := fmt.Sprintf("NOT verified as a whole: it has %d of the %d files of tag v1", len(released)/2-1, len(released)/2)
+	if passes || !strings.HasPrefix(said, want) || !strings.Contains(said, "\nmissing: "+released[1]+"\nforeign: .DS_Store\n") {
+		t.Errorf("without a changed file:\n%s", said)
+	}
+	replace(filepath.Join(dir, released[3]), []byte("forged"))
+	if passes, said := checked(t, p.Clone, dir); passes || !strings.HasPrefix(said, "NOT verified: ") || !strings.Contains(said, "\nchanged: "+released[3]+"\n") {
+		t.Errorf("with a changed file:\n%s", said)
+	}
+}
+
 func replace(name string, content []byte) string {
 	_ = os.Remove(name) // it may be new, or a link
 	must(0, os.WriteFile(name, content, 0o644))

@@ -39,6 +39,8 @@ func (q *inquiry) findOutputs() {
 		found = named[at]
 	} else if len(named) > 0 {
 		q.fail("the file has the name of the released file %s, but the content of %s: the files were swapped, or this one was renamed", named[0].Path, found.Path)
+	} else if q.ByName { // or an old release would pass under the name of a new one
+		q.fail("the file was released as %s in %s, and has another name now. If you expect that release, give --release %[2]s", found.Path, q.commit.Tag)
 	}
 	about.Job, about.Output, about.Path, about.Renamed = found.Job.Name, found.Output, found.Path, q.Name != "" && !endsWith(q.Name, found.Path)
 	q.report.MadeBy(buildOf(q.proof, found.Job).ID)

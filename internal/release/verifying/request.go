@@ -27,12 +27,16 @@ import (
 type Request struct {
 	dossier.Request
 	Tag, Source string
+	ByName      bool     // a single file must have its released name
 	Proofs      []string // if empty, the proof in the file's folder is used
 	// Online makes the check require a recent status list of each farm. The lists are fetched from the URLs in Logs. If
 	// those have no list of the commit's farm, that list is fetched from the log address in the commit.
 	Online bool
 	Logs   []string
 }
+
+// ErrNoProof says that a file or a folder came without the proof of a release.
+var ErrNoProof = errors.New("no file " + ProofName)
 
 // Checked is a release whose proofs were checked.
 type Checked struct {
@@ -103,7 +107,7 @@ func (r *Request) check(ctx context.Context, whole bool) (_ *Checked, err error)
 	if err != nil {
 		return nil, cmp.Or(r.lacksRecipe(ctx), err)
 	}
-	out, w := &Checked{Folder: filepath.Dir(proofs[0]), first: proofAt(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: filepath.ToSlash(name)}
+	out, w := &Checked{Folder: filepath.Dir(proofs[0]), first: proofAt(proofs[0])}, Wanted{Whole: whole, File: d.Artifact, Name: filepath.ToSlash(name), ByName: r.ByName}
 	if whole {
 		out.Folder = r.File
 	}
@@ -161,7 +165,7 @@ func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
 	}
 	proofs := []string{filepath.Join(r.File, ProofName)}
 	if info, err := os.Stat(proofs[0]); err != nil || !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s has no file %s, so it is not the folder of a release. Download all of the release's files into one directory", r.File, ProofName)
+		return nil, fmt.Errorf("%s has %w, so it is not the folder of a release. Download all of the release's files into one directory", r.File, ErrNoProof)
 	}
 	entries, err := os.ReadDir(r.File)
 	for _, e := range entries {
@@ -214,7 +218,7 @@ func proofAbove(file string) ([]string, error) {
 			return []string{name}, nil
 		}
 	}
-	return nil, fmt.Errorf("there is no %s beside %s or in a directory above it: name the proof with --proof", ProofName, file)
+	return nil, fmt.Errorf("there is %w beside %s or in a directory above it: name the proof with --proof", ErrNoProof, file)
 }
 
 // check checks every proof. Each must pass, and each farm that the policy names must have a proof.

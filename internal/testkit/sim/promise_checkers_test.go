@@ -28,7 +28,7 @@ const (
 	byFarm       checker = "verify"     // gavel verify FILE
 	byProof      checker = "proof"      // gavel verify FILE --proof
 	byBundle     checker = "bundle"     // gavel verify BUNDLE FILE
-	byFolder     checker = "folder"     // gavel release, and gavel verify FOLDER
+	byFolder     checker = "folder"     // gavel release, and gavel verify of its folder or of one file
 	byBrowser    checker = "browser"    // the checker's page
 	byAudit      checker = "audit"      // gavel audit
 )

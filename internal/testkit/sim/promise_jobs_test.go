@@ -175,6 +175,8 @@ func (q question) askOfRelease(folder string, released reply, jobs []*computatio
 	}
 	r := q.trusting("", "verify", "--strict", folder)
 	q.hold(byFolder, r, true, ofTag)
+	alone := q.trusting("", "verify", "--strict", filepath.Join(folder, jobs[0].name)) // it takes the tag from the proof beside it
+	q.hold(byFolder, alone, true, ofTag)
 	if r.passes && q.lie == noLie {
 		q.lies = []lie{stranger}
 		q.hold(byFolder, q.trusting("", "verify", "--strict", folder, "--cluster", hex.EncodeToString(q.otherCluster[:])), false, strangers)

@@ -34,6 +34,9 @@ func Show(t *cli.Terminal, name string, r *check.Report, verbose, asJSON bool) (
 	if err != nil {
 		return err
 	}
+	if r.Partial() {
+		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("%s: %s", r.Headline(), r.Failures[0])}
+	}
 	return notVerified(r.Failures)
 }
 
@@ -78,6 +81,8 @@ type brief struct {
 	failures       []string
 	// genuine says that the only failure is the build's own.
 	genuine bool
+	// partial says that a release's folder only lacks files, or has foreign ones.
+	partial bool
 	// confirmed says that the file would pass --strict, and that its first line has no reservation.
 	confirmed bool
 }
@@ -91,7 +96,7 @@ func (b *brief) add(label, format string, args ...any) {
 
 // ofFile takes the labelled lines of the report's own short form.
 func ofFile(name string, r *check.Report) *brief {
-	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed() && r.Farm.Named, genuine: r.OfFailedBuild()}
+	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed() && r.Farm.Named, genuine: r.OfFailedBuild(), partial: r.Partial()}
 	if r.InRelease || r.Release != nil && len(r.Release.Dissent) > 0 {
 		b.confirmed = false
 	}
@@ -177,9 +182,9 @@ var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}([^\w"]|$)`)
 // colour is green only for a file with content that others built again, and whose evidence lacks no part.
 func (b *brief) colour() string {
 	switch {
-	case len(b.failures) > 0 && !b.genuine:
+	case len(b.failures) > 0 && !b.genuine && !b.partial:
 		return cli.Red
-	case b.confirmed:
+	case b.confirmed && !b.partial:
 		return cli.Green
 	}
 	return cli.Yellow
