@@ -48,8 +48,12 @@ runs:
       run: |
         if command -v gavel; then exit; fi
         cd "$GITHUB_ACTION_PATH/../.."
-        sum=$(find . -name .git -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum)
-        echo "key=gavel-$RUNNER_OS-$RUNNER_ARCH-${sum%% *}" >>"$GITHUB_OUTPUT"
+        echo "needed=true" >>"$GITHUB_OUTPUT"
+        # The job of a tag can release, so it takes nothing from a cache that other jobs write.
+        if [ "${GITHUB_REF_TYPE:-}" != tag ]; then
+          sum=$(find . -name .git -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum)
+          echo "key=gavel-$RUNNER_OS-$RUNNER_ARCH-${sum%% *}" >>"$GITHUB_OUTPUT"
+        fi
         # Go 1.21 and later fetch the version that go.mod names, so the job can keep its own Go.
         if [ -z "$(GOTOOLCHAIN='' go -C / env GOTOOLCHAIN 2>/dev/null)" ]; then
           echo "go=$(sed -n 's/^go //p' go.mod)" >>"$GITHUB_OUTPUT"
@@ -69,12 +73,16 @@ runs:
         go-version: ${{ steps.sources.outputs.go }}
         cache: false
     - name: Build gavel
-      if: steps.sources.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
+      if: steps.sources.outputs.needed != '' && steps.cache.outputs.cache-hit != 'true'
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH/../.."
         unset GOOS GOARCH
-        CGO_ENABLED=0 GOTOOLCHAIN=auto GOWORK=off go build -mod=readonly -trimpath -buildvcs=false -ldflags '-s -w' -o "$RUNNER_TEMP/gavel-built/gavel" ./cmd/gavel
+        if [ "${GITHUB_REF_TYPE:-}" = tag ]; then # an earlier step may have restored Go's own caches
+          fresh=$(mktemp -d "$RUNNER_TEMP/gavel.XXXXXX")
+          export GOCACHE="$fresh/build" GOMODCACHE="$fresh/modules" GOCACHEPROG=
+        fi
+        CGO_ENABLED=0 GOTOOLCHAIN=auto GOWORK=off go build -mod=readonly -modcacherw -trimpath -buildvcs=false -ldflags '-s -w' -o "$RUNNER_TEMP/gavel-built/gavel" ./cmd/gavel
     - name: Save gavel
       if: steps.sources.outputs.key != '' && steps.cache.outputs.cache-hit != 'true'
       uses: actions/cache/save@v4

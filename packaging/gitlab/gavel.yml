@@ -41,6 +41,10 @@
         export PATH="$dir/bin:$PATH"
       elif [ -n "${GAVEL_COMMIT:-}" ]; then
         built="$CI_PROJECT_DIR/.gavel-built/$GAVEL_COMMIT-$(uname -m)" # GitLab caches only what lies in the project
+        caches=
+        if [ -n "${CI_COMMIT_TAG:-}" ]; then # this job can release, so it takes nothing from a cache that other jobs write
+          built="$dir/built" caches="$dir/go"
+        fi
         if [ ! -x "$built/gavel" ]; then
           git init -q "$dir/sources"
           git -C "$dir/sources" fetch -q --depth 1 -- "${GAVEL_REPOSITORY:?is missing}" "$GAVEL_COMMIT"
@@ -49,7 +53,10 @@
             echo "GAVEL_COMMIT must be the whole id of a commit" >&2
             exit 1
           fi
-          GOOS='' GOARCH='' CGO_ENABLED=0 GOTOOLCHAIN=auto GOWORK=off go -C "$dir/sources" build -mod=readonly -trimpath -ldflags '-s -w' -o "$built/gavel" ./cmd/gavel
+          (
+            [ -z "$caches" ] || export GOCACHE="$caches/build" GOMODCACHE="$caches/modules" GOCACHEPROG=
+            GOOS='' GOARCH='' CGO_ENABLED=0 GOTOOLCHAIN=auto GOWORK=off go -C "$dir/sources" build -mod=readonly -modcacherw -trimpath -ldflags '-s -w' -o "$built/gavel" ./cmd/gavel
+          )
         fi
         echo '*' >"$built/../.gitignore" # so that no job uploads it
         export PATH="$built:$PATH"

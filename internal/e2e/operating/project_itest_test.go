@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,27 +88,31 @@ command = "mkdir -p bin; printf '#!/bin/sh\\necho hello' >bin/app; chmod +x bin/
 outputs = "bin"
 `
 
-// templates releases a tag with each template. Gavel is built in the job, and logins end early.
+// templates releases a tag with each template. Gavel is built in the job, and logins end early. Other jobs may take it from a cache.
 func templates(t *testing.T, f *farmtest.Farm) {
 	issuer, sources, archive := issuertest.New(t), gavelSources(t), released(t)
 	failTokensOnce(issuer)
 	settings := accept(f, issuer, "github", "--tag", "v*", "--lifetime", shortLogin)
 	cluster := strings.TrimPrefix(settings[1], "GAVEL_CLUSTER=")
 	dir, commit := tagRelease(t, cluster, issuer, ".github/workflows/ci.yml")
+	onMain := func(cache string, inputs []string, env ...string) {
+		j := newJob(t, dir, append(issuer.Runner("push", "refs/heads/main"), env...)...)
+		j.cache = cache
+		j.action(sources, slices.Concat(settings, []string{"GAVEL_JOBS=check"}, inputs))
+		has(t, j.env["GITHUB_STEP_SUMMARY"], "Passed: 1 job")
+	}
+	cache := t.TempDir()
+	onMain(cache, nil)
+	onMain(cache, nil, noGo)
+	onMain(t.TempDir(), archive, noGo)
 	env := issuer.Runner("push", "refs/tags/v1")
 	env[len(env)-1] += "&sha=" + commit
 	j := newJob(t, dir, append(env, "GITHUB_REF_TYPE=tag", "GITHUB_REF_NAME=v1", endLogins)...)
+	j.poison(cache)
 	j.action(sources, settings)
 	proved(t, j.workspace, j.env["GITHUB_STEP_SUMMARY"], j.artifact("gavel-proofs"), cluster)
 	isRelease(t, filepath.Join(untar(t, filepath.Join(j.artifact("gavel-release-tar"), "gavel-release.tar")), "gavel-release"), dir)
 	ends(t, client.ExitDone, "verify", filepath.Join(j.artifact("gavel-release"), "all"), "--release", "v1", "--source", dir)
-	// Later jobs need no Go: one has the cache, and one an archive.
-	for cache, inputs := range map[string][]string{j.cache: nil, t.TempDir(): archive} {
-		later := newJob(t, dir, append(issuer.Runner("push", "refs/heads/main"), "GOFLAGS=-broken")...)
-		later.cache = cache
-		later.action(sources, append(append(settings, "GAVEL_JOBS=check"), inputs...))
-		has(t, later.env["GITHUB_STEP_SUMMARY"], "Passed: 1 job")
-	}
 
 	settings = accept(f, issuer, "gitlab", "--tag", "v*", "--lifetime", shortLogin)
 	dir, commit = tagRelease(t, cluster, issuer, ".gitlab-ci.yml")
@@ -116,18 +121,39 @@ func templates(t *testing.T, f *farmtest.Farm) {
 			issuertest.Claims{"ref_type": "tag", "ref_protected": "true", "sha": commit, "ci_config_ref_uri": "gitlab.example/acme/app//.gitlab-ci.yml@refs/tags/v1"})
 	}
 	from := []string{"GAVEL_REPOSITORY=file://" + sources, "GAVEL_COMMIT=" + strings.TrimSpace(files.GitIn(t, sources, "rev-parse", "HEAD"))}
+	withoutTag := func(cache string, variables []string, env ...string) {
+		j := newJob(t, dir, slices.Concat(settings, variables, env, []string{"GAVEL_JOBS=check"})...)
+		j.cache = cache
+		j.gitLab("packaging/gitlab/gavel.yml", ".gavel", token)
+		has(t, filepath.Join(j.artifact(".gavel"), "gavel-summary.md"), "Passed: 1 job")
+	}
+	cache = t.TempDir()
+	withoutTag(cache, from)
+	withoutTag(cache, from, noGo)
+	withoutTag(t.TempDir(), archive, noGo)
 	j = newJob(t, dir, append(append(settings, from...), "CI_COMMIT_TAG=v1", endLogins)...)
+	j.poison(cache)
 	j.gitLab("packaging/gitlab/gavel.yml", ".gavel", token)
 	kept := j.artifact(".gavel")
 	proved(t, j.workspace, filepath.Join(kept, "gavel-summary.md"), filepath.Join(kept, "gavel-proofs"), cluster)
 	isRelease(t, filepath.Join(kept, "gavel-release"), dir)
 	ends(t, client.ExitDone, "verify", filepath.Join(j.workspace, "all"), "--proof", filepath.Join(kept, "gavel-proofs", "all.proof"), "--cluster", cluster, "--source", dir)
-	for cache, variables := range map[string][]string{j.cache: from, t.TempDir(): archive} {
-		later := newJob(t, dir, append(append(settings, variables...), "GAVEL_JOBS=check", "GOFLAGS=-broken")...)
-		later.cache = cache
-		later.gitLab("packaging/gitlab/gavel.yml", ".gavel", token)
-		has(t, filepath.Join(later.artifact(".gavel"), "gavel-summary.md"), "Passed: 1 job")
+}
+
+// noGo makes a job fail if it runs Go.
+const noGo = "GOFLAGS=-broken"
+
+// poison gives a job the cache of earlier jobs, with a gavel that fails. Go's own cache fails too.
+func (j *job) poison(cache string) {
+	j.t.Helper()
+	programs := strings.Fields(output(j.t, "find", cache, "-name", "gavel", "-type", "f"))
+	if len(programs) != 1 {
+		j.t.Fatalf("the cache has the programs %q, want one", programs)
 	}
+	if err := os.WriteFile(programs[0], []byte("#!/bin/sh\necho this gavel is from the cache; exit 1\n"), 0o755); err != nil {
+		j.t.Fatal(err)
+	}
+	j.cache, j.env["GOCACHE"] = cache, "off"
 }
 
 // tagRelease makes a project that a workflow releases, and tags it as v1.
