@@ -58,6 +58,7 @@ var encoded = []struct{ by, name string }{
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
 	{"rebuild --release", "cmd/gavel/internal/releasing.Rebuilt"},
+	{"rebuild --published", "cmd/gavel/internal/releasing.Answer"},
 	{"recall", "cmd/gavel/proof.recallReport"},
 	{"run", "cmd/gavel/internal/running.Result"},
 	{"run --list (each)", "cmd/gavel/internal/running.listedJob"},

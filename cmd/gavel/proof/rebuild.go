@@ -3,7 +3,6 @@
 package proof
 
 import (
-	"cmp"
 	"context"
 	"crypto"
 	"crypto/sha256"
@@ -13,7 +12,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,10 +23,7 @@ import (
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
-	"gavel/cmd/gavel/internal/releasing"
-	"gavel/cmd/gavel/internal/running"
 	"gavel/internal/base/format"
-	"gavel/internal/base/recoveryids"
 	"gavel/internal/release/verifying"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -172,6 +167,8 @@ type rebuildFlags struct {
 	key          string
 	outputs      string
 	release      verifying.Request
+	published    bool
+	jobFile      string
 	allowChanged bool
 	json         bool
 }
@@ -179,7 +176,7 @@ type rebuildFlags struct {
 func RebuildCommand() *cobra.Command {
 	f := &rebuildFlags{}
 	c := &cobra.Command{
-		Use:   "rebuild BUILD | BUNDLE | FOLDER | FILE --release TAG",
+		Use:   "rebuild BUILD | BUNDLE | FOLDER | FILE --release TAG | --published FILE…",
 		Short: "repeat a build on this machine, and compare the results",
 		Long: `Repeats a build on this machine, and compares the result with the build's
 attestation. With BUILD, an id or at least its first 8 digits, gavel first
@@ -215,6 +212,18 @@ and gavel writes that farm's proof beside the first one, or into the directory o
 
   gavel rebuild downloads --source clone
 
+--published checks files that gavel did not release, such as those of your own CI.
+It needs no proof and no farm, and writes no proof. It builds the jobs of the tag
+in a clone, and compares each file with the output of the same name:
+  same bytes     only this result gives status 0
+  same contents  an archive has the same files, and is packed otherwise
+  different      with the files, functions, lines or settings that differ
+  not built      no job makes a file of that name
+The jobs are those of --file, or of the commit's gavel.toml, or else those that
+gavel init would write. --image is for the jobs that pin no image.
+
+  gavel rebuild --published dist --release v1.0.0
+
 rebuild deb and rebuild gotoolchain compare with packages that others published.
 
 Exit status:
@@ -223,12 +232,21 @@ Exit status:
   2  wrong usage, the inputs are not those that BUNDLE names, or the release is
      not verified`,
 		Args: func(c *cobra.Command, args []string) error {
-			if f.release.Tag != "" {
+			if f.published && len(args) > 0 {
+				return nil
+			}
+			if f.published || f.release.Tag != "" {
 				return cli.Wants("FILE")(c, args)
 			}
 			return cli.Wants("BUNDLE")(c, args)
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
+			if f.published {
+				return rebuildPublished(ctx, c, f, args)
+			}
+			if f.jobFile != "" {
+				return cli.Usage("--file needs --published: a release with a proof is built as its commit says")
+			}
 			if f.release.Tag == "" && isProof(args[0]) {
 				return cli.Usage("%s is a proof, which has no inputs to build from. `gavel verify FILE --proof %[1]s -v` lists its builds. "+
 					"Repeat one with `gavel rebuild BUILD`, or keep its inputs with `gavel download BUILD --inputs DIR`. For a release, give its FOLDER", args[0])
@@ -259,49 +277,14 @@ Exit status:
 	flags.StringVar(&f.image, "image", "", "take the image from `SOURCE`, as for gavel image add")
 	flags.StringVar(&f.key, "key", "", "the public `KEY`, in PEM, that must have signed BUNDLE; with BUILD, the key of the account that asks the farm")
 	flags.StringVar(&f.outputs, "outputs", "", "the farm's outputs, a `DIR` that gavel download -o wrote: if they differ, the report says where and why")
-	flags.StringVar(&f.release.Tag, "release", "", "build the release of this `TAG`, to which FILE belongs")
-	flags.StringVar(&f.release.Source, "source", "", "with --release: the `CLONE` that has the tag (default: the working directory)")
+	flags.StringVar(&f.release.Tag, "release", "", "build the release of this `TAG`, to which FILE belongs; with --published, the default is the tag of HEAD")
+	flags.BoolVar(&f.published, "published", false, "compare files or folders that have no proof with what the tag builds")
+	flags.StringVar(&f.jobFile, "file", "", "with --published: build the jobs of this `FILE`, and not those of the commit")
+	flags.StringVar(&f.release.Source, "source", "", "with --release or --published: the `CLONE` that has the tag (default: the working directory)")
 	flags.Var(proofsFlag{&f.release.Proofs}, "proof", "with --release: its `PROOF` (default: release.proof beside FILE, or above it)")
 	flags.BoolVar(&f.allowChanged, "allow-changed", false, "build even if inputs have changed; the result says so")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON; progress goes to standard error")
 	return c
-}
-
-// rebuildRelease checks a release, and builds it on this machine or on the farm of --farm.
-func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file string) (err error) {
-	term, unused, where := cli.NewTerminal(c), []string{"key"}, "without"
-	if f.farm != "" {
-		unused, where = []string{"sandbox", "runtime", "work", "log", "image"}, "with"
-	}
-	unused = append(unused, "inputs", "outputs", "allow-changed")
-	if i := slices.IndexFunc(unused, c.Flags().Changed); i >= 0 {
-		return cli.Usage("--%s has no effect on a release %s --farm: leave it out", unused[i], where)
-	}
-	var b *bench
-	if f.farm == "" {
-		if b, err = f.Open(ctx); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, b.Close()) }()
-	}
-	f.release.File, f.release.Recoveries = file, recoveryids.Accepted()
-	checked, err := f.release.Check(ctx)
-	if err != nil {
-		return cli.Refused(err)
-	}
-	defer checked.Close()
-	if !checked.Report.Verified() {
-		return cli.Refused(fmt.Errorf("nothing was built, because the release is NOT verified: %s", checked.Report.Failures[0]))
-	}
-	if b == nil {
-		return running.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
-	}
-	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
-	result, err := releasing.Rebuild(ctx, checked, file, o, f.image)
-	if err != nil {
-		return cli.Refused(err) // exit status 1 would say that the results differ
-	}
-	return result.Show(term, b.Tail, f.json)
 }
 
 // rebuildBuild fetches a build's inputs, into --inputs or a temporary directory, and builds it again.

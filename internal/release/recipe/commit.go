@@ -58,31 +58,47 @@ func Open(ctx context.Context, dir, tag string) (*Commit, error) { return OpenFi
 
 // OpenFile is like Open, but a non-empty `file` gives the gavel.toml's path in the commit. dir may then be anywhere in the clone.
 func OpenFile(ctx context.Context, dir, tag, file string) (*Commit, error) {
-	t, err := checkout.FindTag(ctx, dir, tag)
+	c, raw, err := open(ctx, dir, tag, file)
 	if err != nil {
 		return nil, err
 	}
-	r, err := source.OpenRepository(ctx, t.Top, t.Commit)
+	if raw != nil {
+		err = c.readJobs(raw)
+	}
+	if err == nil && c.Release == nil {
+		err = fmt.Errorf("commit %.12s of tag %s %w", c.ID, c.Tag, ErrNoRelease)
+	}
 	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	c := &Commit{Tag: t.Name, ID: t.Commit, File: file, Named: file != "", clone: t.Top, unpack: map[string]func() error{}}
-	committer := strings.Fields(checkout.Committer(string(r.Commit)))
-	if len(committer) < 3 {
-		return nil, fmt.Errorf("commit %.12s has no valid commit time in its committer line", c.ID)
-	}
-	c.seconds = committer[len(committer)-2]
-	if err := c.readJobs(r, path.Clean(t.Prefix)); err != nil {
-		return nil, err
-	}
-	if err := c.Use(cmp.Or(c.Recipe, Version)); err != nil {
-		return nil, c.Locate(err)
-	}
-	if c.temp, err = os.MkdirTemp("", "gavel-release-"); err != nil {
+		c.Close()
 		return nil, err
 	}
 	return c, nil
+}
+
+// open reads the commit of a tag, and returns its gavel.toml, or nil. The commit has no jobs yet.
+func open(ctx context.Context, dir, tag, file string) (_ *Commit, jobs []byte, _ error) {
+	t, err := checkout.FindTag(ctx, dir, tag)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := source.OpenRepository(ctx, t.Top, t.Commit)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer r.Close()
+	c := &Commit{Tag: t.Name, ID: t.Commit, File: file, Named: file != "", clone: t.Top, top: path.Clean(t.Prefix), unpack: map[string]func() error{}}
+	committer := strings.Fields(checkout.Committer(string(r.Commit)))
+	if len(committer) < 3 {
+		return nil, nil, fmt.Errorf("commit %.12s has no valid commit time in its committer line", c.ID)
+	}
+	c.seconds = committer[len(committer)-2]
+	if jobs, err = c.readFile(r); err != nil {
+		return nil, nil, err
+	}
+	if c.temp, err = os.MkdirTemp("", "gavel-release-"); err != nil {
+		return nil, nil, err
+	}
+	return c, jobs, nil
 }
 
 // Use chooses the version of the recipe, such as the one that a proof claims. It returns an error if this gavel does not
@@ -105,30 +121,41 @@ func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // if removal fails, the s
 // Locate prefixes err with the path of the gavel.toml and the tag.
 func (c *Commit) Locate(err error) error { return fmt.Errorf("%s of %s: %w", c.File, c.Tag, err) }
 
-func (c *Commit) readJobs(r *source.Repository, dir string) error {
-	none := fmt.Errorf("commit %.12s of tag %s %w", c.ID, c.Tag, ErrNoRelease)
-	named := c.File
+// readFile returns the commit's gavel.toml, or nil.
+func (c *Commit) readFile(r *source.Repository) ([]byte, error) {
+	named, dir := c.File, c.top
 	if c.Named {
 		dir = path.Dir(named)
 	}
 	if !fs.ValidPath(dir) && c.Named {
-		return none
+		return nil, nil
 	}
 	id, err := c.findFile(r, dir)
-	if err != nil {
-		return err
-	} else if id == "" || c.Named && c.File != named {
-		return none
+	if err != nil || id == "" || c.Named && c.File != named {
+		return nil, err
 	}
 	var raw strings.Builder
 	if _, err := r.Blob(id, 2*jobfile.MaxBytes+2, &raw); err != nil { // the file may be in UTF-16, which doubles its size and adds a 2-byte BOM
+		return nil, c.Locate(err)
+	}
+	return []byte(raw.String()), nil
+}
+
+// readJobs takes the jobs of a file's table [release]. Without that table it leaves c.Release nil.
+func (c *Commit) readJobs(raw []byte) error {
+	_, release, err := jobfile.ReadRelease(raw)
+	if err == nil && release != nil {
+		err = c.take(release)
+	}
+	if err != nil {
 		return c.Locate(err)
 	}
-	if _, c.Release, err = jobfile.ReadRelease([]byte(raw.String())); err != nil {
-		return c.Locate(err)
-	} else if c.Release == nil {
-		return none
-	}
+	return nil
+}
+
+// take makes a release the commit's.
+func (c *Commit) take(release *jobfile.Release) error {
+	c.Release, c.All = release, nil
 	var add func(jobs []*jobfile.Job)
 	add = func(jobs []*jobfile.Job) {
 		for _, j := range jobs {
@@ -139,7 +166,7 @@ func (c *Commit) readJobs(r *source.Repository, dir string) error {
 		}
 	}
 	add(c.Jobs)
-	return nil
+	return c.Use(cmp.Or(c.Recipe, Version))
 }
 
 // findFile searches dir and its parents for a gavel.toml. It sets c.File and c.top, and returns the file's blob id, or "".

@@ -1,2 +1,3 @@
-// Package releasing builds a verified release again on this machine, and prints the result.
+// Package releasing builds the jobs of a tag on this machine, and prints how the outputs compare: with a verified release, or
+// with files that somebody has published without gavel.
 package releasing

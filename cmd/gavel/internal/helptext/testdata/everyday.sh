@@ -37,6 +37,9 @@ gavel prove app -o app.proof --source .
 examples 'gavel verify' downloads app.proof
 git clone -q . ~/clone && instead clone ~/clone
 examples 'gavel rebuild' downloads
+mkdir dist && cp app dist
+examples 'gavel rebuild' --published
+rm -r dist
 instead CLONE ~/clone
 examples 'gavel prove' 'gavel verify'
 

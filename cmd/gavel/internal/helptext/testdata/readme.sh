@@ -43,7 +43,8 @@ examples README 'gavel down'
 cd ~/project
 git init -q && git add . && git commit -qm first
 examples README GAVEL_FARM 'gavel verify'
-test -s release/v1.0.0/app
+mkdir dist && cp release/v1.0.0/app dist
+examples README --published
 
 cd ~/workspace && rm farm && echo two >in
 instead bazel-bin/app bazel-bin/app.txt

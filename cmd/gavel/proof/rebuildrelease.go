@@ -1,0 +1,79 @@
+//go:build linux
+
+package proof
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/releasing"
+	"gavel/cmd/gavel/internal/running"
+	"gavel/internal/base/recoveryids"
+	"gavel/internal/release/recipe"
+	"gavel/internal/release/verifying"
+	"gavel/worker/rebuild"
+)
+
+// rebuildRelease checks a release, and builds it on this machine or on the farm of --farm.
+func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file string) (err error) {
+	term, unused, where := cli.NewTerminal(c), []string{"key"}, "without"
+	if f.farm != "" {
+		unused, where = []string{"sandbox", "runtime", "work", "log", "image"}, "with"
+	}
+	unused = append(unused, "inputs", "outputs", "allow-changed")
+	if i := slices.IndexFunc(unused, c.Flags().Changed); i >= 0 {
+		return cli.Usage("--%s has no effect on a release %s --farm: leave it out", unused[i], where)
+	}
+	var b *bench
+	if f.farm == "" {
+		if b, err = f.Open(ctx); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, b.Close()) }()
+	}
+	f.release.File, f.release.Recoveries = file, recoveryids.Accepted()
+	checked, err := f.release.Check(ctx)
+	if errors.Is(err, verifying.ErrNoProof) || errors.Is(err, recipe.ErrNoRelease) {
+		return cli.Refused(fmt.Errorf("%w. For files that gavel did not release, add --published", err))
+	} else if err != nil {
+		return cli.Refused(err)
+	}
+	defer checked.Close()
+	if !checked.Report.Verified() {
+		return cli.Refused(fmt.Errorf("nothing was built, because the release is NOT verified: %s", checked.Report.Failures[0]))
+	}
+	if b == nil {
+		return running.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
+	}
+	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
+	result, err := releasing.Rebuild(ctx, checked, file, o, f.image)
+	if err != nil {
+		return cli.Refused(err) // exit status 1 would say that the results differ
+	}
+	return result.Show(term, b.Tail, f.json)
+}
+
+// rebuildPublished compares files that have no proof with what a tag builds on this machine.
+func rebuildPublished(ctx context.Context, c *cobra.Command, f *rebuildFlags, paths []string) (err error) {
+	term, unused := cli.NewTerminal(c), []string{"farm", "key", "proof", "inputs", "outputs", "allow-changed"}
+	if i := slices.IndexFunc(unused, c.Flags().Changed); i >= 0 {
+		return cli.Usage("--published needs no farm and no proof: leave --%s out", unused[i])
+	}
+	b, err := f.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, b.Close()) }()
+	q := releasing.Question{Paths: paths, Clone: f.release.Source, Tag: f.release.Tag, JobFile: f.jobFile, ImageSource: f.image}
+	answer, err := releasing.Compare(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
+	if err != nil {
+		return cli.Refused(err) // exit status 1 would say that the files differ
+	}
+	return answer.Show(term, f.json)
+}

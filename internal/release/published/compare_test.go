@@ -1,0 +1,187 @@
+package published
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"gavel/internal/release/jobfile"
+	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/part"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// packed is a file of an archive. A content that begins with -> is a link.
+type packed struct {
+	name, content string
+	mode          int64
+}
+
+func tarOf(year int, all ...packed) []byte {
+	var raw bytes.Buffer
+	out := tar.NewWriter(&raw)
+	for _, f := range all {
+		h := &tar.Header{Name: f.name, Mode: f.mode, ModTime: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC), Size: int64(len(f.content))}
+		if target, isLink := strings.CutPrefix(f.content, "->"); isLink {
+			h.Typeflag, h.Linkname, h.Size, f.content = tar.TypeSymlink, target, 0, ""
+		}
+		must(0, out.WriteHeader(h))
+		must(out.Write([]byte(f.content)))
+	}
+	must(0, out.Close())
+	return raw.Bytes()
+}
+
+func gzipped(content []byte) []byte {
+	var raw bytes.Buffer
+	out := gzip.NewWriter(&raw)
+	must(out.Write(content))
+	must(0, out.Close())
+	return raw.Bytes()
+}
+
+func zipOf(year int, all ...packed) []byte {
+	var raw bytes.Buffer
+	out := zip.NewWriter(&raw)
+	for _, f := range all {
+		h := &zip.FileHeader{Name: f.name, Modified: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)}
+		h.SetMode(fs.FileMode(f.mode))
+		must(must(out.CreateHeader(h)).Write([]byte(f.content)))
+	}
+	must(0, out.Close())
+	return raw.Bytes()
+}
+
+// compared returns the result and its causes as one text.
+func compared(t *testing.T, published, built []byte) string {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"published": string(published), "built": string(built)})
+	c := must(Compare(t.Context(), filepath.Join(dir, "published"), filepath.Join(dir, "built")))
+	return strings.Join(append([]string{string(c.Result)}, c.Causes...), "\n")
+}
+
+func TestArchives(t *testing.T) {
+	script, manifest := packed{"app/run.sh", "echo hello\n", 0o755}, packed{"app/package.json", `{"name":"app","scripts":{"test":"x"}}`, 0o644}
+	record := packed{"app/RECORD", "old", 0o644}
+	many := []packed{script, manifest, record}
+	for i := range 300 { // more than gavel diff explains
+		many = append(many, packed{fmt.Sprint("app/file", i), "same", 0o644})
+	}
+	with := func(at int, f ...packed) []packed { return slices.Replace(slices.Clone(many), at, at+1, f...) }
+	reversed := slices.Clone(many)
+	slices.Reverse(reversed)
+	built := gzipped(tarOf(2026, many...))
+	for name, c := range map[string]struct {
+		published []byte
+		want      string
+	}{
+		"the same":          {built, "same bytes"},
+		"other times":       {gzipped(tarOf(2027, reversed...)), "same contents\nits 303 files have the same bytes, and are packed otherwise (ordering, timestamp)"},
+		"another umask":     {gzipped(tarOf(2026, with(0, packed{script.name, script.content, 0o775})...)), "same contents\nits 303 files have the same bytes, and are packed otherwise (permission)"},
+		"a file more":       {gzipped(tarOf(2027, with(302, many[302], packed{"app/z\x1b", "", 0o644})...)), "different\nonly the published archive has \"app/z\\x1b\""},
+		"a file less":       {gzipped(tarOf(2027, with(302)...)), "different\nthe published archive lacks app/file299"},
+		"the last changed":  {gzipped(tarOf(2027, with(302, packed{"app/file299", "same\nmore", 0o644})...)), "different\napp/file299: only the published file has `more`"},
+		"a name twice":      {gzipped(tarOf(2026, with(0, packed{"./" + script.name, "evil", 0o755}, script)...)), "different\nthe published archive has these names twice: app/run.sh"},
+		"setuid":            {gzipped(tarOf(2026, with(0, packed{script.name, script.content, 0o4755})...)), "different\napp/run.sh: it was published as a file with the bit setuid or setgid, and built as an executable file"},
+		"a link":            {gzipped(tarOf(2026, with(0, packed{script.name, "->/etc", 0o777})...)), "different\napp/run.sh: it was published as a link to /etc, and built as an executable file"},
+		"a second tar":      {gzipped(append(tarOf(2026, many...), tarOf(2026, script)...)), "different\nthe published file cannot be unpacked: it has data after the end of its tar"},
+		"a broken download": {built[:len(built)/2], "different\nthe published file cannot be unpacked: unexpected EOF"},
+		"no archive":        {[]byte("<html>Not found"), "different\nthe published file cannot be unpacked: it is no archive"},
+		"an install script": {
+			gzipped(tarOf(2026, slices.Concat([]packed{script, {manifest.name, "{\n \"name\": \"app\",\n \"scripts\": {\"test\": \"x\", \"postinstall\": \"sh x\"}\n}", 0o644}, {record.name, "new", 0o644}}, many[3:])...)),
+			"different\napp/package.json: only the published file has `scripts.postinstall = \"sh x\"`\napp/RECORD: only the published file has `new`; only the built file has `old`",
+		},
+	} {
+		if got := compared(t, c.published, built); got != c.want {
+			t.Errorf("%s:\n%s\nwant\n%s", name, got, c.want)
+		}
+	}
+	if got := compared(t, zipOf(2027, script), zipOf(2026, script)); !strings.HasPrefix(got, "same contents\n") {
+		t.Errorf("a zip with other times: %s", got)
+	}
+	if got := compared(t, zipOf(2026, script, manifest), zipOf(2026, script)); got != "different\nonly the published archive has app/package.json" {
+		t.Errorf("a zip with a file more: %s", got)
+	}
+}
+
+// goProgram compiles a stripped program whose main function has a body.
+func goProgram(t *testing.T, system, body string, flags ...string) []byte {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{
+		"go.mod":  "module example.org/app\n\ngo 1.22\n",
+		"main.go": "package main\n\nvar secret = 7\n\nfunc leak() { println(secret) }\n\nfunc main() { " + body + " }\n",
+	})
+	c := exec.CommandContext(t.Context(), "go", slices.Concat([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", "app"}, flags)...)
+	c.Dir, c.Env = dir, append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0")
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return must(os.ReadFile(filepath.Join(dir, "app")))
+}
+
+func TestGoPrograms(t *testing.T) {
+	part.Slow(t)
+	for _, system := range []string{"linux", "windows"} {
+		built := goProgram(t, system, "println(1)")
+		version := []byte(strings.TrimSpace(string(must(exec.Command("go", "env", "GOVERSION").Output()))))
+		for name, c := range map[string]struct {
+			published []byte
+			want      string
+		}{
+			"an inlined function": {goProgram(t, system, "println(1); leak()"), "only the published program has the functions main.leak; these functions differ: main.main"},
+			"another number":      {goProgram(t, system, "println(2)"), "these functions differ: main.main"},
+			"another setting":     {goProgram(t, system, "println(1)", "-tags=other"), "its settings differ (published / built): -tags other / none"},
+			"another compiler":    {bytes.ReplaceAll(built, version, append([]byte("go9"), version[3:]...)), "it was compiled by go9"},
+		} {
+			if got := compared(t, c.published, built); !strings.HasPrefix(got, "different\n"+c.want) {
+				t.Errorf("%s, %s:\n%s\nwant %s", system, name, got, c.want)
+			}
+		}
+	}
+}
+
+func TestFilesAreMatchedByTheirNames(t *testing.T) {
+	for name, want := range map[string]bool{"app": true, "linux/app": true, "darwin/app": false, "pp": false, "app-v1": true, "old/app-v1": false} {
+		if got := (&File{Name: name, Path: name}).IsNamedLike("bin/linux/app", "app-v1"); got != want {
+			t.Errorf("%s is named like the output: %v", name, got)
+		}
+	}
+	f := &File{Name: "app_Linux_x86_64.tar.gz"}
+	if own, other := f.Likeness(&jobfile.Job{Name: "package/linux/amd64"}), f.Likeness(&jobfile.Job{Name: "package/linux/arm64"}); own != 2 || other != 1 {
+		t.Errorf("the file is like its job in %d parts, and like another in %d", own, other)
+	}
+}
+
+// Whatever a published file has in it, it counts as the same only if it has the same bytes.
+func FuzzCompare(f *testing.F) {
+	file := packed{"app/package.json", `{"name":"app"}`, 0o644}
+	sides := [][]byte{gzipped(tarOf(2026, file)), zipOf(2026, file), []byte(file.content), []byte("\x7fELF\x02\x01\x01")}
+	for i, built := range sides {
+		f.Add(uint8(i), built)
+	}
+	f.Add(uint8(3), append([]byte("\xf1\xff\xff\xff\x00\x00\x01\x08"), bytes.Repeat([]byte{1, 0, 0, 0, 0, 0, 0, 0}, 20)...))
+	f.Fuzz(func(t *testing.T, which uint8, published []byte) {
+		built := sides[int(which)%len(sides)]
+		got := compared(t, published, built)
+		if (got == string(SameBytes)) != bytes.Equal(published, built) || strings.ContainsAny(got, "\x1b\r") {
+			t.Errorf("the result is %q", got)
+		}
+		goFunctions(published)
+	})
+}

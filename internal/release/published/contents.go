@@ -1,0 +1,202 @@
+package published
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/klauspost/compress/zstd"
+
+	"gavel/internal/base/xz"
+	"gavel/verify/diff"
+)
+
+// contents are the files of an archive, without their times, owners and order. Directories are not listed.
+type contents struct {
+	members map[string]member
+	twice   []string // names that the archive has more than once
+
+	dir       string // has the content of each file, under its digest
+	leftBytes int64
+}
+
+// member is one file. Two members are equal if they unpack to the same.
+type member struct {
+	kind    string // in words, such as "an executable file"
+	content string // the path of a copy; "" for a link
+}
+
+var errNoArchive = errors.New("it is no archive")
+
+// unpack reads a zip, a tar, or a compressed tar or file. The files of both sides may share dir.
+func unpack(ctx context.Context, name, dir string) (*contents, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	c, in := &contents{members: map[string]member{}, dir: dir, leftBytes: maxUnpackedBytes}, bufio.NewReader(f)
+	if startsWith(in, 0, "PK\x03\x04") {
+		return c, c.readZip(ctx, f)
+	}
+	plain, err := decompressed(in)
+	if err != nil {
+		return nil, err
+	}
+	if plain != nil {
+		defer plain.Close()
+		in = bufio.NewReader(plain)
+	}
+	switch {
+	case startsWith(in, 257, "ustar"):
+		return c, c.readTar(ctx, in)
+	case plain != nil:
+		return c, c.add("content", 0, in)
+	}
+	return nil, errNoArchive
+}
+
+func startsWith(in *bufio.Reader, at int, magic string) bool {
+	head, _ := in.Peek(at + len(magic)) // a short file has no such start
+	return len(head) > at && bytes.Equal(head[at:], []byte(magic))
+}
+
+// decompressed returns the content of a compressed stream, or nil if the stream is not compressed.
+func decompressed(in *bufio.Reader) (io.ReadCloser, error) {
+	switch {
+	case startsWith(in, 0, "\x1f\x8b"):
+		return gzip.NewReader(in)
+	case startsWith(in, 0, "\xfd7zXZ\x00"):
+		return io.NopCloser(xz.NewReader(in)), nil
+	case startsWith(in, 0, "BZh"):
+		return io.NopCloser(bzip2.NewReader(in)), nil
+	case startsWith(in, 0, "\x28\xb5\x2f\xfd"):
+		r, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindowBytes))
+		if err != nil {
+			return nil, err
+		}
+		return r.IOReadCloser(), nil
+	}
+	return nil, nil
+}
+
+func (c *contents) readTar(ctx context.Context, in io.Reader) error {
+	archive := tar.NewReader(in)
+	for range maxMembers {
+		h, err := archive.Next()
+		switch {
+		case err == io.EOF:
+			return onlyZeros(io.LimitReader(in, c.leftBytes))
+		case err != nil && !errors.Is(err, tar.ErrInsecurePath): // no file is written under its own name
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case h.Typeflag == tar.TypeDir, h.Typeflag == tar.TypeXGlobalHeader:
+		case h.Typeflag == tar.TypeSymlink:
+			c.put(h.Name, member{kind: "a link to " + diff.QuoteWhole(h.Linkname)})
+		case h.Typeflag == tar.TypeLink:
+			c.put(h.Name, member{kind: "a hard link to " + diff.QuoteWhole(h.Linkname)})
+		default:
+			if err := c.add(h.Name, h.FileInfo().Mode(), archive); err != nil {
+				return err
+			}
+		}
+	}
+	return errTooMany
+}
+
+var errTooMany = fmt.Errorf("it has more than %d entries", maxMembers)
+
+// onlyZeros reads what follows a tar's end. Some programs would unpack a second tar there.
+func onlyZeros(in io.Reader) error {
+	for block := make([]byte, 64<<10); ; {
+		n, err := in.Read(block)
+		switch {
+		case len(bytes.Trim(block[:n], "\x00")) > 0:
+			return errors.New("it has data after the end of its tar")
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+}
+
+func (c *contents) readZip(ctx context.Context, f *os.File) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	archive, err := zip.NewReader(f, info.Size())
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // no file is written under its own name
+		return err
+	}
+	if len(archive.File) > maxMembers {
+		return errTooMany
+	}
+	for _, file := range archive.File {
+		if file.Mode().IsDir() && file.UncompressedSize64 == 0 {
+			continue
+		}
+		in, err := file.Open()
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(c.add(file.Name, file.Mode(), in), in.Close(), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add keeps a copy of a file's content.
+func (c *contents) add(name string, mode fs.FileMode, content io.Reader) error {
+	out, err := os.CreateTemp(c.dir, "incoming-")
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	size, err := io.Copy(io.MultiWriter(out, sum), io.LimitReader(content, c.leftBytes+1))
+	if err := errors.Join(err, out.Close()); err != nil {
+		return err
+	}
+	if c.leftBytes -= size; c.leftBytes < 0 {
+		return fmt.Errorf("it has more than %d GiB", maxUnpackedBytes>>30)
+	}
+	m := member{kind: kindOf(mode), content: filepath.Join(c.dir, fmt.Sprintf("%x", sum.Sum(nil)))}
+	c.put(name, m)
+	return os.Rename(out.Name(), m.content)
+}
+
+func (c *contents) put(name string, m member) {
+	name = path.Clean(name)
+	if _, has := c.members[name]; has {
+		c.twice = append(c.twice, name)
+	}
+	c.members[name] = m
+}
+
+// kindOf names what matters of a mode. The bits for reading and writing follow from a umask.
+func kindOf(mode fs.FileMode) string {
+	switch {
+	case !mode.IsRegular():
+		return "a file of the type " + mode.Type().String()[:1]
+	case mode&(fs.ModeSetuid|fs.ModeSetgid) != 0:
+		return "a file with the bit setuid or setgid"
+	case mode&0o111 != 0:
+		return "an executable file"
+	}
+	return "a file that is not executable"
+}
