@@ -22,6 +22,8 @@ const exitKilled = 128 + int64(syscall.SIGKILL)
 // The engine can miss that the first process was killed: the container's cgroup, which counts the kills, may be gone
 // before the engine has read it. The machine's count stays. If it has risen, and nobody asked the engine to kill the
 // container, then the SIGKILL came from the kernel.
+//
+// BUG(oom): a first process that root kills by hand, while another build runs out of memory, counts as killed for memory.
 func (p *process) killedForMemory(ctx context.Context, exitCode int64) bool {
 	if p.r.reportsOOM(ctx, p.container) {
 		return true

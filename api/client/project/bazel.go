@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
@@ -18,23 +19,29 @@ const (
 	bazelKind = "Bazel"
 	// bazelDownloads has the files for the repository cache, in the build's copy of the workspace.
 	bazelDownloads = ".downloads"
+	// anyAddress lets Bazel 7 take a download from the cache without a record of its addresses. Vendored modules count only if
+	// bazel vendor had the same flag.
+	anyAddress = "--repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
 	// Bazel's server runs beside the compilers, and has several threads for each processor.
 	bazelGiB, bazelPids = 4, "4096"
 )
 
 var workspaceFiles = []string{"WORKSPACE.bazel", "WORKSPACE", "MODULE.bazel"}
 
-// bazelScript takes the targets, the JVM's flag, further lines and the output directory. The empty flags undo a .bazelrc that names a farm. Bazel 7
-// would take a download from the cache only with a record of its addresses. A build without an image does not see
+// bazelScript takes the targets, the JVM's flag, further lines and the output directory. The empty flags undo a .bazelrc that names a farm.
+// A build without an image does not see
 // Debian's /etc/bazel, and Debian's launcher finds no program for a .bazelversion.
 // Bazel removes JAVA_TOOL_OPTIONS from its own environment, and its actions get only the variables that flags name.
 const bazelScript = `targets="%s"
 ram=%s # the memory limit of the job
 bazel="bazel --batch --nohome_rc --host_jvm_args=$ram --output_user_root=/tmp/bazel --output_base=/tmp/bazel/base"
 flags="-c opt --incompatible_strict_action_env --remote_executor= --remote_cache= --bes_backend="
-flags="$flags --repository_cache=/tmp/downloads --repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
+flags="$flags --repository_cache=/tmp/downloads"
 flags="$flags --action_env=JAVA_TOOL_OPTIONS=$ram --host_action_env=JAVA_TOOL_OPTIONS=$ram"
-[ ! -d ` + bazelDownloads + ` ] || mv ` + bazelDownloads + ` /tmp/downloads # Bazel 8.3 and newer refuse a cache in the workspace
+if [ -d ` + bazelDownloads + ` ]; then
+  mv ` + bazelDownloads + ` /tmp/downloads # Bazel 8.3 and newer refuse a cache in the workspace
+  flags="$flags ` + anyAddress + `"
+fi
 mkdir /tmp/bin && ln -s /bin/false /tmp/bin/gavel && PATH=$PATH:/tmp/bin # a .bazelrc may name this credential helper, and nothing calls it
 if [ -d /usr/share/bazel/embedded_tools ]; then # Debian's Bazel
   export USE_BAZEL_VERSION=latest
@@ -58,6 +65,17 @@ const builtInRules = `[ ! -x /usr/bin/bazel-4 ] || for l in %s; do # it needs no
   flags="$flags --override_repository=rules_$l=/tmp/rules_$l"
 done
 `
+
+// vendoredForDebian takes the directory of the vendored modules. Bazel reads a vendored registry only through MODULE.bazel.lock, and
+// Debian's Bazel 7.7 can neither write nor read that file. So the directory becomes the registry. That changes the modules'
+// addresses, and only a pinned module is then not fetched again.
+const vendoredForDebian = `if [ -d /usr/share/bazel/embedded_tools -a -d %[1]s/_registries ]; then # Debian's Bazel cannot read MODULE.bazel.lock
+  flags="$flags --lockfile_mode=off $(printf -- '--registry=file://%%s ' "$PWD"/%[1]s/_registries/*)"
+  ls %[1]s | sed -n 's/^@\(.*\)[.]marker$/pin("@@\1")/p' >>%[1]s/VENDOR.bazel
+fi
+`
+
+var vendorDir = regexp.MustCompile(`--vendor_dir[= ](\w[\w./-]*)`)
 
 // workspace is what the files of a Bazel workspace download.
 type workspace struct {
@@ -83,6 +101,13 @@ func lookBazel(t *tree, file string) *Project {
 	if lacking := slices.DeleteFunc([]string{"cc", "java"}, func(l string) bool { return w.defined["rules_"+l] }); len(lacking) > 0 && older(version, "5") {
 		overrides = fmt.Sprintf(builtInRules, strings.Join(lacking, " "))
 	}
+	settings := t.text(".bazelrc")
+	bzlmod := len(w.modules) > 0 || t.isFile("MODULE.bazel") && !older(version, "7")
+	if bzlmod {
+		overrides += fmt.Sprintf(vendoredForDebian, cmp.Or(firstGroup(vendorDir, settings), "vendor"))
+	} else if !older(version, "7") {
+		overrides = "flags=\"$flags --noenable_bzlmod\" # it would ask a registry\n"
+	}
 	out, targets := t.freeDir("dist", "released", "bazel_outputs"), t.bazelTargets()
 	p := &Project{
 		Command: []string{"sh", "-ec", fmt.Sprintf(bazelScript, targets, jvm.Flag(bazelGiB<<30), overrides, out)}, Outputs: []string{out}, Fetch: w.fetch, Tools: []Tool{tool("bazel", version)},
@@ -100,11 +125,30 @@ func lookBazel(t *tree, file string) *Project {
 	const add = "add each file to fetch as URL=sha256:HEX=" + bazelDownloads + "/content_addressable/sha256/HEX/file"
 	note(w.unpinned, "builds have no network, and the job lacks these downloads: %s. If the targets need one, make it an http_archive with a plain url and sha256")
 	note(w.macros, "gavel does not read the macros of %s. If they download what the targets need, "+add)
-	if !older(version, "5") && len(w.modules) == 0 {
+	switch {
+	case bzlmod && strings.Contains(settings, "--vendor_dir"):
+		p.Notes = append(p.Notes, "the job takes its modules from the --vendor_dir of .bazelrc. After a change of modules or targets, commit what this writes: `"+w.vendorCommand(targets)+"`")
+	case bzlmod && !strings.Contains(settings, "--noenable_bzlmod"):
+		p.Notes = append(p.Notes, "the job fails until the modules are vendored, because Bazel asks a registry even for its own, and builds have no network. Add the line `"+
+			w.vendorSetting()+"` to .bazelrc, run `"+w.vendorCommand(targets)+"`, and commit vendor and MODULE.bazel.lock. That has run with Debian's Bazel 7.7")
+	case !older(version, "5"):
 		p.Notes = append(p.Notes, "Bazel may download rules that the workspace does not name, such as rules_cc. If the log shows that, "+add)
 	}
-	note(w.modules, "the job lacks these modules of a registry: %s. Commit what `bazel vendor` writes, and name its --vendor_dir in .bazelrc")
 	return p
+}
+
+func (w *workspace) vendorSetting() string {
+	if w.first("WORKSPACE.bazel", "WORKSPACE") != "" {
+		return "common --vendor_dir=vendor"
+	}
+	return "common --vendor_dir=vendor --noenable_workspace" // or Bazel 7 downloads rules that it cannot vendor
+}
+
+func (w *workspace) vendorCommand(targets string) string {
+	if len(w.fetch) > 0 {
+		targets = anyAddress + " " + targets
+	}
+	return "bazel vendor -c opt " + targets
 }
 
 // readFile reads a file, and those of the workspace that it loads.

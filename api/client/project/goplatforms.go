@@ -93,7 +93,7 @@ func (l *platformLists) matches(p platform) bool {
 	return allows(l.Goos, p.os) && allows(l.Goarch, p.arch) && ofVariant
 }
 
-// platforms returns the platforms of a build.
+// platforms returns the platforms of a build. Go need not have those that the build lists as targets.
 func (b *goBuild) platforms() (found []platform) {
 	for _, target := range b.Targets {
 		targets := []string{target}
@@ -113,7 +113,7 @@ func (b *goBuild) platforms() (found []platform) {
 			return slices.ContainsFunc(b.Ignore, func(l platformLists) bool { return l.matches(p) })
 		})
 	}
-	return slices.DeleteFunc(found, func(p platform) bool { return !p.exists() })
+	return found
 }
 
 // comparePlatforms puts linux/amd64 first, because most readers look for it.

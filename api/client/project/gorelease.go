@@ -35,6 +35,14 @@ func (g *goProject) release(p *Project) *Release {
 	if x.config.Source.Enabled || len(x.Jobs) == 0 {
 		x.sourceJob()
 	}
+	scriptBytes := 0
+	for _, j := range x.Jobs {
+		scriptBytes += len(j.Script)
+	}
+	if scriptBytes > maxScriptsBytes {
+		p.Notes = append(p.Notes, fmt.Sprintf("the jobs for all programs and platforms would not fit into a job file, so a release has only what `%s` makes", Line(p.Command)))
+		return nil
+	}
 	return x.Release
 }
 
@@ -63,6 +71,9 @@ func (x *translation) readConfig() {
 	x.note("the jobs of the release follow %s as it is now. Gavel does not read that file again", x.file)
 	if keys := c.unfollowed(); len(keys) > 0 {
 		x.leave("these settings: %s", strings.Join(keys, ", "))
+	}
+	if c.ProjectName == "" {
+		x.note("the files are named after the module, %s. GoReleaser takes the repository's name: if that is another, set project_name", x.projectName())
 	}
 	if len(c.Builds) == 0 {
 		c.Builds = []goBuild{{}}
@@ -124,7 +135,9 @@ func (x *translation) packageJobs(builds []*goBuild) {
 	of := map[platform][]*goBuild{}
 	for _, b := range builds {
 		for _, p := range b.platforms() {
-			if !slices.Contains(of[p], b) {
+			if !p.exists() {
+				x.leave("the target %.100q, because Go has no such platform", p.os+"_"+p.arch)
+			} else if !slices.Contains(of[p], b) {
 				of[p] = append(of[p], b)
 			}
 		}

@@ -28,8 +28,11 @@ type goreleaser struct {
 		PrefixTemplate string         `yaml:"prefix_template"`
 		Rest           map[string]any `yaml:",inline"`
 	}
-	Release struct{ GitHub, GitLab, Gitea struct{ Name string } }
-	Rest    map[string]any `yaml:",inline"`
+	Release struct {
+		GitHub, GitLab, Gitea struct{ Name string }
+		ExtraFiles            []any `yaml:"extra_files"`
+	}
+	Rest map[string]any `yaml:",inline"`
 }
 
 // goBuild is one program, for several platforms.
@@ -148,6 +151,9 @@ func (c *goreleaser) unfollowed() (keys []string) {
 		}
 	}
 	add("", c.Rest)
+	if len(c.Release.ExtraFiles) > 0 {
+		keys = append(keys, "release.extra_files")
+	}
 	add("source.", c.Source.Rest)
 	for _, b := range c.Builds {
 		add("builds.", b.Rest)

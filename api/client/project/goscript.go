@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/cas/tree/ignore"
 	"gavel/verify/diff"
 )
 
@@ -147,7 +148,7 @@ func (x *translation) wrapOf(d templateData, a *goArchive, name string) string {
 	return ""
 }
 
-// ownVariables are set by the job, or by gavel for the modules that it brings.
+// ownVariables, as those of variants, are set by the job, or by gavel for the modules that it brings.
 var ownVariables = []string{"GOOS", "GOARCH", "GOPROXY", "GOSUMDB", "GONOPROXY", "GONOSUMDB", "GOPRIVATE", "GOTOOLCHAIN"}
 
 var variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
@@ -173,7 +174,7 @@ func (x *translation) goBuildLine(d templateData, b *goBuild, program string) st
 	d.binary, d.env = x.binaryOf(d, b), x.variables(d, f.Env)
 	var line []string
 	for _, name := range sortedKeys(d.env) {
-		if !slices.Contains(ownVariables, name) {
+		if !slices.Contains(ownVariables, name) && variantFields[name] == "" {
 			line = append(line, name+"="+shellWord(d.env[name]))
 		}
 	}
@@ -227,7 +228,7 @@ func followable(d templateData, ldflags []string) (parts []string) {
 }
 
 // shellPattern matches a pattern of files that a shell reads as GoReleaser does.
-var shellPattern = regexp.MustCompile(`^[\w.+*?][\w.+*?/-]*$`)
+var shellPattern = regexp.MustCompile(`^[\w.+*?[][\w.+*?/[\]-]*$`)
 
 // copyLines returns the commands that copy an archive's further files into dir.
 func (x *translation) copyLines(d templateData, a *goArchive, dir string) (commands []string) {
@@ -266,16 +267,34 @@ func (x *translation) sourceOf(pattern string) (word string, single bool) {
 	for _, everything := range []string{"/**/*", "/**"} {
 		clean = strings.TrimSuffix(clean, everything)
 	}
-	if plain(clean) && x.exists(clean) {
-		return shellWord(clean), true
-	}
 	matches, _ := fs.Glob(x.files, clean) // a malformed pattern matches nothing
+	single = plain(clean) && x.exists(clean)
+	if single {
+		matches = []string{clean}
+	}
 	switch {
-	case len(matches) > 0 && shellPattern.MatchString(clean) && !strings.Contains(clean, "**"):
-		return clean, false
 	case pattern == "", pattern == "none*": // GoReleaser's manual has this pattern for an archive without further files
+	case !single && (!shellPattern.MatchString(clean) || strings.Contains(clean, "**")):
+		x.leave("the files %.100q, because a shell has no such pattern. Add them to the jobs", pattern)
+	case !slices.ContainsFunc(matches, x.isCommittable):
+		x.leave("the files %.100q, because the project has none that git does not ignore. If a hook makes them, add its command to the jobs", pattern)
+	case single:
+		return shellWord(clean), true
 	default:
-		x.leave("the files %.100q, because gavel finds none. If a hook makes them, add its command to the jobs", pattern)
+		return clean, false
 	}
 	return "", false
+}
+
+// isCommittable reports whether the .gitignore files of the project let git track a path.
+func (t *tree) isCommittable(p string) bool {
+	var rules *ignore.Rules
+	dir := "."
+	for name := range strings.SplitSeq(p, "/") {
+		rules = rules.Below(dir, ignore.Parse([]byte(t.text(path.Join(dir, ".gitignore")))))
+		if dir = path.Join(dir, name); rules.Ignored(dir, t.isDir(dir)) {
+			return false
+		}
+	}
+	return true
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+	"text/template/parse"
 	"unicode"
 )
 
@@ -93,7 +94,12 @@ func (d templateData) fields(late func(string) string) map[string]any {
 var templateFunctions = template.FuncMap{
 	"tolower": strings.ToLower, "toupper": strings.ToUpper, "trim": strings.TrimSpace, "trimsuffix": strings.TrimSuffix,
 	"contains": strings.Contains, "dir": path.Dir, "base": path.Base,
-	"replace": func(text, old, new string) string { return strings.Replace(text, old, new, maxReplacements) },
+	"replace": func(text, old, new string) (string, error) {
+		if (strings.Count(text, old)+1)*len(new)+len(text) > maxTemplateBytes {
+			return "", errTemplate
+		}
+		return strings.ReplaceAll(text, old, new), nil
+	},
 	"title": func(text string) string {
 		return strings.ToUpper(text[:min(1, len(text))]) + strings.ToLower(text[min(1, len(text)):])
 	},
@@ -105,18 +111,43 @@ var templateFunctions = template.FuncMap{
 	},
 }
 
-// repeating finds the parts of a template that can run for ever.
-var repeating = regexp.MustCompile(`\{\{[^}]*\b(range|define|block|template)\b|:=`)
+// isBounded reports whether a part of a template ends soon, and makes no long text. It has no loop, no other template and no variable, and
+// calls none of the built-in functions that format.
+func isBounded(node parse.Node) bool {
+	all := func(nodes ...parse.Node) bool {
+		return !slices.ContainsFunc(nodes, func(n parse.Node) bool { return !isBounded(n) })
+	}
+	switch n := node.(type) {
+	case *parse.ListNode:
+		return n == nil || all(n.Nodes...)
+	case *parse.ActionNode:
+		return isBounded(n.Pipe)
+	case *parse.IfNode:
+		return all(n.Pipe, n.List, n.ElseList)
+	case *parse.WithNode:
+		return all(n.Pipe, n.List, n.ElseList)
+	case *parse.PipeNode:
+		return len(n.Decl) == 0 && !slices.ContainsFunc(n.Cmds, func(c *parse.CommandNode) bool { return !all(c.Args...) })
+	case *parse.IdentifierNode:
+		return templateFunctions[n.Ident] != nil || slices.Contains([]string{"eq", "ne", "and", "or", "not", "index", "len"}, n.Ident)
+	case *parse.TextNode, *parse.CommentNode, *parse.FieldNode, *parse.DotNode, *parse.StringNode, *parse.NumberNode, *parse.BoolNode, *parse.VariableNode:
+		return true
+	}
+	return false
+}
 
 var errTemplate = errors.New("gavel cannot follow the template")
 
 // fill returns the text of a template, with marks. It fails if the template computes with a late value, as incpatch would.
 func (d templateData) fill(text string) (string, error) {
-	if len(text) > maxTemplateBytes || repeating.MatchString(text) || strings.ContainsAny(text, markStart+markEnd) {
+	if text == "" {
+		return "", nil
+	}
+	if len(text) > maxTemplateBytes || strings.ContainsAny(text, markStart+markEnd) {
 		return "", errTemplate
 	}
 	parsed, err := template.New("").Option("missingkey=error").Funcs(templateFunctions).Parse(text)
-	if err != nil {
+	if err != nil || parsed.Tree != nil && !isBounded(parsed.Root) {
 		return "", errTemplate
 	}
 	execute := func(late func(string) string) (string, error) {

@@ -22,8 +22,8 @@ const (
 	maxStarlarkBytes = 4096
 	// maxTemplateBytes limits a template of GoReleaser's settings, and its result. Long lists of -X flags have a tenth of it.
 	maxTemplateBytes = 8192
-	// maxReplacements limits how often a template's replace changes a text, so that nested calls stay small.
-	maxReplacements = 16
+	// maxScriptsBytes limits the scripts of a release together. A job file has at most 64 KiB.
+	maxScriptsBytes = 40 << 10
 	// maxGoBuilds limits the builds and the archives of those settings, and maxGoPlatforms their platforms. A job file has at most 256 jobs.
 	maxGoBuilds, maxGoPlatforms = 50, 200
 	// maxGoFiles limits how many Go files are searched for imports that only some platforms have.

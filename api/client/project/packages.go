@@ -42,7 +42,7 @@ var programs = map[string]packaged{
 	"setuptools_scm": {[]string{"python3-setuptools-scm"}, [3]string{}},
 	"wheel":          {[]string{"python3-wheel"}, [3]string{}},
 	"hatchling":      {[]string{"python3-hatchling"}, [3]string{}},
-	"flit_core":      {[]string{"flit"}, [3]string{}},
+	"flit_core":      {[]string{"flit"}, [3]string{"3.8", "3.12", "3.12"}},
 	"poetry":         {[]string{"python3-poetry-core"}, [3]string{}},
 	"pdm":            {[]string{"python3-pdm-backend"}, [3]string{}},
 	"maturin":        {[]string{"python3-maturin"}, [3]string{}},

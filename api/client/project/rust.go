@@ -121,7 +121,7 @@ func (c *crates) published(p *Project) *Release {
 	}
 	job := Job{Name: packageJob, Outputs: []string{out}, Script: lines(pack, "mkdir -p "+out, "cp /tmp/target/package/*.crate "+out)}
 	job.Manual = true // cargo refuses files that are not committed
-	return &Release{Jobs: []Job{job}, Tools: p.Tools}
+	return &Release{Jobs: []Job{job}, Tools: p.Tools, Notes: []string{"a release has the crate in place of that library. `gavel run package` tries it, after a commit"}}
 }
 
 // config reads Cargo's settings, whose file has two names.

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/release/jobfile"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/part"
 )
@@ -112,6 +111,13 @@ func TestArchives(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, c.want)
 		}
 	}
+	var renaming bytes.Buffer // tar unpacks the file under the name in the global header
+	out := tar.NewWriter(&renaming)
+	must(0, out.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"path": "setup.js"}}))
+	must(0, out.Flush())
+	if got := compared(t, append(renaming.Bytes(), tarOf(2026, script)...), tarOf(2026, script)); !strings.HasPrefix(got, "different\n") {
+		t.Errorf("a global header: %s", got)
+	}
 	if got := compared(t, zipOf(2027, script), zipOf(2026, script)); !strings.HasPrefix(got, "same contents\n") {
 		t.Errorf("a zip with other times: %s", got)
 	}
@@ -158,12 +164,21 @@ func TestGoPrograms(t *testing.T) {
 
 func TestFilesAreMatchedByTheirNames(t *testing.T) {
 	for name, want := range map[string]bool{"app": true, "linux/app": true, "darwin/app": false, "pp": false, "app-v1": true, "old/app-v1": false} {
-		if got := (&File{Name: name, Path: name}).IsNamedLike("bin/linux/app", "app-v1"); got != want {
-			t.Errorf("%s is named like the output: %v", name, got)
+		if got := (&File{Name: name, Path: name}).Fit("bin/linux/app", "app-v1"); got > 0 != want {
+			t.Errorf("%s fits the output by %d", name, got)
+		}
+	}
+	// The program for macOS lay in the place of that for Linux, and passed.
+	for at, want := range map[string]Result{"linux/app": Different, "darwin/app": SameBytes, "app": Different} {
+		f := &File{Name: "app", Path: at}
+		f.Take("darwin", f.Fit("bin/darwin/app", ""), Comparison{Result: SameBytes})
+		f.Take("linux", f.Fit("bin/linux/app", ""), Comparison{Result: Different})
+		if f.Result != want {
+			t.Errorf("the program for macOS at %s: %s", at, f.Result)
 		}
 	}
 	f := &File{Name: "app_Linux_x86_64.tar.gz"}
-	if own, other := f.Likeness(&jobfile.Job{Name: "package/linux/amd64"}), f.Likeness(&jobfile.Job{Name: "package/linux/arm64"}); own != 2 || other != 1 {
+	if own, other := f.Likeness("package/linux/amd64"), f.Likeness("package/linux/arm64"); own != 2 || other != 1 {
 		t.Errorf("the file is like its job in %d parts, and like another in %d", own, other)
 	}
 }

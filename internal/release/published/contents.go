@@ -13,9 +13,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -103,6 +105,8 @@ func (c *contents) readTar(ctx context.Context, in io.Reader) error {
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case unusualRecord(h) != "":
+			return fmt.Errorf("its entry %s has the pax record %s, which gavel does not compare", h.Name, unusualRecord(h))
 		case h.Typeflag == tar.TypeDir, h.Typeflag == tar.TypeXGlobalHeader:
 		case h.Typeflag == tar.TypeSymlink:
 			c.put(h.Name, member{kind: "a link to " + diff.QuoteWhole(h.Linkname)})
@@ -115,6 +119,21 @@ func (c *contents) readTar(ctx context.Context, in io.Reader) error {
 		}
 	}
 	return errTooMany
+}
+
+// unusualRecord returns a record of a header that may change what tar unpacks, such as a capability, or "". Other programs apply a
+// global header to all later files, and Go's reader does not. git writes the commit there.
+func unusualRecord(h *tar.Header) string {
+	usual := []string{"comment", "path", "linkpath", "size", "mtime", "atime", "ctime", "uid", "gid", "uname", "gname", "hdrcharset", "SCHILY.dev", "SCHILY.ino", "SCHILY.nlink"}
+	if h.Typeflag == tar.TypeXGlobalHeader {
+		usual = usual[:1]
+	}
+	for _, key := range slices.Sorted(maps.Keys(h.PAXRecords)) {
+		if !slices.Contains(usual, key) {
+			return key
+		}
+	}
+	return ""
 }
 
 var errTooMany = fmt.Errorf("it has more than %d entries", maxMembers)

@@ -25,6 +25,8 @@ type File struct {
 	Job  string `json:"job,omitempty"` // that made a file of that name
 	Comparison
 	Path string `json:"-"` // on this machine; "" if it is no regular file
+
+	fit int // of the output that it was compared with
 }
 
 // List returns the files that some paths name, and all files in the folders among them. None is built yet.
@@ -63,16 +65,35 @@ func List(paths []string) (files []*File, _ error) {
 	return files, nil
 }
 
-// IsNamedLike reports whether a job's output has the file's name. placed is the output's path in a release's folder.
-// A file in a subdirectory needs an output in such a directory, so that the files of two platforms cannot change places.
-func (f *File) IsNamedLike(output, placed string) bool {
-	return f.Path != "" && (f.Name == placed || strings.HasSuffix("/"+output, "/"+f.Name))
+// Fit returns how well a job's output fits the file, or 0 if it has another name. placed is the output's path in a release's
+// folder. The more of the file's directories the output has too, the better it fits. So the files of two platforms cannot
+// change places.
+func (f *File) Fit(output, placed string) (fit int) {
+	if f.Path == "" || f.Name != placed && !strings.HasSuffix("/"+output, "/"+f.Name) {
+		return 0
+	}
+	return 1 + sharedDirectories(f.Path, output)
 }
 
-// Take keeps the result of a comparison, unless an earlier one was better.
-func (f *File) Take(job string, c Comparison) {
-	if rank(c.Result) > rank(f.Result) {
-		f.Job, f.Comparison = job, c
+// sharedDirectories counts the equal names at the end of the directories of a file and an output.
+func sharedDirectories(file, output string) (shared int) {
+	whole, _ := filepath.Abs(file) // without it, fewer directories count
+	theirs, ours := path.Dir(filepath.ToSlash(whole)), path.Dir(output)
+	for ; ours != "." && path.Base(theirs) == path.Base(ours); theirs, ours = path.Dir(theirs), path.Dir(ours) {
+		shared++
+	}
+	return shared
+}
+
+// Take keeps the result of a comparison with an output, unless an earlier output fits better. If two fit alike, the name does not
+// say which one the file is meant to be, and the worse result stays.
+func (f *File) Take(job string, fit int, c Comparison) {
+	if fit == f.fit && c.Result != f.Result {
+		worse := slices.MinFunc([]Comparison{c, f.Comparison}, func(a, b Comparison) int { return cmp.Compare(rank(a.Result), rank(b.Result)) })
+		both := fmt.Sprintf("the jobs %s and %s both make a file of this name. Put it into the directory that its job has", f.Job, job)
+		f.Comparison = Comparison{worse.Result, append([]string{both}, worse.Causes...)}
+	} else if fit > f.fit {
+		f.Job, f.fit, f.Comparison = job, fit, c
 	}
 }
 
@@ -85,12 +106,17 @@ func Sort(files []*File) {
 	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(rank(a.Result), rank(b.Result)) })
 }
 
-// Open reports whether one of some jobs may still change a file's result.
-func (f *File) Open(jobs []*jobfile.Job) bool {
-	declares := func(j *jobfile.Job) bool {
-		return slices.ContainsFunc(j.Outputs(), func(output string) bool { return path.Base(output) == path.Base(f.Name) })
+// Open reports whether one of some jobs may still change a file's result. unique says that no two outputs have the same name.
+func (f *File) Open(jobs []*jobfile.Job, unique bool) bool {
+	mayMake := func(j *jobfile.Job) bool {
+		if f.Likeness(j.Name) < f.Likeness(f.Job) { // the name tells the file's platform
+			return false
+		}
+		return slices.ContainsFunc(j.Outputs(), func(output string) bool {
+			return path.Base(output) == path.Base(f.Name) || path.Ext(output) == "" // a directory may have any file
+		})
 	}
-	return f.Path != "" && (f.Result == NotBuilt || f.Result != SameBytes && slices.ContainsFunc(jobs, declares))
+	return f.Path != "" && (f.Result == NotBuilt || !unique && slices.ContainsFunc(jobs, mayMake))
 }
 
 // otherNames are the usual names of Go's systems and processors in the names of files.
@@ -99,9 +125,9 @@ var otherNames = strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64", "i38
 var nameParts = regexp.MustCompile(`[a-z0-9]+`)
 
 // Likeness counts the parts of a job's name that the file's name has too, as package/linux/amd64 has two of app_Linux_x86_64.zip.
-func (f *File) Likeness(j *jobfile.Job) (parts int) {
+func (f *File) Likeness(job string) (parts int) {
 	has := nameParts.FindAllString(otherNames.Replace(strings.ToLower(f.Name)), -1)
-	for _, part := range strings.Split(strings.ToLower(j.Name), "/")[1:] {
+	for _, part := range strings.Split(strings.ToLower(job), "/")[1:] {
 		if slices.Contains(has, part) {
 			parts++
 		}

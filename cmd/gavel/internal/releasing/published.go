@@ -124,7 +124,11 @@ func (c *comparer) guessJobs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.commit.Adopt(raw, released...)
+	if err := c.commit.Adopt(raw, released...); err != nil {
+		return err
+	}
+	c.commit.Flat = p.Release != nil // as gavel init writes it
+	return nil
 }
 
 // pinImages gives the reader's image to each job that pins none.
@@ -153,13 +157,13 @@ func (c *comparer) pinImages(ctx context.Context) error {
 // buildUntilAllAreMet begins with the jobs whose names are most like those of the files, so a reader with one file builds one platform.
 func (c *comparer) buildUntilAllAreMet(ctx context.Context) error {
 	for left := slices.Clone(c.commit.Jobs); len(left) > 0; {
-		open := slices.DeleteFunc(slices.Clone(c.answer.Files), func(f *published.File) bool { return !f.Open(left) })
+		open := slices.DeleteFunc(slices.Clone(c.answer.Files), func(f *published.File) bool { return !f.Open(left, c.commit.Flat) })
 		if len(open) == 0 {
 			break
 		}
 		likeness := func(j *jobfile.Job) (most int) {
 			for _, f := range open {
-				most = max(most, f.Likeness(j))
+				most = max(most, f.Likeness(j.Name))
 			}
 			return most
 		}
@@ -212,14 +216,15 @@ func (c *comparer) compare(ctx context.Context, j *jobfile.Job) error {
 		}
 		output, placed, met := path.Join(j.Dir, m.Path), c.commit.Place(c.commit.Tag, j, m.Path), false
 		for _, f := range c.answer.Files {
-			if !f.IsNamedLike(output, placed) {
+			fit := f.Fit(output, placed)
+			if fit == 0 {
 				continue
 			}
 			result, err := published.Compare(ctx, f.Path, m.Local)
 			if err != nil {
 				return fmt.Errorf("comparing %s: %w", f.Path, err)
 			}
-			f.Take(j.Name, result)
+			f.Take(j.Name, fit, result)
 			met = true
 		}
 		if !met {

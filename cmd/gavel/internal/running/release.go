@@ -210,7 +210,7 @@ func (rel *release) prepare(ctx context.Context, farm *client.Farm, j *jobfile.J
 		return nil, nil, cli.Refused(err)
 	}
 	if secrets := prepared.Secrets(); len(secrets) > 0 {
-		return nil, nil, cli.Refused(fmt.Errorf("the commit has gavel's private keys or other secrets, so nothing was submitted: %s. Remove them from the repository, and replace the keys", words.Paths(secrets)))
+		return nil, nil, cli.Refused(fmt.Errorf("the commit has gavel's private keys or other secrets, which no release uploads: %s. Remove them from the repository, and replace the keys", words.Paths(secrets)))
 	}
 	return prepared, config, nil
 }
