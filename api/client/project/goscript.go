@@ -292,7 +292,7 @@ func (t *tree) isCommittable(p string) bool {
 	dir := "."
 	for name := range strings.SplitSeq(p, "/") {
 		rules = rules.Below(dir, ignore.Parse([]byte(t.text(path.Join(dir, ".gitignore")))))
-		if dir = path.Join(dir, name); rules.Ignored(dir, t.isDir(dir)) {
+		if dir = path.Join(dir, name); rules.Ignored(dir, dir != p || t.isDir(dir)) {
 			return false
 		}
 	}

@@ -83,10 +83,16 @@ func lookNode(t *tree, file string) *Project {
 			p.Outputs = n.published()
 		}
 		n.remark(p)
-		if !n.Private && n.Name != "" && n.Version != "" {
-			p.Release = n.release(p, steps[:len(steps)-1])
+		if n.isPublished() {
+			n.release(p, steps)
 		}
-	case !n.Private && n.Name != "" && n.Version != "":
+		if len(p.Outputs) == 0 && p.Release != nil { // the package has the results, wherever the script writes them
+			job := &p.Release.Jobs[0]
+			job.Name = BuildJob
+			p.Command, p.Outputs, p.Tree, p.Tools = []string{"sh", "-ec", job.Script}, job.Outputs, false, p.Release.Tools
+			return p
+		}
+	case n.isPublished():
 		p.weak = true
 		if !n.packs() {
 			steps = nil
@@ -113,14 +119,14 @@ func lookNode(t *tree, file string) *Project {
 	return p
 }
 
-// release packs what the job build has made, as npm would publish it. install has the steps that bring the project's packages.
-func (n *nodeProject) release(p *Project, install []string) *Release {
-	if !n.packs() {
-		install = nil
-	}
+func (n *nodeProject) isPublished() bool { return !n.Private && n.Name != "" && n.Version != "" }
+
+// release packs the project after the steps of its build, as npm would publish it. The job builds again, because
+// the package may have more than the outputs that gavel has found.
+func (n *nodeProject) release(p *Project, steps []string) {
 	out := n.freeDir("packed", "npm-package")
-	script := lines(slices.Concat(install, []string{"mkdir -p " + out, "npm pack --pack-destination " + out})...)
-	return &Release{Jobs: []Job{{Name: packageJob, Needs: []string{BuildJob}, Outputs: []string{out}, Script: script}}, Tools: withTools(p.Tools, "npm")}
+	script := lines(slices.Concat(steps, []string{"mkdir -p " + out, "npm pack --pack-destination " + out})...)
+	p.Release = &Release{Jobs: []Job{{Name: packageJob, Outputs: []string{out}, Script: script}}, Tools: withTools(p.Tools, "npm")}
 }
 
 // engine returns the version of node that package.json asks for.

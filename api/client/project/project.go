@@ -129,6 +129,9 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 	if err == nil && p.Kind != javaKind { // its directories have equal names, but their archives do not
 		p.Tree = p.Tree || nested(p.Outputs, (&tree{files: files}).text(from))
 	}
+	if err == nil && p.Release != nil {
+		p.Release.adviseIgnoring(&tree{files: files})
+	}
 	return p, err
 }
 

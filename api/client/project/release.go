@@ -26,6 +26,8 @@ type Job struct {
 	Needs   []string `json:"needs,omitempty"`
 	// Manual says that a run leaves the job out, because it takes long or needs a commit.
 	Manual bool `json:"manual,omitempty"`
+	// Optional says that only some such projects publish the job's outputs, so a release lacks them unless the maintainer adds the job.
+	Optional bool `json:"optional,omitempty"`
 	// Matrix makes a job for each combination of values. Each entry of Exclude has the first values of combinations to leave out.
 	Matrix  []Variable `json:"matrix,omitempty"`
 	Exclude [][]string `json:"exclude,omitempty"`
@@ -60,6 +62,13 @@ func (t *tree) releaseDir(p *Project) string {
 		return slices.ContainsFunc(p.Outputs, func(out string) bool { return strings.HasPrefix(out+"/", name+"/") })
 	})
 	return t.freeDir(append(names, "gavel-dist")...)
+}
+
+// adviseIgnoring adds a note if git would track what the jobs write. A committed result would be an input of the next release.
+func (r *Release) adviseIgnoring(t *tree) {
+	if dir, _, _ := strings.Cut(r.Jobs[0].Outputs[0], "/"); t.isCommittable(dir + "/file") {
+		r.Notes = append(r.Notes, "`gavel run` writes the files of a release into "+dir+": add that to .gitignore")
+	}
 }
 
 // packDir is where the steps of binaryJob leave the files of the archive.

@@ -109,19 +109,19 @@ func lookRust(t *tree, file string) *Project {
 // published returns the archive of the programs, or else the crates.
 func (c *crates) published(p *Project) *Release {
 	out := c.releaseDir(p)
-	if len(c.programs) > 0 {
-		copied := Line(slices.Concat([]string{"cp", "-R"}, p.Outputs, c.documents()))
-		job := binaryJob(cmp.Or(c.root.table("package").text("name"), c.programs[0]), out, copied+" "+packDir)
-		job.Needs = []string{BuildJob}
-		return &Release{Jobs: []Job{job}, Tools: p.Tools}
-	}
-	pack := "cargo package --no-verify --target-dir /tmp/target"
+	pack, crates := "cargo package --no-verify --target-dir /tmp/target", out+"/crate"
 	if c.root["package"] == nil {
 		pack += " --workspace"
 	}
-	job := Job{Name: packageJob, Outputs: []string{out}, Script: lines(pack, "mkdir -p "+out, "cp /tmp/target/package/*.crate "+out)}
-	job.Manual = true // cargo refuses files that are not committed
-	return &Release{Jobs: []Job{job}, Tools: p.Tools, Notes: []string{"a release has the crate in place of that library. `gavel run package` tries it, after a commit"}}
+	crate := Job{Name: "crate", Outputs: []string{crates}, Script: lines(pack, "mkdir -p "+crates, "cp /tmp/target/package/*.crate "+crates)}
+	crate.Manual = true // cargo refuses files that are not committed
+	if len(c.programs) == 0 {
+		return &Release{Jobs: []Job{crate}, Tools: p.Tools, Notes: []string{"a release has the crate in place of that library. `gavel run crate` tries it, after a commit"}}
+	}
+	copied := Line(slices.Concat([]string{"cp", "-R"}, p.Outputs, c.documents()))
+	archive := binaryJob(cmp.Or(c.root.table("package").text("name"), c.programs[0]), out, copied+" "+packDir)
+	archive.Needs, crate.Optional = []string{BuildJob}, true
+	return &Release{Jobs: []Job{archive, crate}, Tools: p.Tools, Notes: []string{"a release has the archive of the programs. To publish the crate too, add crate to the jobs of [release]"}}
 }
 
 // config reads Cargo's settings, whose file has two names.

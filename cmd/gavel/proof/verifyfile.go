@@ -50,7 +50,7 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Request) (*check.Report, error) {
 	q := proving.Question{
 		Request: r, Farm: s.invoice.farm, Account: s.request.Key, Provenances: r.Policy != "",
-		Advice: "To verify without a farm, give --proof PROOF, or BUNDLE FILE",
+		Advice: "To verify without a farm, give --proof PROOF, or BUNDLE FILE. For a file of a release, download release.proof into its directory",
 	}
 	if verifying.InFolder(r.File) {
 		q.Advice = "No farm is needed: " + check.AsRelease

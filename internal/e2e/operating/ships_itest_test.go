@@ -13,8 +13,8 @@ import (
 	"gavel/internal/testkit/files"
 )
 
-// says runs gavel, and fails unless it ends with a status and prints each text.
-func says(t *testing.T, want int, line string, texts ...string) {
+// prints runs gavel, and fails unless it ends with a status and prints each text.
+func prints(t *testing.T, want int, line string, texts ...string) {
 	t.Helper()
 	code, out, said := farmtest.Call(t.Context(), strings.Fields(line)...)
 	for _, text := range texts {
@@ -46,10 +46,10 @@ func TestAReleaseShipsWhatTheProjectShips(t *testing.T) {
 			"install: greet\n\tinstall -D greet $(DESTDIR)/usr/local/bin/greet\n\tinstall -D libwords.so $(DESTDIR)/usr/local/lib/libwords.so\n",
 	})
 	git(t, "init")
-	says(t, client.ExitDone, "init --write", "gcc:14")
+	prints(t, client.ExitDone, "init --write", "gcc:14")
 	git(t, "add .", "commit -m first", "tag v1.0.0")
 	downloads := t.TempDir()
-	says(t, client.ExitDone, "release -o "+downloads)
+	prints(t, client.ExitDone, "release -o "+downloads)
 	t.Setenv("GAVEL_FARM", "")
 
 	archives, _ := filepath.Glob(filepath.Join(downloads, "greet-1.0.0-linux-*.tar.gz"))
@@ -59,17 +59,17 @@ func TestAReleaseShipsWhatTheProjectShips(t *testing.T) {
 	if said := output(t, "sh", "-c", `"$0"/*/usr/local/bin/greet`, untar(t, archives[0])); said != "hello" {
 		t.Errorf("the released program says %q", said)
 	}
-	says(t, client.ExitDone, "verify "+archives[0], "is from tag v1.0.0")
-	says(t, client.ExitDone, "rebuild --published "+archives[0], "equal  v1.0.0", "1 of 1 file\n")
+	prints(t, client.ExitDone, "verify "+archives[0], "is from tag v1.0.0")
+	prints(t, client.ExitDone, "rebuild --published "+archives[0], "equal  v1.0.0", "1 of 1 file\n")
 
 	// The check of published files never stands in for a missing proof, and a proof does not change its answer.
-	says(t, client.ExitFailed, "rebuild --published "+downloads, "not built      SHA256SUMS, release.proof")
+	prints(t, client.ExitFailed, "rebuild --published "+downloads, "not built      SHA256SUMS, release.proof")
 	newer := filepath.Join(downloads, "greet-2.0.0.tar.gz")
 	output(t, "mv", archives[0], newer)
-	says(t, client.ExitFailed, "verify "+newer, "was released as greet-1.0.0")
-	says(t, client.ExitFailed, "rebuild --published "+newer, "not built      greet-2.0.0.tar.gz", "have also made greet-1.0.0")
+	prints(t, client.ExitFailed, "verify "+newer, "was released as greet-1.0.0")
+	prints(t, client.ExitFailed, "rebuild --published "+newer, "not built      greet-2.0.0.tar.gz", "have also made greet-1.0.0")
 	output(t, "rm", filepath.Join(downloads, "release.proof"))
-	says(t, client.ExitUsage, "rebuild "+downloads, "add --published")
+	prints(t, client.ExitUsage, "rebuild "+downloads, "add --published")
 }
 
 // gavel run passed with files that git did not track, and gavel release then failed without them.
@@ -80,15 +80,15 @@ func TestARunRehearsesTheRelease(t *testing.T) {
 	const sees = "{ env | sort; git describe --tags --always; git archive HEAD | tar t; ls -lR --full-time . .git; } >/tmp/seen 2>&1 || true; mv /tmp/seen seen\n"
 	files.Write(t, ".", map[string]string{"build.sh": sees, ".gitignore": "ignored\n"})
 	git(t, "init")
-	says(t, client.ExitDone, "init --write --output seen")
+	prints(t, client.ExitDone, "init --write --output seen")
 	git(t, "add .", "commit -m first", "tag v1")
 	files.Write(t, ".", map[string]string{"ignored": "", ".gavelignore": "!ignored\n", ".cache/package": ""})
-	says(t, client.ExitDone, "run", "lacks these files or their changes: .cache/, .gavelignore, ignored\n")
+	prints(t, client.ExitDone, "run", "lacks these files or their changes: .cache/, .gavelignore, ignored\n")
 	has(t, "seen", "GAVEL_GIT_DESCRIBE=v1\n")
 
 	output(t, "rm", "-r", ".cache", ".gavelignore")
-	says(t, client.ExitDone, "run")
-	says(t, client.ExitDone, "release")
+	prints(t, client.ExitDone, "run")
+	prints(t, client.ExitDone, "release")
 	rehearsed, err := os.ReadFile("seen")
 	if err != nil || !strings.Contains(string(rehearsed), "\nbuild.sh\n") {
 		t.Fatalf("git archive has failed in the run (%v):\n%s", err, rehearsed)

@@ -28,7 +28,9 @@ func Jobs(p *project.Project, image string) (jobs []*jobfile.Draft, released []s
 		shared = with(slices.DeleteFunc(slices.Clone(shared), func(o jobfile.Option) bool { return o.Flag == "lock" }), "lock", p.Release.Locks)
 	}
 	for _, j := range p.Release.Jobs {
-		released = append(released, j.Name)
+		if !j.Optional {
+			released = append(released, j.Name)
+		}
 		if j.Name == build.Name {
 			*build = *draftOf(j, shared)
 		} else {

@@ -148,7 +148,7 @@ func comparePacking(ctx context.Context, published, built string, files int) (Co
 	var causes []string
 	for _, leaf := range report.Leaves() {
 		switch f := leaf.Finding; {
-		case f == nil || f.Cause == diff.Unknown || f.Cause == diff.Content: // such as the entry of a directory
+		case f == nil || f.Cause == diff.Unknown || f.Cause == diff.Content || f.Cause == diff.Toolchain: // such as the entry of a directory, or the form of a header
 		case f.Cause == diff.Forged:
 			return Comparison{Different, []string{"the files in it are the same, but " + f.String()}}, nil
 		case !slices.Contains(causes, string(f.Cause)):

@@ -25,13 +25,15 @@ import (
 	"gavel/verify/diff"
 )
 
-// contents are the files of an archive, without their times, owners and order. Directories are not listed.
+// contents are the files of an archive, without their times, owners and order. Many archives have no entries for
+// directories, so a directory is listed only if it is empty or everybody may write to it.
 type contents struct {
 	members map[string]member
 	twice   []string // names that the archive has more than once
 
-	dir       string // has the content of each file, under its digest
-	leftBytes int64
+	directories map[string]fs.FileMode
+	dir         string // has the content of each file, under its digest
+	leftBytes   int64
 }
 
 // member is one file. Two members are equal if they unpack to the same.
@@ -49,7 +51,8 @@ func unpack(ctx context.Context, name, dir string) (*contents, error) {
 		return nil, err
 	}
 	defer f.Close()
-	c, in := &contents{members: map[string]member{}, dir: dir, leftBytes: maxUnpackedBytes}, bufio.NewReader(f)
+	c, in := &contents{members: map[string]member{}, directories: map[string]fs.FileMode{}, dir: dir, leftBytes: maxUnpackedBytes}, bufio.NewReader(f)
+	defer c.listDirectories()
 	if startsWith(in, 0, "PK\x03\x04") {
 		return c, c.readZip(ctx, f)
 	}
@@ -107,7 +110,9 @@ func (c *contents) readTar(ctx context.Context, in io.Reader) error {
 			return ctx.Err()
 		case unusualRecord(h) != "":
 			return fmt.Errorf("its entry %s has the pax record %s, which gavel does not compare", h.Name, unusualRecord(h))
-		case h.Typeflag == tar.TypeDir, h.Typeflag == tar.TypeXGlobalHeader:
+		case h.Typeflag == tar.TypeXGlobalHeader:
+		case h.Typeflag == tar.TypeDir:
+			c.directories[path.Clean(h.Name)] |= h.FileInfo().Mode()
 		case h.Typeflag == tar.TypeSymlink:
 			c.put(h.Name, member{kind: "a link to " + diff.QuoteWhole(h.Linkname)})
 		case h.Typeflag == tar.TypeLink:
@@ -153,6 +158,9 @@ func onlyZeros(in io.Reader) error {
 	}
 }
 
+// madeOnUnix is the system in a zip's header whose entries have modes.
+const madeOnUnix = 3
+
 func (c *contents) readZip(ctx context.Context, f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -166,14 +174,19 @@ func (c *contents) readZip(ctx context.Context, f *os.File) error {
 		return errTooMany
 	}
 	for _, file := range archive.File {
-		if file.Mode().IsDir() && file.UncompressedSize64 == 0 {
+		mode := file.Mode()
+		if file.CreatorVersion>>8 != madeOnUnix { // the entry has no modes, and the library makes some up
+			mode &^= 0o022
+		}
+		if mode.IsDir() && file.UncompressedSize64 == 0 {
+			c.directories[path.Clean(file.Name)] |= mode
 			continue
 		}
 		in, err := file.Open()
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(c.add(file.Name, file.Mode(), in), in.Close(), ctx.Err()); err != nil {
+		if err := errors.Join(c.add(file.Name, mode, in), in.Close(), ctx.Err()); err != nil {
 			return err
 		}
 	}
@@ -207,15 +220,36 @@ func (c *contents) put(name string, m member) {
 	c.members[name] = m
 }
 
-// kindOf names what matters of a mode. The bits for reading and writing follow from a umask.
+// listDirectories adds the directories that matter to the members.
+func (c *contents) listDirectories() {
+	filled := map[string]bool{".": true}
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(c.members)), slices.Collect(maps.Keys(c.directories))) {
+		for dir := path.Dir(name); !filled[dir]; dir = path.Dir(dir) {
+			filled[dir] = true
+		}
+	}
+	for name, mode := range c.directories {
+		if mode&0o002 != 0 {
+			c.put(name+" (a directory that everybody may change)", member{kind: "a directory"})
+		} else if !filled[name] {
+			c.put(name, member{kind: "an empty directory"})
+		}
+	}
+}
+
+// kindOf names what matters of a mode. The other bits follow from a usual umask.
 func kindOf(mode fs.FileMode) string {
+	kind := "a file that is not executable"
 	switch {
 	case !mode.IsRegular():
 		return "a file of the type " + mode.Type().String()[:1]
 	case mode&(fs.ModeSetuid|fs.ModeSetgid) != 0:
-		return "a file with the bit setuid or setgid"
+		kind = "a file with the bit setuid or setgid"
 	case mode&0o111 != 0:
-		return "an executable file"
+		kind = "an executable file"
 	}
-	return "a file that is not executable"
+	if mode&0o002 != 0 {
+		kind += ", open to changes by everybody"
+	}
+	return kind
 }

@@ -2,7 +2,6 @@ package published
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -42,6 +41,7 @@ func List(paths []string) (files []*File, _ error) {
 		return nil
 	}
 	for _, given := range paths {
+		before := len(files)
 		info, err := os.Stat(given)
 		switch {
 		case err != nil:
@@ -58,9 +58,9 @@ func List(paths []string) (files []*File, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading the published files: %w", err)
 		}
-	}
-	if len(files) == 0 {
-		return nil, errors.New("there is no published file to compare: " + strings.Join(paths, ", ") + " has none")
+		if len(files) == before {
+			return nil, fmt.Errorf("the folder %s has no published file to compare", given)
+		}
 	}
 	return files, nil
 }

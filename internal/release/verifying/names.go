@@ -31,7 +31,7 @@ func (q *inquiry) findOutputs() {
 	}
 	equal := slices.DeleteFunc(files, func(f Placed) bool { return f.Digest.Sum() != q.File })
 	if len(equal) == 0 {
-		q.refuseUnknown()
+		q.refuseUnknown(namedBy(layout, q.Name))
 		return
 	}
 	found, named := equal[0], namedBy(layout, q.Name)
@@ -74,14 +74,19 @@ func namedBy(layout []Placed, name string) (files []Placed) {
 	return files
 }
 
-// refuseUnknown adds the failure for a file that no released job made.
-func (q *inquiry) refuseUnknown() {
+// refuseUnknown adds the failure for a file that no released job made. named are the released files with its name.
+func (q *inquiry) refuseUnknown(named []Placed) {
 	made := func(j *jobfile.Job) bool {
 		return slices.ContainsFunc(q.results[j], func(m upload.Made) bool { return m.Type == tree.File && m.Digest.Sum() == q.File })
 	}
-	if at := slices.IndexFunc(q.commit.All, made); at >= 0 {
+	switch at := slices.IndexFunc(q.commit.All, made); {
+	case at >= 0:
 		q.fail("the file is an output of job %s, which the commit does not release", q.commit.All[at].Name)
-	} else {
+	case len(named) > 0:
+		q.fail("no released job of %s made the file: the release has a file %s, with other bytes", q.commit.Tag, named[0].Path)
+	case slices.Contains(append([]string{SumsName}, attachable...), path.Base(q.Name)):
+		q.fail("no released job of %s made the file: gavel release adds a file of that name, and gavel verify FOLDER checks it", q.commit.Tag)
+	default:
 		q.fail("no released job of %s made the file", q.commit.Tag)
 	}
 }

@@ -62,6 +62,9 @@ func (a *Answer) print(term *cli.Terminal) {
 		word = term.Paint(cli.Green, "equal")
 	}
 	origin := map[string]string{ofReader: ". The recipe is your file, and not the commit's", guessed: ". The recipe is gavel's guess, and not the commit's"}[a.Recipe]
+	if len(a.Failures) > 0 && !a.Equal {
+		origin = ". Job " + a.Failures[0].Job + " has failed" + origin
+	}
 	term.Print("%s  %s, commit %.12s: this machine built the same bytes for %d of %s%s",
 		word, a.Tag, a.Commit, len(a.with(published.SameBytes)), words.Count(len(a.Files), "file"), origin)
 	row := func(label published.Result, text string) { term.Print("  %-13s  %s", label, text) }
@@ -105,8 +108,11 @@ func (a *Answer) advice() (notes []string) {
 		return nil
 	}
 	unbuilt := len(a.with(published.NotBuilt)) > 0
+	if unbuilt {
+		notes = append(notes, "a file is compared by its path in the folder, so name subfolders one by one. Leave out checksums, signatures and proofs")
+	}
 	if unbuilt && len(a.Unpublished) > 0 {
-		notes = append(notes, "files are compared by their names. The jobs have also made "+words.Paths(a.Unpublished))
+		notes = append(notes, "the jobs have also made "+words.Paths(a.Unpublished))
 	}
 	if len(a.with(published.SameContents)) > 0 {
 		notes = append(notes, "an archive has the same bytes only if the same command packs it. For status 0, let your pipeline pack as the jobs do")

@@ -10,6 +10,7 @@ import (
 	"io"
 	"path"
 	"slices"
+	"strings"
 
 	"gavel/api/client"
 	"gavel/api/client/project"
@@ -116,10 +117,15 @@ func (c *comparer) guessJobs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.Release != nil {
-		c.answer.Notes = p.Release.Notes
-	}
 	jobs, released := drafting.Jobs(p, "")
+	if p.Release != nil {
+		c.answer.Notes = slices.DeleteFunc(p.Release.Notes, func(note string) bool { return strings.Contains(note, "`gavel run") }) // those are for init
+		for _, j := range p.Release.Jobs {
+			if j.Optional {
+				released = append(released, j.Name)
+			}
+		}
+	}
 	raw, err := jobfile.Write(jobs...)
 	if err != nil {
 		return err
