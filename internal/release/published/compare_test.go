@@ -158,7 +158,7 @@ func TestGoPrograms(t *testing.T) {
 			"another setting":     {goProgram(t, system, "println(1)", "-tags=other"), "its settings differ (published / built): -tags other / none"},
 			"another compiler":    {bytes.ReplaceAll(built, version, append([]byte("go9"), version[3:]...)), "it was compiled by go9"},
 		} {
-			if got := compared(t, c.published, built); !strings.HasPrefix(got, "different\n"+c.want) {
+			if got := compared(t, c.published, built); !strings.HasPrefix(got, "different\n"+c.want) || strings.Contains(got, "go:buildid") {
 				t.Errorf("%s, %s:\n%s\nwant %s", system, name, got, c.want)
 			}
 		}

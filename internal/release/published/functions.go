@@ -84,6 +84,7 @@ func goFunctions(file []byte) (found functions) {
 			found[f.Name] = within(file, text+f.Entry, f.End-f.Entry)
 		}
 	}
+	delete(found, "go:buildid") // the linker lists the program's id as a function, and it differs whenever anything does
 	return found
 }
 
