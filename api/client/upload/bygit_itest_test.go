@@ -43,7 +43,11 @@ func TestClonesAreOneInput(t *testing.T) {
 	top := t.TempDir()
 	script(t, top, monorepo+"git clone -q --recursive origin plain")
 	want, _, _ := rootOf(t, Inputs{Dir: top + "/plain", Git: true})
-	if env := []attest.EnvVar{{Name: "SOURCE_DATE_EPOCH", Value: script(t, top+"/plain", "git log -1 --format=%ct")}}; !slices.Equal(want.Env, env) {
+	env := []attest.EnvVar{
+		{Name: "GAVEL_GIT_DESCRIBE", Value: script(t, top+"/plain", "git describe --tags")},
+		{Name: "SOURCE_DATE_EPOCH", Value: script(t, top+"/plain", "git log -1 --format=%ct")},
+	}
+	if !slices.Equal(want.Env, env) {
 		t.Errorf("the variables are %v, want %v", want.Env, env)
 	}
 	wantBelow, _, _ := rootOf(t, Inputs{Dir: top + "/plain/svc", Git: true})
@@ -55,16 +59,16 @@ func TestClonesAreOneInput(t *testing.T) {
 		"shallow":  "git clone -q --depth 7 --recursive file://$PWD/origin shallow",
 	} {
 		script(t, top, checkout)
-		if got, _, _ := rootOf(t, Inputs{Dir: top + "/" + name, Git: true}); got.InputRoot != want.InputRoot {
-			t.Errorf("%s: the inputs differ", name)
+		if got, _, _ := rootOf(t, Inputs{Dir: top + "/" + name, Git: true}); got.InputRoot != want.InputRoot || !slices.Equal(got.Env, env) {
+			t.Errorf("%s: the inputs differ, or the variables, which are %v", name, got.Env)
 		}
 		if got, _, _ := rootOf(t, Inputs{Dir: top + "/" + name + "/svc", Git: true}); got.InputRoot != wantBelow.InputRoot {
 			t.Errorf("%s: the inputs of the subdirectory differ", name)
 		}
 	}
-	own := []attest.EnvVar{{Name: "SOURCE_DATE_EPOCH", Value: "5"}}
+	own := []attest.EnvVar{{Name: "GAVEL_GIT_DESCRIBE", Value: "mine"}, {Name: "SOURCE_DATE_EPOCH", Value: "5"}}
 	if got, _, _ := rootOf(t, Inputs{Dir: top + "/plain", Git: true, Action: &reapi.Action{Env: own}}); !slices.Equal(got.Env, own) {
-		t.Errorf("the user's variable became %v", got.Env)
+		t.Errorf("the user's variables became %v", got.Env)
 	}
 }
 
