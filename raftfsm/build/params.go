@@ -214,3 +214,15 @@ func (w *Worker) Offers(platform string) bool {
 	_, images := slices.BinarySearch(w.Platforms, PlatformImages)
 	return named || images && strings.HasPrefix(platform, "sha256:")
 }
+
+// A worker sends three heartbeats in each timeout, and each must pass through Raft. A build on a lost machine waits for
+// the whole timeout.
+const (
+	leastTimeoutMillis = 2_000
+	mostTimeoutMillis  = 600_000
+)
+
+// ValidTimeout reports whether an operator may choose this time until a worker counts as silent.
+func ValidTimeout(millis int64) bool {
+	return millis >= leastTimeoutMillis && millis <= mostTimeoutMillis
+}

@@ -2,49 +2,88 @@ package build
 
 import (
 	"fmt"
+	"slices"
 
-	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
-var noHold escrow.TransferID
-
-// Judgement is the decision of a panel.
-type Judgement struct {
-	Verdict State // Judged, NonDeterministic, EnvironmentDependent or Unverified
-	Result  ID    // if Judged
+// decideFirst compares the first results. If all are equal, the verdict is Agreed. Otherwise every worker builds again.
+func (b *Build) decideFirst(e *Env) {
+	parties := b.parties()
+	if b.Sampling == SampledOut {
+		b.decideUnsampled(e, parties[0])
+		return
+	}
+	if b.unanimous(parties) {
+		b.deliver(e, Agreed, parties[0].Result(), "")
+		return
+	}
+	if b.onlyToolsDiffer() {
+		b.conclude(e, Unverified, ReasonToolsDiffer)
+		return
+	}
+	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
+		return
+	}
+	if len(parties) > int(b.seats())+1 { // an extra validator means that the builder hit a limit, and a recheck says nothing about that
+		b.callPanel(e)
+		return
+	}
+	b.State = Recheck
+	for _, a := range parties {
+		if a.State == AttemptOpened {
+			b.assign(e, RoundRecheck, a.Seat, Candidate{Domain: a.Domain, Worker: a.Worker}, noHold)
+		}
+	}
+	b.advance(e)
 }
 
-// Judge decides from the first results and the panel's opened results. If two thirds of
-// the panel have a result that is among the first, it is judged right. If two thirds
-// have a result that is not among them, or no two of the panel have the same, the build
-// is non-deterministic. In all other cases it depends on its environment. A panel with
-// fewer than three results decides nothing. The order of both lists does not matter.
-func Judge(first, panel []ID) Judgement {
-	if len(panel) < 3 {
-		return Judgement{Verdict: Unverified}
+func (b *Build) unanimous(parties []*Attempt) bool {
+	if b.Rules.Has(RuleLimitsDoNotVote) {
+		return alike(parties)
 	}
-	known := map[ID]bool{}
-	for _, d := range first {
-		known[d] = true
+	for _, a := range parties {
+		if a.State != AttemptOpened || a.Result() != parties[0].Result() {
+			return false
+		}
 	}
-	counts := map[ID]int{}
-	for _, d := range panel {
-		counts[d]++
+	return true
+}
+
+// alike reports whether all the attempts revealed the same result. Runs that all hit a limit count as the same.
+func alike(parties []*Attempt) bool {
+	for _, a := range parties {
+		if a.State != AttemptOpened || a.Result() != parties[0].Result() && !(a.limited() && parties[0].limited()) {
+			return false
+		}
 	}
-	for _, d := range wire.SortedKeys(counts, wire.Compare32) {
-		if 3*counts[d] < 2*len(panel) {
+	return true
+}
+
+// decideRecheck ends the build as NonDeterministic if every worker revealed a recheck that differs from its own first result.
+// Since RuleLimitsDoNotVote, a run that hit a limit does not count as differing. In all other cases it calls a panel.
+func (b *Build) decideRecheck(e *Env) {
+	changed := true
+	for _, a := range b.parties() {
+		r := b.again(a.Worker)
+		if b.Rules.Has(RuleLimitsDoNotVote) {
+			changed = changed && b.changes(a)
 			continue
 		}
-		if known[d] {
-			return Judgement{Verdict: Judged, Result: d}
-		}
-		return Judgement{Verdict: NonDeterministic}
+		changed = changed && r != nil && a.State == AttemptOpened && r.Result() != a.Result()
 	}
-	if len(counts) == len(panel) {
-		return Judgement{Verdict: NonDeterministic}
+	if changed {
+		b.deliverBuilders(e, NonDeterministic, b.flaky("building it again gave every machine another result than its own first"))
+		return
 	}
-	return Judgement{Verdict: EnvironmentDependent}
+	b.callPanel(e)
+}
+
+// changes reports whether a worker's recheck differs from its first result, although neither run hit a limit. Then
+// either the build is not deterministic, or the worker caused the difference.
+func (b *Build) changes(a *Attempt) bool {
+	r := b.again(a.Worker)
+	return r != nil && a.State == AttemptOpened && r.Result() != a.Result() && !r.limited() && !a.limited()
 }
 
 // decidePanel applies the panel's judgement. Workers whose result differs from the
@@ -110,98 +149,105 @@ func (b *Build) decidePanel(e *Env) {
 	}
 }
 
-// deliverBuilders delivers the builder's own first result, if it opened one, under a
-// verdict that confirms none.
-func (b *Build) deliverBuilders(e *Env, verdict State, reason string) {
-	a := b.parties()[0]
-	if a.State != AttemptOpened || a.Slashed {
-		b.conclude(e, verdict, reason)
-		return
-	}
-	b.deliver(e, verdict, a.Result(), reason)
+// Judgement is the decision of a panel.
+type Judgement struct {
+	Verdict State // Judged, NonDeterministic, EnvironmentDependent or Unverified
+	Result  ID    // if Judged
 }
 
-// deliver ends the rounds with a verdict that delivers a result. Every such verdict comes through here.
-func (b *Build) deliver(e *Env, verdict State, result ID, reason string) {
-	if verdict != Agreed && verdict != Unsampled && b.Rules.Has(RuleNeverContradicted) && b.contradicted(result) {
-		b.deliverLargest(e, verdict, reason)
-		return
-	}
-	b.handOut(e, verdict, result, reason)
-}
-
-// handOut sets the verdict and asks the first worker that has the result to upload it.
-func (b *Build) handOut(e *Env, verdict State, result ID, reason string) {
-	b.State, b.Verdict, b.Reason, b.VerdictAt, b.Deadline = verdict, verdict, reason, e.Now, 0
-	b.Delivers, b.Delivered = true, result
-	b.nextUploader(e)
-}
-
-// maxDelivered is the size up to which larger outputs get more time for the upload: 4
-// GiB, which takes over an hour at a second per MB.
-const maxDelivered = 4 << 30
-
-// nextUploader asks the next worker that has the result to upload it. If none is left,
-// the build has failed.
-func (b *Build) nextUploader(e *Env) {
-	holders := b.holders()
-	for n, i := range holders {
-		a := &b.Attempts[i]
-		if a.UploadTried {
-			continue
-		}
-		a.UploadTried = true
-		b.Uploader = uint32(i)
-		a.LeaseUntil = e.Now + b.Lease(e.Params)
-		s := &a.Opening.Summary
-		// The uploader itself reported the sizes, so they must not extend the time without a
-		// limit.
-		size := min(s.ManifestBytes, maxDelivered) + min(s.OutputBytes, maxDelivered) + a.Opening.Annex.timedBytes()
-		a.BoundUntil = e.Now + e.Params.UploadMillis + megabytes(size)*e.Params.MillisPerMB
-		if n == len(holders)-1 && b.Rules.Has(RuleLastUploaderWaits) && !b.mayValidateAfterAll(e) {
-			a.LeaseUntil = max(a.LeaseUntil, a.BoundUntil)
-		}
-		return
-	}
-	if b.validateAfterAll(e) {
-		return
-	}
-	b.Delivers = false
-	reason := "nobody who held the result delivered it"
-	if n := len(holders); b.Rules.Has(RuleConfirmedResultPaid) && n > 1 {
-		reason = fmt.Sprintf("%d machines have the same result and none could deliver it: the farm's store is full or out of reach, which its coordinators' logs tell", n)
-	}
-	b.conclude(e, Failed, reason)
-}
-
-// Stored records that t coordinators have stored the outputs of an attempt. If these
-// are the delivered result, the build settles. The caller has checked the signatures.
-func (b *Build) Stored(e *Env, m *Vouched) Outcome { return b.stored(e, m, nil) }
-
-// stored is Stored with the attempts that lacked the bytes of the delivered result.
-func (b *Build) stored(e *Env, m *Vouched, lacking []uint32) Outcome {
-	a := b.Attempt(m.Lease)
-	if a == nil || a.Round == RoundRecheck || a.State != AttemptOpened || b.Verdict == 0 {
-		return Refuse(CodeWrongState, "this assignment has no result to deliver now")
-	}
-	if a.Result() != m.Digest {
-		return Refuse(CodeNoMatch, "the coordinators signed for a different result")
-	}
-	// Holders of one result have different annexes, so none may push ahead with its own.
-	if a.Opening.Annex.Present() && m.Digest == b.Delivered && !a.UploadTried {
-		return Refuse(CodeWrongState, "the farm has not asked this worker to deliver the result")
-	}
-	a.Stored = true
-	if b.State.Delivering() && m.Digest == b.Delivered {
-		for i := range b.Attempts {
-			if &b.Attempts[i] == a {
-				b.Uploader = uint32(i)
+func (b *Build) judgement() Judgement {
+	limited := map[ID]bool{}
+	results := func(list []*Attempt) (out []ID) {
+		for _, a := range list {
+			if a.State == AttemptOpened {
+				out = append(out, a.Result())
+				limited[a.Result()] = a.limited()
 			}
 		}
-		for _, i := range lacking {
-			b.Attempts[i].LackedBytes = true
-		}
-		b.settle(e)
+		return out
 	}
-	return Outcome{Subject: m.Lease}
+	first, panel := results(b.parties()), results(b.firstPanel())
+	if b.Rules.Has(RuleLimitsDoNotVote) {
+		return JudgeRepeat(first, panel, limited)
+	}
+	return Judge(first, panel)
 }
+
+// JudgeRepeat decides a dispute. `first` and `panel` are the results of the first round and of the panel. `limited` is the
+// set of results whose runs hit a time or memory limit. Since RulesRepeat, JudgeRepeat replaces Judge.
+//
+// Each panel result is a vote, unless it hit a limit. A result wins if it has at least two thirds of the votes, and more
+// than half of the whole panel got it. The winner must also be in `first`, unless exactly one entry of `first` stayed within
+// the limits. If at least two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result
+// is then the earliest entry of `first` that hit a limit.
+func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
+	if len(panel) < 3 {
+		return Judgement{Verdict: Unverified}
+	}
+	counts, ended := map[ID]int{}, 0
+	for _, d := range panel {
+		if !limited[d] {
+			counts[d]++
+			ended++
+		}
+	}
+	if 3*(len(panel)-ended) >= 2*len(panel) {
+		for _, d := range first {
+			if limited[d] {
+				return Judgement{Verdict: Judged, Result: d}
+			}
+		}
+		return Judgement{Verdict: Unverified}
+	}
+	known, alone := map[ID]bool{}, 0
+	for _, d := range first {
+		if !limited[d] {
+			known[d] = true
+			alone++
+		}
+	}
+	for _, d := range wire.SortedKeys(counts, wire.Compare32) {
+		switch {
+		case 3*counts[d] < 2*ended || 2*counts[d] <= len(panel):
+		case known[d], alone == 1:
+			return Judgement{Verdict: Judged, Result: d}
+		default:
+			return Judgement{Verdict: NonDeterministic}
+		}
+	}
+	if len(counts) == ended && ended >= 3 {
+		return Judgement{Verdict: NonDeterministic}
+	}
+	return Judgement{Verdict: EnvironmentDependent}
+}
+
+// convict slashes each worker that repeated a wrong result in its recheck. It slashes nobody if the build may be
+// non-deterministic, as when a worker did not repeat its own result, or the panel is not unanimous. It also spares a worker
+// if other machines of its kind (hardware and kernel) got the same result.
+func (b *Build) convict(judged ID) {
+	if b.limits(judged) {
+		return
+	}
+	if b.random() || b.rowsBelied(judged) {
+		return
+	}
+	for _, a := range b.firstPanel() {
+		if a.strays(judged) {
+			return
+		}
+	}
+	confirmed := b.confirmedOdd(judged)
+	for _, a := range b.parties() {
+		if a.strays(judged) && !a.among(confirmed) && b.repeated(a) {
+			a.Slashed = true
+		}
+	}
+}
+
+// strays reports whether an attempt differs from the judged result without having hit a limit.
+func (a *Attempt) strays(judged ID) bool {
+	return a.State == AttemptOpened && !a.limited() && a.Result() != judged
+}
+
+// random reports whether the build seems non-deterministic: some worker's recheck differs from its own first result.
+func (b *Build) random() bool { return slices.ContainsFunc(b.parties(), b.changes) }

@@ -1,0 +1,119 @@
+package raftfsm
+
+import (
+	"sync"
+
+	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/wire"
+)
+
+// verifier checks signatures and proofs. It is an interface so that tests that send millions of commands
+// can replace real signatures with a cheap hash. No configuration setting can replace the verifier.
+type verifier interface {
+	signature(pkix, msg, sig []byte) error
+	beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature) error
+	beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error
+	deal(d *beacon.Deal, c beacon.Ceremony) error
+	justification(j *beacon.Justification, d *beacon.Deal, c beacon.Ceremony) error
+	assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.Group, error)
+}
+
+// cryptography is the verifier that checks real signatures and proofs.
+type cryptography struct{ known *knownSignatures }
+
+func (c cryptography) signature(pkix, msg, sig []byte) error {
+	if c.known.has(byAccount, pkix, msg, sig) {
+		return nil
+	}
+	return wire.VerifySignature(pkix, msg, sig)
+}
+
+func (c cryptography) beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature) error {
+	if c.known.has(byGroup, key[:], msg, sig[:]) {
+		return nil
+	}
+	return beacon.Verify(key, msg, sig)
+}
+
+func (c cryptography) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error {
+	var newMsgs [][]byte
+	var newSigs []beacon.Signature
+	for i := range sigs {
+		if !c.known.has(byGroup, key[:], msgs[i], sigs[i][:]) {
+			newMsgs, newSigs = append(newMsgs, msgs[i]), append(newSigs, sigs[i])
+		}
+	}
+	return beacon.VerifyBatch(key, newMsgs, newSigs)
+}
+
+func (cryptography) deal(d *beacon.Deal, c beacon.Ceremony) error { return d.Verify(c) }
+
+func (cryptography) justification(j *beacon.Justification, d *beacon.Deal, c beacon.Ceremony) error {
+	_, err := j.Open(c, d)
+	return err
+}
+
+func (cryptography) assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.Group, error) {
+	return beacon.Assemble(c, deals)
+}
+
+// knownSignatures holds the latest signatures that this process has verified before it proposed them. Apply need not
+// verify these signatures again. Only valid signatures enter, so no outcome depends on the set.
+type knownSignatures struct {
+	mu           sync.Mutex
+	newer, older map[ID]bool
+}
+
+// minKnownSignatures is how many signatures are kept at least. A signature is needed only until its Raft entry is
+// applied. If more are waiting, Apply verifies the oldest ones again.
+const minKnownSignatures = 2048
+
+// scheme keeps the signatures of accounts apart from those of the coordinators' group.
+type scheme uint64
+
+const (
+	byAccount scheme = iota
+	byGroup
+)
+
+func (s scheme) id(key, msg, sig []byte) ID {
+	return wire.NewHasher("known").U64(uint64(s)).Var(key).Var(msg).Var(sig).Sum()
+}
+
+func (k *knownSignatures) has(s scheme, key, msg, sig []byte) bool {
+	if k == nil {
+		return false
+	}
+	id := s.id(key, msg, sig)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.newer[id] || k.older[id]
+}
+
+func (k *knownSignatures) add(s scheme, key, msg, sig []byte) {
+	id := s.id(key, msg, sig)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.newer == nil || len(k.newer) >= minKnownSignatures {
+		k.newer, k.older = map[ID]bool{}, k.newer
+	}
+	k.newer[id] = true
+}
+
+// Combine calls g.Combine, which verifies the signature. This node then need not verify it again in Apply.
+func (f *FSM) Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error) {
+	sig, err := g.Combine(msg, partials)
+	if err == nil {
+		f.known.add(byGroup, g.Key[:], msg, sig[:])
+	}
+	return sig, err
+}
+
+// VerifySignature calls wire.VerifySignature. This node need not verify a valid signature again in Apply.
+func (f *FSM) VerifySignature(pkix, msg, sig []byte) error {
+	err := wire.VerifySignature(pkix, msg, sig)
+	if err == nil {
+		f.known.add(byAccount, pkix, msg, sig)
+	}
+	return err
+}

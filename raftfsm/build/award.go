@@ -1,0 +1,166 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+// award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its price is
+// above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier winners that
+// abandoned the build. It does so only now, because a penalty depends on the new auction outcome.
+func (b *Build) award(e *Env) {
+	for i := range b.Bids {
+		if b.Bids[i].Revealed {
+			b.Bids[i].Skipped = false
+		}
+	}
+	b.watchCrowding(e)
+	busy := b.skipBeforeDraw(e)
+	for {
+		outcome := b.clear(e)
+		winner, ok := outcome.Winner()
+		if !ok {
+			b.unawarded(e, busy)
+			return
+		}
+		index := b.bidOf(winner.Worker)
+		bid := &b.Bids[index]
+		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || bid.Price > b.capped(bid.Price) {
+			bid.Skipped, busy = true, busy || w != nil && !w.Absent
+			continue
+		}
+		if bid.Bond == (escrow.TransferID{}) {
+			if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber)<<32|uint64(len(b.Penalties))+1<<48, "bond"); !ok {
+				bid.Skipped, busy = true, busy || b.Rules.Has(RuleBidHoldsNothing)
+				continue
+			}
+		}
+		b.Winner, b.Price, b.Reference = uint32(index), winner.Price, outcome.Reference
+		b.payPenalties(e, outcome.Reference)
+		e.quote(QuoteBestBid, winner.Price, 1)
+		b.engageWinner(e, bid.Worker, bid.Domain, bid.Bond)
+		for i := range b.Bids {
+			if i != index {
+				b.void(e, &b.Bids[i].Bond)
+			}
+		}
+		bid.Bond = escrow.TransferID{} // the bond now belongs to the attempt, not to the bid
+		return
+	}
+}
+
+func (b *Build) bidOf(worker ID) int {
+	for i := range b.Bids {
+		if b.Bids[i].Worker == worker {
+			return i
+		}
+	}
+	panic("build: broken invariant: the winner has not bid")
+}
+
+// engageWinner records the award and assigns the build to the winner.
+func (b *Build) engageWinner(e *Env, worker ID, domain string, hold escrow.TransferID) {
+	b.State, b.AwardedAt, b.Deadline = Awarded, e.Now, 0
+	if b.FirstAwardedAt == 0 || b.FirstAwardedAt < b.OpenedAt { // replace the time of an award from an earlier auction
+		b.FirstAwardedAt = e.Now
+	}
+	if b.Earner == (ID{}) {
+		b.Earner = b.Auctioneer
+	}
+	b.assign(e, RoundFirst, 0, Candidate{Domain: domain, Worker: worker}, hold)
+}
+
+// appoint gives a build to a worker without an auction, at a price that the lane sets. begun is true if the worker got the
+// build. If not, the build is unchanged, and able says whether a later try can succeed: able is false if the worker is not
+// eligible for this build.
+func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bool) {
+	f := e.kindField(b)
+	if !f.ok {
+		return false, true
+	}
+	domain, ok := f.has(worker)
+	if !ok {
+		return false, false
+	}
+	before := b.Stake
+	b.Stake = f.Stake
+	hold, ok := b.hold(e, worker, uint64(len(b.Attempts))<<32|uint64(b.AuctionNumber), "builder")
+	if !ok {
+		b.Stake = before
+		return false, true
+	}
+	b.fix(&f.Field)
+	b.Eligible, b.Posted, b.Price = slices.Clone(f.Eligible), true, price
+	if b.OpenedAt == 0 {
+		b.OpenedAt = e.Now
+	}
+	b.engageWinner(e, worker, domain, hold)
+	return true, true
+}
+
+// drawBuilder awards a build of a private or lottery pool. It permutes the eligible
+// workers and takes the first idle one.
+func (b *Build) drawBuilder(e *Env, seed [32]byte) {
+	f, out := b.field(e, b.stakeAt(e))
+	if out.Code != Done {
+		b.requeue(e)
+		return
+	}
+	b.shortlist(e, &f, seed)
+	b.fix(&f)
+	if b.OpenedAt == 0 {
+		b.OpenedAt = e.Now
+	}
+	b.noteSuspended(e)
+	b.Names, b.NextName = draw.Domains(seed, b.Eligible), 0
+	b.nextMachine(e)
+}
+
+// nextMachine awards the build to the next idle worker of the permutation that is not
+// left out. If there is none, the build waits for another draw. A suspended worker
+// builds only if no other is left.
+func (b *Build) nextMachine(e *Env) {
+	tried := b.leftOutBuilders()
+	fresh, trusted := false, false
+	for _, c := range b.Eligible {
+		fresh = fresh || !tried[c.Worker]
+		trusted = trusted || !tried[c.Worker] && !b.standsBy(c)
+	}
+	if !fresh && !b.hasUnlistedBuilder(e) {
+		b.conclude(e, Failed, "every machine that could have built it gave up")
+		return
+	}
+	for b.NextName < uint32(len(b.Names)) {
+		c := b.Names[b.NextName]
+		b.NextName++
+		w := e.Worker(c.Worker)
+		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || tried[c.Worker] || trusted && b.standsBy(c) {
+			continue
+		}
+		if hold, ok := b.hold(e, c.Worker, uint64(len(b.Attempts)), "builder"); ok {
+			b.engageWinner(e, c.Worker, c.Domain, hold)
+			return
+		}
+	}
+	b.requeue(e)
+}
+
+// awardNamed gives a new build to the worker that its terms name. That worker has run the rows, so it needs no
+// free slot. If it is not eligible, or suspended, the build stays in the queue.
+func (b *Build) awardNamed(e *Env) {
+	worker := b.Terms.Builder
+	if worker == (ID{}) || e.suspended(worker) {
+		return
+	}
+	f, out := b.field(e, b.stakeAt(e))
+	domain, eligible := f.has(worker)
+	if out.Code != Done || !eligible {
+		return
+	}
+	b.fix(&f)
+	b.OpenedAt = e.Now
+	b.noteSuspended(e)
+	b.engageWinner(e, worker, domain, noHold)
+}

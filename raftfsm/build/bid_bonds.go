@@ -1,0 +1,81 @@
+package build
+
+import "gavel/raftfsm/escrow"
+
+// Since RulesGuarded a worker can bid and ask while its stake is held elsewhere. Before, a stranger's
+// auction could hold the free stake of all honest workers, and a coalition then bid alone.
+// docs/spec/PROTOCOL.md, 7.2 and 10.3.
+
+// Bond is the free stake that a bid for the build holds.
+func (b *Build) Bond() escrow.Credits {
+	if b.Rules.Has(RuleBidHoldsNothing) {
+		return 0
+	}
+	return b.Stake
+}
+
+// bidBond checks that a bidder has the stake, and holds its bond if the rules have one.
+func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
+	if b.Rules.Has(RuleBidHoldsNothing) {
+		if has := e.wholeStake(w); has < b.Stake {
+			return noHold, Refuse(CodeStakeShort, "the build needs a stake of %s credits, but the worker has %s", b.Stake, max(0, has))
+		}
+		return noHold, Outcome{}
+	}
+	bond, ok := b.hold(e, w.ID, uint64(b.AuctionNumber), "bond")
+	if !ok {
+		return noHold, Refuse(CodeStakeShort, "a bond of %s credits is needed, but the free stake is %s", b.Stake, e.FreeStake(w))
+	}
+	return bond, Outcome{}
+}
+
+// forfeitBid fines a bidder that has not opened its bid: as one that opens it in the last moment, or before
+// RuleFinesFollowPay by S. A bidder without S free owes the fine.
+func (b *Build) forfeitBid(e *Env, bid *Bid) {
+	fine := b.Stake
+	if b.Rules.Has(RuleFinesFollowPay) {
+		fine = b.lateFine(e, max(e.Params.RevealMillis, patienceMillis+1))
+	}
+	if b.Rules.Has(RuleBidHoldsNothing) {
+		var ok bool
+		if bid.Bond, ok = b.hold(e, bid.Worker, uint64(b.AuctionNumber), "bond"); !ok {
+			bid.Skipped = true
+			e.owe(bid.Worker, fine)
+		}
+	}
+	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: fine, purpose: "forfeit"}})
+}
+
+// lateFine is what a bidder owes that opens its bid so long after bidding closed. The whole auction has waited for it, so
+// it pays what a silent worker pays for the same time.
+func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
+	p := e.Params
+	late := afterMillis - patienceMillis
+	if !b.Rules.Has(RuleLateBidFined) || late <= 0 {
+		return 0
+	}
+	lease := b.Lease(p)
+	fine, err := p.ValidatorFee.MulDivCeil((late+lease-1)/lease, 1)
+	if err != nil {
+		return b.Stake
+	}
+	return min(b.Stake, fine)
+}
+
+// AskBond is the free stake that a worker's ask holds: the pool's reserve. Since RulesGuarded a worker
+// that has the reserve as stake bonds as much of it as is free.
+func (e *Env) AskBond(w *Worker) escrow.Credits {
+	reserve := e.Pool.askStake()
+	if e.Rules.Has(RuleAskBondsFreeStake) && e.wholeStake(w) >= reserve {
+		return min(reserve, e.FreeStake(w))
+	}
+	return reserve
+}
+
+// charge ends an ask's bond by paying an amount to the treasury. The worker owes what the bond lacks.
+func (a *Ask) charge(e *Env, amount escrow.Credits, purpose string) {
+	bond, _ := e.Ledger.Pending(a.Bond)
+	paid := min(amount, bond.Amount)
+	must(e.Ledger.Post(a.Bond, []escrow.Part{{To: e.Treasury, Amount: paid, Purpose: purpose}}))
+	e.owe(a.Worker, amount-paid)
+}

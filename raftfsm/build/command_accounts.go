@@ -1,0 +1,85 @@
+package build
+
+import (
+	"slices"
+	"strings"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Admit lets an operator take part with the listed accounts. Only their keys can act
+// for the operator. A second Admit of the same operator replaces the list.
+type Admit struct {
+	Operator string
+	Members  []Member // sorted by account
+	// Outside says that the operator's keys have no part in private pools. Only under RuleSpareCapacity.
+	Outside bool
+}
+
+// Member is an account of an operator: a worker on one machine, or a requester.
+type Member struct {
+	Account ID
+	Machine string // empty for a requester
+}
+
+// Code is the canonical encoding.
+func (m *Member) Code(c *wire.Coder) {
+	c.Bytes32(&m.Account)
+	c.String(&m.Machine, MaxNameBytes)
+}
+
+// Code is the canonical encoding.
+func (m *Admit) Code(c *wire.Coder) {
+	m.codeOperator(c)
+	wire.Records(c, &m.Members, maxMembers)
+}
+
+// maxMembers keeps an Admit within MaxPayloadBytes.
+const maxMembers = 512
+
+// Member finds an account among the operator's.
+func (m *Admit) Member(account ID) (Member, bool) {
+	i, ok := slices.BinarySearchFunc(m.Members, account, func(x Member, id ID) int { return wire.Compare32(x.Account, id) })
+	if !ok {
+		return Member{}, false
+	}
+	return m.Members[i], true
+}
+
+// SortMembers sorts Members as the encoding requires.
+func (m *Admit) SortMembers() {
+	slices.SortFunc(m.Members, func(a, b Member) int { return wire.Compare32(a.Account, b.Account) })
+}
+
+// outsidePrefix stands before the encoded name of an operator that is an outsider. No valid name has a colon.
+const outsidePrefix = "outside:"
+
+func (m *Admit) codeOperator(c *wire.Coder) {
+	name := m.Operator
+	if m.Outside {
+		name = outsidePrefix + name
+	}
+	c.String(&name, MaxNameBytes)
+	if c.Decoding() {
+		m.Operator, m.Outside = strings.CutPrefix(name, outsidePrefix)
+	}
+}
+
+// Money is the payload of TypeMint, TypeBurn and TypeGrant: the account and the amount.
+type Money struct {
+	Account ID
+	Amount  escrow.Credits
+}
+
+// Code is the canonical encoding.
+func (m *Money) Code(c *wire.Coder) { c.Bytes32(&m.Account); c.I64((*int64)(&m.Amount)) }
+
+// Open opens a requester's account.
+type Open struct {
+	Key  []byte // PKIX DER; Sender is its hash
+	Name string
+}
+
+// Code is the canonical encoding.
+func (m *Open) Code(c *wire.Coder) { c.Blob(&m.Key, 512); c.String(&m.Name, MaxNameBytes) }

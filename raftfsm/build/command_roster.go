@@ -1,0 +1,240 @@
+package build
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/wire"
+)
+
+// Bounds of rosters.
+const (
+	// MaxRosterMembers is the most coordinators that count at one time.
+	MaxRosterMembers = 9
+	// MaxRosters bounds the changes of members in a farm's life, because every client reads
+	// all of them. It allows one a week for twenty years.
+	MaxRosters = 1024
+	// MaxAddressBytes is enough for the longest host name and a port.
+	MaxAddressBytes = 264
+)
+
+// Addresses say where a coordinator listens. Each is HOST:PORT, or empty if it is not known.
+type Addresses struct {
+	API  string // gRPC, for clients, workers and other coordinators
+	Raft string
+	Log  string // the transparency log
+}
+
+// Code is the canonical encoding.
+func (a *Addresses) Code(c *wire.Coder) {
+	c.String(&a.API, MaxAddressBytes)
+	c.String(&a.Raft, MaxAddressBytes)
+	c.String(&a.Log, MaxAddressBytes)
+}
+
+// Printable says that the addresses consist of visible ASCII characters.
+func (a *Addresses) Printable() bool {
+	return !slices.ContainsFunc([]byte(a.API+a.Raft+a.Log), func(b byte) bool { return b <= ' ' || b > '~' })
+}
+
+// Roster names the coordinators that count after a change of members. Roster 0 is the
+// coordinators of the genesis, and has no record.
+type Roster struct {
+	Version   uint64        // from 1, without gaps
+	Members   []Coordinator // sorted by id
+	Addresses []Addresses   // of Members[i], when the change began
+	// OldKey is the last group key of the roster before, and GroupKey the first of this one.
+	OldKey, GroupKey [96]byte
+	// Endorsements are the signatures over SigningBytes of a majority of the roster before,
+	// sorted by id. Identity keys make them, because the genesis names no group key.
+	Endorsements []Vouch
+	// Recovery is set if the admin has signed in their place. That signature is then the only endorsement.
+	Recovery *Recovery
+}
+
+// recoveryBit is set in the encoded version of a recovery, so that other rosters keep their encoding.
+const recoveryBit = 1 << 63
+
+// Code is the canonical encoding.
+func (r *Roster) Code(c *wire.Coder) {
+	unendorsed{r}.Code(c)
+	wire.Records(c, &r.Endorsements, MaxRosterMembers)
+}
+
+// unendorsed is a roster without its endorsements, as a record.
+type unendorsed struct{ *Roster }
+
+func (r unendorsed) Code(c *wire.Coder) {
+	version := r.Version
+	if r.Recovery != nil {
+		version |= recoveryBit
+	}
+	c.U64(&version)
+	if c.Decoding() {
+		r.Version, r.Recovery = version&^recoveryBit, nil
+		if version&recoveryBit != 0 {
+			r.Recovery = new(Recovery)
+		}
+	}
+	if r.Recovery != nil {
+		r.Recovery.Code(c)
+	}
+	wire.Records(c, &r.Members, MaxRosterMembers)
+	wire.Records(c, &r.Addresses, MaxRosterMembers)
+	for _, key := range []*[96]byte{&r.OldKey, &r.GroupKey} {
+		wire.Fixed48(c, (*[48]byte)(key[:48]))
+		wire.Fixed48(c, (*[48]byte)(key[48:]))
+	}
+	if c.Decoding() && c.Err() == nil && len(r.Addresses) != len(r.Members) {
+		c.Refuse("a roster has %d members but addresses for %d", len(r.Members), len(r.Addresses))
+	}
+}
+
+// SigningBytes is what the roster before signs: the 32 bytes of
+// H("roster" ‖ cluster ‖ the encoding without endorsements).
+func (r *Roster) SigningBytes(cluster ID) []byte {
+	h := wire.NewHasher("roster").Fixed(cluster).Var(wire.Encode(unendorsed{r})).Sum()
+	return h[:]
+}
+
+func (r *Roster) wellFormed() error {
+	if n := len(r.Members); n < 1 || n > MaxRosterMembers || len(r.Addresses) != n {
+		return fmt.Errorf("the roster has %d members and addresses for %d, want 1 to %d of both", n, len(r.Addresses), MaxRosterMembers)
+	}
+	for i := range r.Members {
+		m := &r.Members[i]
+		if m.ID != AccountID(m.Key) || len(m.SealKey) != 32 || !r.Addresses[i].Printable() {
+			return fmt.Errorf("member %q has an invalid id, sealing key or address", m.Name)
+		}
+		if i > 0 && wire.Compare32(r.Members[i-1].ID, m.ID) >= 0 {
+			return errors.New("the roster's members are not sorted by id")
+		}
+	}
+	return nil
+}
+
+// Follows checks that the roster is well formed and that a majority of before, the members of
+// the roster before it, has signed it. The caller checks Version.
+func (r *Roster) Follows(cluster ID, before []Coordinator) error {
+	if r.Recovery != nil {
+		return &UnacceptedError{r.ID(cluster), *r.Recovery}
+	}
+	if err := r.wellFormed(); err != nil {
+		return err
+	}
+	msg, last := r.SigningBytes(cluster), -1
+	for _, v := range r.Endorsements {
+		at := MemberIndex(before, v.Coordinator)
+		if at <= last {
+			return errors.New("the roster's signers must be members of the previous roster, sorted by id")
+		}
+		if err := wire.VerifySignature(before[at].Key, msg, v.Signature); err != nil {
+			return fmt.Errorf("the signature of %q: %w", before[at].Name, err)
+		}
+		last = at
+	}
+	if 2*len(r.Endorsements) <= len(before) {
+		return fmt.Errorf("%d of the %d members of the previous roster have signed, want a majority", len(r.Endorsements), len(before))
+	}
+	return nil
+}
+
+// MemberIndex is a coordinator's position among members, from 0, or −1.
+func MemberIndex(members []Coordinator, id ID) int {
+	return slices.IndexFunc(members, func(m Coordinator) bool { return m.ID == id })
+}
+
+// Rosters is the chain of all rosters after the genesis: version i+1 is at index i.
+type Rosters []Roster
+
+// Code is the canonical encoding.
+func (rs *Rosters) Code(c *wire.Coder) { wire.Records(c, (*[]Roster)(rs), MaxRosters) }
+
+// Check checks that each roster follows from the one before it, and the first from founders,
+// the coordinators of the genesis. It cannot tell whether newer rosters exist. It refuses a recovery.
+func (rs Rosters) Check(cluster ID, founders []Coordinator) error {
+	return rs.CheckAfter(0, cluster, founders)
+}
+
+// CheckAfter is Check for a chain whose first known rosters were checked before.
+func (rs Rosters) CheckAfter(known int, cluster ID, founders []Coordinator) error {
+	return rs.CheckAccepting(known, cluster, founders, rs[:min(known, len(rs))].RecoveryID(cluster))
+}
+
+// CheckAccepting is CheckAfter for a reader that was given the ids of recoveries.
+func (rs Rosters) CheckAccepting(known int, cluster ID, founders []Coordinator, recoveries ...ID) error {
+	for i := known; i < len(rs); i++ {
+		if rs[i].Version != uint64(i)+1 {
+			return fmt.Errorf("found roster %d, want roster %d", rs[i].Version, i+1)
+		}
+		if err := rs[:i].CheckNext(&rs[i], cluster, founders); err != nil {
+			return fmt.Errorf("roster %d: %w", i+1, err)
+		}
+	}
+	return rs.Accepted(cluster, recoveries)
+}
+
+// At returns the members of a version: founders for 0, nil for one beyond the chain.
+func (rs Rosters) At(version uint64, founders []Coordinator) []Coordinator {
+	switch {
+	case version == 0:
+		return founders
+	case version > uint64(len(rs)):
+		return nil
+	}
+	return rs[version-1].Members
+}
+
+// Newest returns the members of the last roster: founders if the chain is empty.
+func (rs Rosters) Newest(founders []Coordinator) []Coordinator {
+	return rs.At(uint64(len(rs)), founders)
+}
+
+// Names reports whether a coordinator is among founders or in any roster.
+func (rs Rosters) Names(id ID, founders []Coordinator) bool {
+	return MemberIndex(founders, id) >= 0 || slices.ContainsFunc(rs, func(r Roster) bool { return MemberIndex(r.Members, id) >= 0 })
+}
+
+// Join makes a new coordinator a candidate. Sender is the hash of Key.
+type Join struct {
+	Key        []byte // PKIX DER
+	SealKey    []byte // X25519, 32 bytes
+	Name       string
+	Addresses  Addresses
+	Invitation InvitationProof
+}
+
+// Code is the canonical encoding.
+func (m *Join) Code(c *wire.Coder) {
+	c.Blob(&m.Key, 512)
+	c.Blob(&m.SealKey, 32)
+	c.String(&m.Name, MaxNameBytes)
+	m.Addresses.Code(c)
+	m.Invitation.Code(c)
+}
+
+// Ready says where a coordinator listens; an empty address changes nothing. From a candidate it
+// also says that the candidate has both logs and all blobs.
+type Ready struct{ Addresses Addresses }
+
+// Code is the canonical encoding.
+func (m *Ready) Code(c *wire.Coder) { m.Addresses.Code(c) }
+
+// Remove takes a coordinator or a candidate out of the cluster. Sender is the admin.
+type Remove struct {
+	Member ID
+	Reason string
+}
+
+// Code is the canonical encoding.
+func (m *Remove) Code(c *wire.Coder) {
+	c.Bytes32(&m.Member)
+	c.String(&m.Reason, MaxReasonBytes)
+}
+
+// Endorse carries a member's signature over the SigningBytes of the next roster.
+type Endorse struct{ Signature []byte }
+
+// Code is the canonical encoding.
+func (m *Endorse) Code(c *wire.Coder) { c.Blob(&m.Signature, MaxSignatureBytes) }

@@ -1,0 +1,207 @@
+package build
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Register registers a worker. It opens the worker's account if there is none.
+type Register struct {
+	Key       []byte
+	Name      string
+	Pool      string
+	Operator  string
+	Machine   string
+	Class     string
+	Platforms []string // sorted
+	MinFee    escrow.Credits
+	Slots     uint32         // builds it runs at once, 1 to 1024
+	Stake     escrow.Credits // moved from its available balance
+	Sandbox   Sandbox        // only under RuleOneProfile
+
+	beforeProfiles bool // decode as older rules do, which refuse a Sandbox
+}
+
+// DecodeRegister decodes a registration as a farm with these rules does.
+func DecodeRegister(raw []byte, r Rules) (*Register, error) {
+	m := &Register{beforeProfiles: !r.Has(RuleOneProfile)}
+	return m, wire.Decode(raw, m)
+}
+
+// Code is the canonical encoding.
+func (m *Register) Code(c *wire.Coder) {
+	c.Blob(&m.Key, 512)
+	c.String(&m.Name, MaxNameBytes)
+	c.String(&m.Pool, MaxNameBytes)
+	c.String(&m.Operator, MaxNameBytes)
+	c.String(&m.Machine, MaxNameBytes)
+	c.String(&m.Class, MaxClassBytes)
+	c.Strings(&m.Platforms, MaxPlatforms, MaxPlatformBytes)
+	c.I64((*int64)(&m.MinFee))
+	c.U32(&m.Slots)
+	c.I64((*int64)(&m.Stake))
+	if !m.beforeProfiles && c.More(len(m.Sandbox.Profiles) > 0) {
+		m.Sandbox.Code(c)
+	}
+}
+
+// Update changes what a worker offers, and ends its absence.
+type Update struct {
+	Platforms []string
+	MinFee    escrow.Credits
+	Draining  bool
+}
+
+// Code is the canonical encoding.
+func (m *Update) Code(c *wire.Coder) {
+	c.Strings(&m.Platforms, MaxPlatforms, MaxPlatformBytes)
+	c.I64((*int64)(&m.MinFee))
+	c.Bool(&m.Draining)
+}
+
+// Limit says how much stake a worker puts at risk for one build at most. 0 is no limit.
+type Limit struct{ Most escrow.Credits }
+
+// Code is the canonical encoding.
+func (m *Limit) Code(c *wire.Coder) { c.I64((*int64)(&m.Most)) }
+
+// Stake moves credits from available to stake. A negative amount moves them back after
+// the unbonding time.
+type Stake struct{ Amount escrow.Credits }
+
+// Code is the canonical encoding.
+func (m *Stake) Code(c *wire.Coder) { c.I64((*int64)(&m.Amount)) }
+
+// Host stands for the running kernel below a worker, so workers on one machine have the same, whatever
+// their names. It is the worker's own claim, and 0 if it has made none. No draw or verdict depends on it.
+type Host uint64
+
+// HostOf derives a host from the kernel's boot id: the first 8 bytes of H("host" ‖ cluster ‖ boot id).
+// Two farms cannot tell from it that they share a machine.
+func HostOf(cluster ID, bootID string) Host {
+	sum := wire.NewHasher("host").Fixed(cluster).Text(bootID).Sum()
+	return Host(binary.BigEndian.Uint64(sum[:]))
+}
+
+// String returns 16 hex digits, or "" for no claim.
+func (h Host) String() string {
+	if h == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%016x", uint64(h))
+}
+
+// Code is the canonical encoding.
+func (h *Host) Code(c *wire.Coder) { c.U64((*uint64)(h)) }
+
+// NameHost is the payload of TypeHost.
+type NameHost struct {
+	Host Host
+	// MemoryBytes is what the worker's builds can have together, or 0 if it does not know. Only the admin's
+	// tools read it.
+	MemoryBytes uint64
+}
+
+// Code is the canonical encoding.
+func (m *NameHost) Code(c *wire.Coder) { m.Host.Code(c); c.U64(&m.MemoryBytes) }
+
+// The commands of RuleAttendance.
+const (
+	TypeReusable Type = 85 // signed, admin: an invitation admits many workers, or none any more
+	TypeArrive   Type = 86 // signed, worker: a process has started
+	TypeLeave    Type = 87 // signed, worker: a process ends
+	TypeRollCall Type = 88 // signed, coordinator: workers without a connection must answer
+	TypeManage   Type = 89 // signed, admin: drains or removes a worker
+)
+
+// MaxAtOnce bounds the workers of a reusable invitation. They are members of one operator.
+const MaxAtOnce = maxMembers
+
+// Reusable lets an invitation admit any number of workers until it expires.
+type Reusable struct {
+	Invitation JoinInvitation
+	// AtOnce bounds its workers that are not gone. 0 revokes the invitation, also one that is good once.
+	AtOnce       uint32
+	WaitMillis   int64 // how long a build waits for its workers to come
+	ForgetMillis int64 // after how long the record of a gone worker expires
+	Payee        ID    // gets a worker's own credits when its record expires; with zero the worker's account keeps them
+}
+
+// Code is the canonical encoding.
+func (m *Reusable) Code(c *wire.Coder) {
+	m.Invitation.Code(c)
+	c.U32(&m.AtOnce)
+	c.I64(&m.WaitMillis)
+	c.I64(&m.ForgetMillis)
+	c.Bytes32(&m.Payee)
+}
+
+// Arrive names the process that works with the sender's key from now on.
+type Arrive struct{ Process [16]byte }
+
+// Code is the canonical encoding.
+func (m *Arrive) Code(c *wire.Coder) { c.Bytes16(&m.Process) }
+
+// LeaveStep is how far a process is with its end. Numbers are append-only.
+type LeaveStep uint8
+
+// The steps.
+const (
+	LeaveDraining  LeaveStep = 1 // it takes no new work, and ends what it has
+	LeaveGoodbye   LeaveStep = 2 // it does nothing any more
+	LeaveDisplaced LeaveStep = 3 // it ends because another process has arrived with its key
+)
+
+// Leave says that a process ends.
+type Leave struct {
+	Process [16]byte
+	Step    LeaveStep
+}
+
+// Code is the canonical encoding.
+func (m *Leave) Code(c *wire.Coder) {
+	c.Bytes16(&m.Process)
+	c.U8((*uint8)(&m.Step))
+}
+
+// MaxCalled keeps a RollCall within MaxPayloadBytes.
+const MaxCalled = 1024
+
+// RollCall asks workers for any command. Those that send none in time are gone. So no coordinator can
+// keep a worker from work by its own word.
+type RollCall struct {
+	Workers []ID
+	// Closed says that the workers themselves have ended their connections, so they need no time to notice it.
+	Closed bool
+}
+
+// Code is the canonical encoding.
+func (m *RollCall) Code(c *wire.Coder) {
+	wire.List(c, &m.Workers, MaxCalled, (*wire.Coder).Bytes32)
+	c.Bool(&m.Closed)
+}
+
+// ManageAct is what the admin does to a worker. Numbers are append-only.
+type ManageAct uint8
+
+// The acts.
+const (
+	ManageDrain   ManageAct = 1
+	ManageUndrain ManageAct = 2
+	ManageRemove  ManageAct = 3
+)
+
+// Manage is the admin's act on a worker.
+type Manage struct {
+	Worker ID
+	Act    ManageAct
+}
+
+// Code is the canonical encoding.
+func (m *Manage) Code(c *wire.Coder) {
+	c.Bytes32(&m.Worker)
+	c.U8((*uint8)(&m.Act))
+}

@@ -1,0 +1,122 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+// sample decides whether the build gets validators. The seed comes from a beacon signature made after the builder's
+// commitment. A build that mixes workers of several classes (installed tools) always gets validators, unless its
+// terms ask for one run only. Without this rule a builder could avoid any fine by claiming to have different tools.
+func (b *Build) sample(seed [32]byte) {
+	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
+		b.Sampling = Sampled
+		return
+	}
+	b.Sampling = SampledOut
+	b.State = Unsealing
+}
+
+// drawSeats draws the validators. It shuffles the independent parties, except the builder's, and fills the seats in that order.
+func (b *Build) drawSeats(e *Env, seed [32]byte) {
+	winner, peers := b.Builder(), b.peers()
+	others := make([]Candidate, 0, len(peers))
+	for _, c := range peers {
+		if c.Domain != winner.Domain {
+			others = append(others, c)
+		}
+	}
+	b.Names, b.NextName = b.doubtfulLast(draw.Domains(seed, others)), 0
+	b.State = Drawn
+	b.countSeats(e)
+	for seat := uint32(1); seat <= b.seats(); seat++ {
+		if b.fillSeat(e, RoundFirst, seat) {
+			continue
+		}
+		if !b.awaitSeats(e) {
+			b.conclude(e, TooFew, "fewer workers than validators asked for were left to draw")
+		}
+		return
+	}
+	b.addSeats(e)
+}
+
+// fillSeat gives a seat to the next worker in the drawn order that can take it. Skipped workers pay nothing.
+func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
+	for b.NextName < uint32(len(b.Names)) || b.nameNewcomer(e, round) {
+		c := b.Names[b.NextName]
+		b.NextName++
+		if b.seat(e, round, seat, c) {
+			b.noteAsked()
+			return true
+		}
+	}
+	return false
+}
+
+// seat gives a seat to a worker. It returns false if the worker is absent, has changed its tools, or lacks the stake. A
+// suspended worker joins a panel only to break a tie for which no other worker is left.
+func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
+	w := e.Worker(c.Worker)
+	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // since RuleLeasedValidateForAll, a leased worker validates for any requester
+		return false
+	}
+	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {
+		return false
+	}
+	hold, ok := b.seatHold(e, w, round)
+	if !ok && !b.seatUnstaked(e, w) {
+		return false
+	}
+	b.assign(e, round, seat, c, hold)
+	return true
+}
+
+// seatHold locks S for a seat. Since RulesGuarded seats leave half of a worker's stake free, because a
+// stranger gets a seat for one fee, and the worker needs free stake to win a build.
+func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
+	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
+		return noHold, false
+	}
+	return b.hold(e, w.ID, seatRound(b.Attempts, w.ID, round), "seat")
+}
+
+// seatUnstaked seats a drawn worker although its stake is held elsewhere. It has the stake, and would
+// otherwise make room for whoever holds it. What it loses here it owes.
+func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
+	if !b.Rules.Has(RuleHeldStakeCounts) || e.wholeStake(w) < b.Stake {
+		return false
+	}
+	b.Unstaked = append(b.Unstaked, uint32(len(b.Attempts)))
+	return true
+}
+
+// gaveUpBuilding says that a worker has had the build as its builder, and gave it up.
+func (b *Build) gaveUpBuilding(c Candidate) bool {
+	return b.Rules.Has(RuleGaveUpLast) && slices.ContainsFunc(b.Attempts, func(a Attempt) bool {
+		return a.Worker == c.Worker && a.Round == RoundFirst && a.Seat == 0 && a.GaveUp
+	})
+}
+
+// drawnLast says that a worker validates only if the others do not suffice.
+func (b *Build) drawnLast(c Candidate) bool { return b.standsBy(c) || b.gaveUpBuilding(c) }
+
+// doubtfulLast moves the workers that gave the build up to the end of a permutation, and the suspended workers behind them.
+// To leave them out would stop a farm of three after one fault.
+func (b *Build) doubtfulLast(names []Candidate) []Candidate {
+	rank := func(c Candidate) int {
+		switch {
+		case b.standsBy(c):
+			return 2
+		case b.gaveUpBuilding(c):
+			return 1
+		}
+		return 0
+	}
+	if slices.ContainsFunc(names, b.drawnLast) {
+		slices.SortStableFunc(names, func(x, y Candidate) int { return rank(x) - rank(y) })
+	}
+	return names
+}

@@ -1,0 +1,67 @@
+package build
+
+// leastPanel is the smallest panel that decides. As many names stay for it.
+const leastPanel = 3
+
+// callPanel forms a panel from the next workers in the drawn order. With k validators, the panel has an odd size from 3 to 2k+1. A panel that
+// only breaks a tie has 1 or 2 seats. The seats are filled no earlier than PanelGapMillis after the first round's last run started.
+func (b *Build) callPanel(e *Env) {
+	left := len(b.Names) - int(b.NextName)
+	seats := panelOf(b.seats(), left)
+	if b.breaksTie(e, left) {
+		seats = left
+	} else if seats < leastPanel {
+		b.noPanel(e)
+		return
+	}
+	b.State, b.PanelSeats = Panel, uint32(seats)
+	var last int64
+	for _, a := range b.Round(RoundFirst) {
+		last = max(last, a.StartedAt)
+	}
+	b.Deadline = last + e.Params.PanelGapMillis
+	if e.Now >= b.Deadline {
+		b.seatPanel(e)
+	}
+}
+
+func (b *Build) seatPanel(e *Env) {
+	b.Panelled, b.Deadline = true, 0
+	seated := uint32(0)
+	for seated < b.PanelSeats && b.fillSeat(e, RoundPanel, seated+1) {
+		seated++
+	}
+	if b.breaksTie(e, int(seated)) {
+		b.PanelSeats = seated
+		return
+	}
+	if seated < leastPanel {
+		b.dismiss(e)
+		b.noPanel(e)
+		return
+	}
+	if seated%2 == 0 { // the size must be odd, so the last seat is released
+		a := &b.Attempts[len(b.Attempts)-1]
+		a.State = AttemptReleased
+		e.release(a.Worker)
+		b.void(e, &a.Hold)
+		seated--
+	}
+	b.PanelSeats = seated
+}
+
+// noPanel ends a build whose results differ, when too few workers are left for a panel.
+func (b *Build) noPanel(e *Env) {
+	if b.Contest != nil {
+		b.conclude(e, Undecided, "fewer than three of those that were drawn were there")
+		return
+	}
+	if b.deliverMajority(e) {
+		return
+	}
+	if e.house() {
+		b.deliverBuilders(e, EnvironmentDependent, "results differ between machines, and too few other machines are left to decide")
+		return
+	}
+	b.conclude(e, Unverified, "results differ, and fewer than three other workers could decide")
+}

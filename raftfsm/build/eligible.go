@@ -1,0 +1,241 @@
+package build
+
+import (
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+// Field is the set of workers that could serve a build, and the stake that each needs.
+type Field struct {
+	Eligible []Candidate // sorted by domain, then worker
+	Domains  int
+	Stake    escrow.Credits
+	// Present, Kinds, Classes and Odds are as in Build.
+	Present uint32
+	Kinds   Kinds
+	Classes Classes
+	Odds    Odds
+}
+
+// takesWork says that a worker is present, takes work, offers a platform and accepts
+// the validator's fee, and that its kind has enough domains.
+func (e *Env) takesWork(w *Worker) bool {
+	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && !e.declines(w) && !e.tooSmall(w)
+}
+
+// kindField is the field of a kind of build. ok is false if no such build can be
+// served.
+type kindField struct {
+	Field
+	ok bool
+}
+
+// kindField computes the field of a build's kind once. It counts a worker's whole
+// stake, which stays the same when builds begin and lock some of it.
+func (e *Env) kindField(b *Build) kindField {
+	k := kindOf(b)
+	f, known := e.fields[k]
+	if !known {
+		field, out := b.field(e.forBuild(b), e.wholeStake)
+		f = kindField{field, out.Code == Done}
+		if e.fields == nil {
+			e.fields = map[kind]kindField{}
+		}
+		e.fields[k] = f
+	}
+	return f
+}
+
+// fix records the workers that are eligible for the build, and what is fixed with them.
+func (b *Build) fix(f *Field) {
+	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds, b.Classes = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds, f.Classes
+	b.Odds = f.Odds
+}
+
+// has says whether a worker is eligible, and returns its domain.
+func (f *Field) has(worker ID) (domain string, ok bool) {
+	for i := range f.Eligible {
+		if f.Eligible[i].Worker == worker {
+			return f.Eligible[i].Domain, true
+		}
+	}
+	return "", false
+}
+
+// Field computes which workers are eligible for terms. They are present, offer the
+// platform, give the profile, accept the validator's fee and have the stake S. The requester's own
+// operator and workers leased to others are left out. S depends on the number of
+// domains, and that number on who has S. So workers without S are removed and S is
+// computed again until all that are left have it.
+func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
+	return e.forTerms(t).fieldUnder(e.Rules, e.Profile, t, requester, operator, stake, fullMargin)
+}
+
+// fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
+// eligible for all, because they validate for all, and a worker may limit what it puts at risk.
+func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
+	free := stake
+	if rules.Has(RuleStakeLimit) && e.Accepts != nil {
+		stake = func(w *Worker) escrow.Credits { return min(free(w), e.Accepts(w.ID)) }
+	}
+	var offered bool
+	workers := e.Workers
+	if e.ByDomain != nil {
+		workers = e.ByDomain
+	}
+	all := workers()
+	if t.Kind != "" {
+		if all = slices.DeleteFunc(slices.Clone(all), func(w *Worker) bool { return !e.ofKind(w, t.Kind) }); len(all) == 0 {
+			return Field{}, Refuse(CodePlatform, "no worker of pool %q is of the kind %q: the admin assigns kinds with gavel worker kind WORKER... %[2]s", e.Pool.Name, t.Kind)
+		}
+	}
+	members := make([]*Worker, 0, len(all)) // those that may serve the build
+	var otherSandbox []*Worker
+	for _, w := range all {
+		if !w.Offers(t.Platform) {
+			continue
+		}
+		offered = true
+		mine := operator != "" && w.Operator == operator
+		if w.Absent || w.Draining || mine || e.declines(w) || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
+			continue
+		}
+		if !e.gives(w, profile, t.Platform) {
+			otherSandbox = append(otherSandbox, w)
+			continue
+		}
+		members = append(members, w)
+	}
+	if !offered && t.Kind != "" {
+		return Field{}, Refuse(CodePlatform, "no worker of the kind %q in pool %q offers %s", t.Kind, e.Pool.Name, t.Platform)
+	}
+	if !offered {
+		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
+	}
+	stake, small := e.withRoom(rules, t, members, stake)
+	f, out := e.stakedField(rules, t, members, stake, m)
+	if out.Code == Done {
+		if rules.Has(RuleOddsKept) {
+			f.Odds = e.oddsOf(t, e.presentParties(all, operator))
+		}
+		if f = e.withinClasses(rules, t, f, stake, m); f.Classes.across() && t.ValueAtRisk > 0 {
+			return f, Refuse(CodeTooFew, "too few workers of pool %q have the same tools, so a forger could blame its tools and would lose no stake: a build with a value at risk needs an image (--image) or more --validators", e.Pool.Name)
+		}
+		return f, out
+	}
+	if out.Code == CodeTooFew {
+		out.Detail += e.profileHint(profile, t.Platform, otherSandbox) + e.sickHint(all, t.Platform)
+	}
+	if out.Code == CodeTooFew && small > 0 {
+		out.Detail += fmt.Sprintf(". Workers without room for the %d MiB of inputs and image count as having no stake: there are %d. Upload less, or give them a larger --store-size", t.InputBytes>>20, small)
+	}
+	if out.Code == CodeTooFew && t.Kind != "" {
+		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"
+	}
+	if out.Code == CodeTooFew && e.Pool.Lane == LaneRate && slices.ContainsFunc(all, e.declines) {
+		out.Detail += fmt.Sprintf(". Workers that ask more than the validators' rate of %s do not count (gavel pool show %s)", e.Pool.Rate.ValidatorRate, e.Pool.Name)
+	}
+	return f, out
+}
+
+// stakedField narrows the workers that could serve a build to those that may put up its stake.
+func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeOf, m margin) (Field, Outcome) {
+	f := e.fieldOf(members)
+	able := f.Domains
+	var leftOut []string
+	withKinds := rules.Has(RuleKinds) && e.Kind != nil && t.Reserve+t.ValueAtRisk+t.leastStake(e.Params, rules) > 0
+	if withKinds {
+		members, leftOut = e.withoutSmallKinds(members)
+		f = e.fieldOf(members)
+		if _, out := e.requiredStake(rules, t, f.Domains, m); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
+			return f, e.smallKindsRefusal(leftOut, f.Domains, able)
+		}
+	}
+	var needed escrow.Credits
+	for ; ; f = e.fieldOf(members) {
+		s, out := e.requiredStake(rules, t, f.Domains, m)
+		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.fewHave(t, f.Domains, able) {
+			remedy := "lower --max-price or"
+			if e.Pool.Lane == LaneRate {
+				remedy = "declare a smaller size, sample more builds, lower"
+			}
+			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that the build's price and value at risk require; %s --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed, remedy)
+		}
+		if out.Code != Done {
+			return f, out
+		}
+		if withKinds && s > 0 {
+			f.Kinds = e.kindsOf(f.Eligible)
+			f.Kinds.LeftOut = leftOut
+			s = min(s+f.Kinds.stake(e.Params, t), escrow.MaxCredits)
+		}
+		needed = s
+		f.Stake = s
+		if rules.Has(RuleStakeWidelyHeld) && t.ValueAtRisk > 0 {
+			f.Present = uint32(able)
+		}
+		rest := slices.DeleteFunc(slices.Clone(members), func(w *Worker) bool { return stake(w) < s })
+		if len(rest) == len(members) {
+			return f, Outcome{}
+		}
+		members = rest
+	}
+}
+
+// percent writes parts per million as a percentage.
+func percent(ppm uint32) string { return (escrow.Credits(ppm) * 100).String() }
+
+// platformHint suggests to a person what to change.
+func (e *Env) platformHint(platform string) string {
+	host := false
+	for _, w := range e.Workers() {
+		host = host || w.Offers(PlatformHost)
+	}
+	switch {
+	case platform == PlatformHost:
+		return " (these workers run images only: name one with --image; gavel image list shows the farm's)"
+	case host:
+		return " (these workers run no images)"
+	case e.Rules.Has(RuleHealth):
+		return " (no worker takes images now: gavel worker list shows their states)"
+	}
+	return " (load it into the workers' engine: docker load or docker import; its id is what docker image inspect -f '{{.Id}}' prints)"
+}
+
+// offers lists the pool's platforms for an error message.
+func (e *Env) offers() string {
+	var all []string
+	for _, w := range e.Workers() {
+		all = append(all, w.Platforms...)
+	}
+	slices.Sort(all)
+	all = slices.Compact(all)
+	if len(all) == 0 {
+		return "none"
+	}
+	text := all[0]
+	for _, p := range all[1:min(len(all), 8)] {
+		text += ", " + p
+	}
+	if len(all) > 8 {
+		text += ", …"
+	}
+	return text
+}
+
+func (e *Env) fieldOf(members []*Worker) Field {
+	f := Field{Eligible: make([]Candidate, 0, len(members))}
+	for _, w := range members {
+		f.Eligible = append(f.Eligible, Candidate{Domain: w.DomainIn(e.Pool), Worker: w.ID})
+	}
+	slices.SortFunc(f.Eligible, draw.Compare) // in one pass, if members came sorted by domain
+	for i := range f.Eligible {
+		if i == 0 || f.Eligible[i].Domain != f.Eligible[i-1].Domain {
+			f.Domains++
+		}
+	}
+	return f
+}

@@ -1,0 +1,58 @@
+package build
+
+import (
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/wire"
+)
+
+// This file has RuleHealth and RuleGaveUpLast. docs/spec/PROTOCOL.md, 5.9 and 8.1, has the reasons.
+
+// TypeHealth is signed by a worker, and says whether it can work. Only under RuleHealth.
+const TypeHealth Type = 105
+
+// Sickness says why a worker cannot work now. It is the worker's own word. Numbers are append-only.
+type Sickness uint8
+
+// The sicknesses.
+const (
+	Healthy     Sickness = 0
+	SickDisk    Sickness = 1 // its disk is full, cannot be written, or does not answer
+	SickEngine  Sickness = 2 // its container engine does not answer
+	SickSandbox Sickness = 3 // its sandbox does not start
+)
+
+// String returns the part that has failed, or "" for Healthy.
+func (s Sickness) String() string {
+	if s > SickSandbox {
+		return fmt.Sprintf("sickness %d", uint8(s))
+	}
+	return [...]string{"", "disk", "engine", "sandbox"}[s]
+}
+
+// Health reports a worker's sickness, or its end.
+type Health struct{ Sickness Sickness }
+
+// Code is the canonical encoding.
+func (m *Health) Code(c *wire.Coder) {
+	c.U8((*uint8)(&m.Sickness))
+	if c.Err() == nil && m.Sickness > SickSandbox {
+		c.Refuse("unknown %v", m.Sickness)
+	}
+}
+
+// sickHint names the sick workers that have a platform, for a refusal that has found too few. It is "" if there are none.
+func (e *Env) sickHint(workers []*Worker, platform string) string {
+	if e.Sickness == nil {
+		return ""
+	}
+	sick := slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return e.Sickness(w.ID) == Healthy || !w.Offers(platform) })
+	switch len(sick) {
+	case 0:
+		return ""
+	case 1:
+		return fmt.Sprintf(". Worker %s is sick: its %v does not work", sick[0].Name, e.Sickness(sick[0].ID))
+	}
+	return fmt.Sprintf(". %d workers are sick (gavel worker list)", len(sick))
+}

@@ -1,0 +1,332 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Ask is a worker's standing offer for one epoch. Until it is opened, only Commitment
+// says what it offers.
+type Ask struct {
+	Worker     ID
+	Commitment ID
+	Bond       escrow.TransferID // the pool's reserve, returned when the ask is opened, and since RulesSecured at the epoch's end
+	Opened     bool
+	Nonce      ID             // of the opening
+	Price      escrow.Credits // per unit: an action, or in a metered pool a core-second
+	Capacity   uint64         // how many units it takes in the epoch
+	Operator   ID             // of its worker: H("operator" ‖ name)
+	Tie        ID             // H("tie" ‖ σ ‖ operator): lower is served first at equal prices
+	Given      uint64         // units allotted to it
+	Closed     bool           // takes no more units: its worker went away or failed a build
+	Passed     bool           // a build went to a dearer ask while its worker was busy; only under RuleFreeWorkerFirst
+}
+
+// Code is the canonical encoding.
+func (a *Ask) Code(c *wire.Coder) {
+	c.Bytes32(&a.Worker)
+	c.Bytes32(&a.Commitment)
+	c.Bytes32((*[32]byte)(&a.Bond))
+	c.Bool(&a.Opened)
+	c.Bytes32(&a.Nonce)
+	a.Price.Code(c)
+	c.U64(&a.Capacity)
+	c.Bytes32(&a.Operator)
+	c.Bytes32(&a.Tie)
+	c.U64(&a.Given)
+	a.codeFlags(c)
+}
+
+func findAsk(asks []Ask, worker ID) (int, bool) {
+	return slices.BinarySearchFunc(asks, worker, func(a Ask, id ID) int { return wire.Compare32(a.Worker, id) })
+}
+
+// bond holds the pool's reserve of a worker's stake until its ask is opened, or since
+// RulesSecured until the epoch ends. No bond depends on the price, so that none shows
+// it. A worker that does not open its ask loses its bond.
+func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
+	id, bond := m.transferID(e, m.Epoch.Bonds+1, "ask bond", w.ID, e.Treasury), e.AskBond(w)
+	if free := e.FreeStake(w); free < bond {
+		return id, Refuse(CodeStakeShort, "an offer (ask) in pool %q needs a bond of %s credits, but the free stake is %s", e.Pool.Name, bond, free)
+	}
+	must(e.Ledger.Hold(id, w.ID, escrow.FromStake, bond))
+	m.Epoch.Bonds++
+	return id, Outcome{}
+}
+
+// Ask takes a sealed ask for the next epoch.
+func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
+	switch {
+	case !e.Pool.Lane.Asks():
+		return Refuse(CodeWrongState, "pool %q does not accept standing offers (asks): its lane is %v", e.Pool.Name, e.Pool.Lane)
+	case !worker.In(e.Pool):
+		return Refuse(CodeNotAllowed, "this worker does not serve pool %q", e.Pool.Name)
+	case e.cannotAsk(worker):
+		return Refuse(CodeNotAllowed, "a worker that is draining or leased cannot send an offer (ask)")
+	case p.Epoch != m.Epoch.Number+1:
+		return Refuse(CodeStale, "the offer (ask) is for epoch %d, but offers are accepted only for epoch %d", p.Epoch, m.Epoch.Number+1)
+	}
+	i, found := findAsk(m.Epoch.Next, worker.ID)
+	if found {
+		m.Epoch.Next[i].Commitment = p.Commitment
+		e.TouchPart(PartNext, worker.ID)
+		return Outcome{Subject: m.ID}
+	}
+	if len(m.Epoch.Next) >= MaxWorkers {
+		return Refuse(CodeBusy, "epoch %d has reached its limit of %d offers (asks)", p.Epoch, MaxWorkers)
+	}
+	bond, out := m.bond(e, worker)
+	if out.Code != Done {
+		return out
+	}
+	m.Epoch.Next = slices.Insert(m.Epoch.Next, i, Ask{Worker: worker.ID, Commitment: p.Commitment, Bond: bond})
+	e.TouchPart(PartNext, worker.ID)
+	m.gatherRates(e)
+	return Outcome{Subject: m.ID}
+}
+
+// OpenAsk opens a sealed ask. An opening that does not match is refused, and the bond
+// is lost unless a matching one comes before the deadline.
+func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
+	if at := m.Epoch.late(worker.ID); at >= 0 && m.Epoch.Late[at].Epoch == p.Epoch {
+		return m.openLate(e, at, p)
+	}
+	i, found := findAsk(m.Epoch.Asks, worker.ID)
+	if !found || p.Epoch != m.Epoch.Number {
+		return Refuse(CodeNotAllowed, "this worker has no sealed offer (ask) for epoch %d", p.Epoch)
+	}
+	a := &m.Epoch.Asks[i]
+	if AskCommitment(e.Cluster, m.ID, p.Epoch, worker.ID, p.Price, p.Capacity, p.Nonce) != a.Commitment {
+		return Refuse(CodeNoMatch, "the revealed offer does not match the sealed offer")
+	}
+	if a.Opened {
+		return Outcome{Subject: m.ID}
+	}
+	if m.Epoch.State != EpochOpening {
+		return Refuse(CodeStale, "the deadline for revealing offers (asks) has passed")
+	}
+	if p.Price < 0 || p.Price > maxAmount || p.Capacity < 1 || p.Capacity > MaxCapacity {
+		return Refuse(CodeMalformed, "the offer is %s credits for %d units: want a price of at least 0, and 1 to %d units", p.Price, p.Capacity, MaxCapacity)
+	}
+	e.TouchPart(PartAsk, worker.ID)
+	a.Opened, a.Nonce, a.Price, a.Capacity = true, p.Nonce, p.Price, p.Capacity
+	if !e.Rules.Has(RuleAskBondKept) {
+		a.unbind(e, 0)
+	}
+	if !slices.ContainsFunc(m.Epoch.Asks, func(a Ask) bool { return !a.Opened }) {
+		m.remake(e, func() { m.Epoch.opened(e) })
+		m.gatherRates(e)
+	}
+	return Outcome{Subject: m.ID}
+}
+
+// unbind ends an ask's bond, if it still has one. Of it the worker pays a fine.
+func (a *Ask) unbind(e *Env, fine escrow.Credits) {
+	if a.Bond == (escrow.TransferID{}) {
+		return
+	}
+	if fine > 0 {
+		a.charge(e, fine, "default")
+	} else {
+		must(e.Ledger.Void(a.Bond))
+	}
+	must(e.Ledger.Retire(a.Bond))
+	a.Bond = escrow.TransferID{}
+}
+
+// opened ends the time for opening asks. Workers whose asks are still sealed forfeit
+// their bonds.
+func (p *Epoch) opened(e *Env) {
+	p.Deadline = 0
+	var open []Ask
+	for i := range p.Asks {
+		a := p.Asks[i]
+		if a.Opened {
+			open = append(open, a)
+			continue
+		}
+		a.forfeit(e)
+	}
+	p.Asks = open
+	if len(open) == 0 {
+		p.State = EpochIdle
+		return
+	}
+	p.State = EpochTied
+	if e.Pool.Lane == LaneRate {
+		p.stand(e)
+	}
+}
+
+// Withdraw takes back a worker's ask for the next epoch and returns its bond.
+func (m *Market) Withdraw(e *Env, worker ID) {
+	p := &m.Epoch
+	if i, found := findAsk(p.Next, worker); found {
+		e.TouchPart(PartNext, worker)
+		must(e.Ledger.Void(p.Next[i].Bond))
+		must(e.Ledger.Retire(p.Next[i].Bond))
+		p.Next = slices.Delete(p.Next, i, i+1)
+	}
+}
+
+// dropGone returns the bonds of workers that went away before asks could be opened. No
+// ask is open yet, so these workers cannot have left because of what others ask. A worker
+// that has not opened a late ask counts as away.
+func (p *Epoch) dropGone(e *Env) {
+	p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool {
+		if !e.cannotAsk(e.Peek(a.Worker)) && p.late(a.Worker) < 0 {
+			return false
+		}
+		must(e.Ledger.Void(a.Bond))
+		must(e.Ledger.Retire(a.Bond))
+		return true
+	})
+}
+
+// SealedBy says whether a worker has sealed an ask for the next epoch.
+func (p *Epoch) SealedBy(worker ID) bool {
+	_, found := findAsk(p.Next, worker)
+	return found
+}
+
+// MustOpen says whether a worker still has to open its sealed ask.
+func (p *Epoch) MustOpen(worker ID) bool {
+	i, found := findAsk(p.Asks, worker)
+	return found && p.State == EpochOpening && !p.Asks[i].Opened
+}
+
+// Since RulesOperated a few asks that stay shut do not hold up an epoch. It goes on without them,
+// and their workers have the usual time to open them and keep their bonds. docs/spec/PROTOCOL.md, 10.3.
+
+// patienceMillis is how long an epoch waits for asks before it looks whether it can go on. Since
+// RulesGuarded it is also the time in which a bid is opened without a fine.
+const patienceMillis = 2_000
+
+// LateAsk is a sealed ask whose epoch went on without it. A worker has at most one in a pool.
+type LateAsk struct {
+	Ask
+	Epoch uint64
+	Until int64 // farm milliseconds; then its bond is forfeit
+}
+
+// Code is the canonical encoding.
+func (l *LateAsk) Code(c *wire.Coder) {
+	l.Ask.Code(c)
+	c.U64(&l.Epoch)
+	c.I64(&l.Until)
+}
+
+// flagLate is the bit of an epoch's state byte that says that late asks follow. An epoch without
+// them is encoded as under earlier rules.
+const flagLate = 0x80
+
+// codeState codes the state and the late asks.
+func (p *Epoch) codeState(c *wire.Coder) {
+	state := uint8(p.State)
+	if len(p.Late) > 0 {
+		state |= flagLate
+	}
+	c.U8(&state)
+	if c.Decoding() {
+		p.State, p.Late = EpochState(state&^flagLate), nil
+	}
+	if state&flagLate == 0 {
+		return
+	}
+	wire.Records(c, &p.Late, MaxWorkers)
+	if c.Decoding() && c.Err() == nil && len(p.Late) == 0 {
+		c.Refuse("an empty list of late offers (asks) must be omitted")
+	}
+}
+
+// late is the index of a worker's late ask, or −1.
+func (p *Epoch) late(worker ID) int {
+	return slices.IndexFunc(p.Late, func(l LateAsk) bool { return l.Worker == worker })
+}
+
+// Opens is the epoch whose ask a worker must open now to keep its bond, or 0.
+func (p *Epoch) Opens(worker ID) uint64 {
+	if i := p.late(worker); i >= 0 {
+		return p.Late[i].Epoch
+	}
+	if p.MustOpen(worker) {
+		return p.Number
+	}
+	return 0
+}
+
+// beginOpening starts the time for opening asks.
+func (p *Epoch) beginOpening(e *Env) {
+	p.State, p.Deadline = EpochOpening, e.Now+e.Params.RevealMillis
+	if e.Rules.Has(RuleLateAsks) {
+		p.OpenedAt, p.Deadline = e.Now, min(p.Deadline, e.Now+patienceMillis)
+	}
+}
+
+// expireOpening waits on for the asks that are shut, or goes on without them.
+func (p *Epoch) expireOpening(e *Env) {
+	if until := p.OpenedAt + e.Params.RevealMillis; e.Rules.Has(RuleLateAsks) && e.Now < until {
+		if !p.canGoOn(e) {
+			p.Deadline = min(until, e.Now+patienceMillis)
+			return
+		}
+		for _, a := range p.Asks {
+			if !a.Opened {
+				p.Late = append(p.Late, LateAsk{a, p.Number, until})
+			}
+		}
+		p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool { return !a.Opened })
+	}
+	p.opened(e)
+}
+
+// canGoOn says that the shut asks may all be colluders', and that another worker offers to build.
+// If more are shut, the farm is slow, and its fastest workers must not set the price alone.
+func (p *Epoch) canGoOn(e *Env) bool {
+	all, shut := map[string]bool{}, map[string]bool{}
+	offered := false
+	for _, w := range e.Workers() {
+		all[w.DomainIn(e.Pool)] = true
+		if p.MustOpen(w.ID) {
+			shut[w.DomainIn(e.Pool)] = true
+		} else if _, open := findAsk(p.Asks, w.ID); open || p.SealedBy(w.ID) {
+			offered = true
+		}
+	}
+	return offered && len(shut) <= auction.Colluders(uint64(e.Params.GammaPPM), len(all))
+}
+
+// openLate returns the bond of a late ask. The ask gets no work and sets no price.
+func (m *Market) openLate(e *Env, at int, p *OpenAsk) Outcome {
+	l := &m.Epoch.Late[at]
+	if AskCommitment(e.Cluster, m.ID, p.Epoch, l.Worker, p.Price, p.Capacity, p.Nonce) != l.Commitment {
+		return Refuse(CodeNoMatch, "the revealed offer does not match the sealed offer")
+	}
+	l.unbind(e, 0)
+	m.Epoch.Late = slices.Delete(m.Epoch.Late, at, at+1)
+	return Outcome{Subject: m.ID}
+}
+
+// lateDeadline is when the oldest late ask forfeits its bond, or 0.
+func (p *Epoch) lateDeadline() int64 {
+	if len(p.Late) == 0 {
+		return 0
+	}
+	return p.Late[0].Until
+}
+
+// expireLate takes the bond of the oldest late ask.
+func (p *Epoch) expireLate(e *Env) {
+	e.Touch()
+	p.Late[0].forfeit(e)
+	p.Late = slices.Delete(p.Late, 0, 1)
+}
+
+// forfeit fines a worker whose ask was never opened.
+func (a *Ask) forfeit(e *Env) {
+	a.charge(e, e.askForfeit(), "forfeit")
+	must(e.Ledger.Retire(a.Bond))
+}

@@ -1,0 +1,162 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Under RuleFreeWorkerFirst no build waits for a busy worker while another one could take it.
+
+// anyFree says that the worker of an ask with capacity left has a free slot.
+func (p *Epoch) anyFree(e *Env) bool {
+	for i := range p.Asks {
+		if a := &p.Asks[i]; !a.Closed && a.Given < a.Capacity && e.Peek(a.Worker).Idle() {
+			return true
+		}
+	}
+	return false
+}
+
+// busyAsks counts, for a lot and a kind of build, the cheapest asks whose workers are not free. No worker becomes free
+// while builds are allotted, so each is looked at once.
+type busyAsks map[lotAndKind]*busyCount
+
+type lotAndKind struct {
+	lot int
+	kind
+}
+
+type busyCount struct {
+	seen   int // of the lot's asks, cheapest first
+	passed int // of these, how many are marked
+	order  []int
+}
+
+// beginFree gives a build to the cheapest ask of its lot whose worker can begin it now, and begins it. The
+// cheaper asks are marked as passed over, so the clearing finds the allocation that was made.
+func (p *Epoch) beginFree(e *Env, b *Build, lot int, busy busyAsks) bool {
+	if others, ok := p.othersLot(e, b); ok && p.ladder(e, others).Len() > 0 {
+		lot = others
+	}
+	key := lotAndKind{lot, kindOf(b)}
+	if busy[key] == nil {
+		busy[key] = &busyCount{order: p.saleOrder(e, lot)}
+	}
+	c, stake := busy[key], e.kindField(b).Stake
+	for ; c.seen < len(c.order); c.seen++ {
+		a := &p.Asks[c.order[c.seen]]
+		if a.Given == a.Capacity || !b.free(e, a.Worker, stake) {
+			continue
+		}
+		for ; c.passed < c.seen; c.passed++ {
+			if cheaper := &p.Asks[c.order[c.passed]]; !cheaper.Passed && cheaper.Given < cheaper.Capacity {
+				e.TouchPart(PartAsk, cheaper.Worker)
+				cheaper.Passed = true
+			}
+		}
+		p.place(e, b, lot, c.order[c.seen])
+		b.appoint(e, a.Worker, a.Price)
+		return true
+	}
+	return false
+}
+
+// saleOrder lists the asks of a lot that have capacity left, cheapest first, as indices in Asks.
+func (p *Epoch) saleOrder(e *Env, lot int) []int {
+	ladder := p.ladder(e, lot)
+	order := make([]int, ladder.Len())
+	for rank := range order {
+		entry, _ := ladder.At(rank)
+		order[rank], _ = findAsk(p.Asks, entry.ID)
+	}
+	return order
+}
+
+// The bits of an ask's last byte. Releases know only the first.
+const (
+	askClosed = 1 << iota
+	askPassed
+)
+
+func (a *Ask) codeFlags(c *wire.Coder) {
+	var flags uint8
+	if a.Closed {
+		flags |= askClosed
+	}
+	if a.Passed {
+		flags |= askPassed
+	}
+	c.U8(&flags)
+	if flags > askClosed|askPassed {
+		c.Refuse("an offer (ask) has the invalid flags %#x", flags)
+	} else if c.Decoding() {
+		a.Closed, a.Passed = flags&askClosed != 0, flags&askPassed != 0
+	}
+}
+
+// spills says that a holder's build goes to the auction, because its leased workers are busy and
+// another worker is free. With a maximum price of 0 it waits for its own.
+func (b *Build) spills(e *Env) bool {
+	if !b.Rules.Has(RuleFreeWorkerFirst) || b.State != Queued || b.Terms.Reserve == 0 {
+		return false
+	}
+	f := e.kindField(b)
+	return slices.ContainsFunc(f.Eligible, func(c Candidate) bool { return b.free(e, c.Worker, f.Stake) })
+}
+
+// Since RulesGuarded a build does not wait for ever for a cheap builder. Otherwise one decoy on the cheapest
+// worker of a batch pool would stop all builds that are allotted to it. docs/spec/PROTOCOL.md, 10.3.
+
+// overdueAt is when a build has waited for half of its time, or for ten minutes.
+func (b *Build) overdueAt() int64 {
+	return b.SubmittedAt + min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, longMillis)
+}
+
+// free says that a worker can begin a build with this stake now.
+func (b *Build) free(e *Env, worker ID, stake escrow.Credits) bool {
+	w := e.Peek(worker)
+	return w != nil && w.Idle() && w.Serves(b.Requester) && e.FreeStake(w) >= stake
+}
+
+// allottedUntil is how long a build waits for the worker to which it is allotted now. Being allotted
+// counts as the award, so its own deadline no longer applies. It is taken back at most once, and only if
+// an epoch is left in which to allot it again.
+func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
+	epoch := e.Pool.Batch.EpochMillis
+	if until := max(b.overdueAt(), p.Deadline+epoch); b.Rules.Has(RuleOverdueMoves) && e.Now < b.overdueAt() && until+epoch < b.Terms.DeadlineMillis {
+		return until
+	}
+	return p.Deadline + e.Params.MaxDeadlineMillis
+}
+
+// takeBack lets an allotted build wait again after its worker has not begun it in time. It returns false
+// for a build that has expired.
+func (b *Build) takeBack(e *Env) bool {
+	if !b.Rules.Has(RuleOverdueMoves) || b.Allotted == (ID{}) || e.Now >= b.Terms.DeadlineMillis {
+		return false
+	}
+	e.Market.unplace(e, b)
+	b.withdraw(e)
+	return true
+}
+
+// giveToFree allots an overdue build to the cheapest ask whose worker can begin it now. lots caches the
+// lot of these asks for each kind of build, −1 for none.
+func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
+	if !b.Rules.Has(RuleOverdueMoves) || e.Now < b.overdueAt() {
+		return false
+	}
+	k := kindOf(b)
+	lot, ok := lots[k]
+	if !ok {
+		f := e.kindField(b)
+		free := slices.DeleteFunc(slices.Clone(f.Eligible), func(c Candidate) bool { return !b.free(e, c.Worker, f.Stake) })
+		if lot, ok = p.lot(e, free); !ok {
+			lot = -1
+		}
+		lots[k] = lot
+	}
+	return lot >= 0 && p.allotToCheapest(e, b, lot)
+}

@@ -1,0 +1,235 @@
+package build
+
+import (
+	"cmp"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// bound is the longest time that an attempt may take: the time limit for each build that
+// it may need, a grace period, and some time for each MB of input.
+func (b *Build) bound(e *Env, round Round, seat uint32) int64 {
+	builds := int64(b.rechecks(round))
+	if b.varies(round, seat) {
+		builds = VariedBuilds
+	}
+	return builds*e.Pool.LimitMillis(&b.Terms) + e.Params.GraceMillis + megabytes(b.Terms.InputBytes)*e.Params.MillisPerMB
+}
+
+// assign gives a worker an assignment.
+func (b *Build) assign(e *Env, round Round, seat uint32, c Candidate, hold escrow.TransferID) {
+	ordinal := uint32(0)
+	for i := range b.Attempts {
+		if b.Attempts[i].Worker == c.Worker {
+			ordinal++
+		}
+	}
+	b.Attempts = append(b.Attempts, Attempt{
+		Round: round, Seat: seat, Worker: c.Worker, Ordinal: ordinal, Domain: c.Domain, State: AttemptAssigned, Hold: hold,
+		AssignedAt: e.Now,
+	})
+	if !b.deferLast(e) {
+		b.engage(e, &b.Attempts[len(b.Attempts)-1])
+	}
+}
+
+// engage begins the lease of an assignment. A drawn worker may be busy, so its bound also
+// covers the work that it has to do before. When it starts, the bound is set anew for
+// this build alone.
+func (b *Build) engage(e *Env, a *Attempt) {
+	waiting := int64(0)
+	if w := e.Worker(a.Worker); w != nil {
+		waiting = int64(w.Engaged)
+	}
+	a.LeaseUntil, a.BoundUntil = e.Now+b.Lease(e.Params), e.Now+b.bound(e, a.Round, a.Seat)*(1+waiting)
+	e.engage(a.Worker)
+}
+
+// megabytes converts bytes to MB, rounded up.
+func megabytes(n uint64) int64 { return int64((n + 1<<20 - 1) >> 20) }
+
+// Start records that the command begins, and renews the lease.
+func (b *Build) Start(e *Env, worker, lease ID) Outcome {
+	a := b.Attempt(lease)
+	if out := a.held(worker); out.Code != Done {
+		return out
+	}
+	if a.State == AttemptAssigned {
+		b.Undefer(e, a)
+		a.State, a.StartedAt, a.BoundUntil = AttemptStarted, e.Now, e.Now+b.bound(e, a.Round, a.Seat)
+		switch {
+		case b.State == Awarded:
+			b.State = Running
+		case b.State == Drawn:
+			b.State = Validating
+		}
+	}
+	a.LeaseUntil = e.Now + b.Lease(e.Params)
+	return Outcome{Subject: lease}
+}
+
+// held checks that the assignment is active and belongs to the worker.
+func (a *Attempt) held(worker ID) Outcome {
+	switch {
+	case a == nil || a.Worker != worker:
+		return Refuse(CodeNotAllowed, "this worker has no such assignment")
+	case !a.Active():
+		return Refuse(CodeStale, "the assignment is over: its state is %v", a.State)
+	}
+	return Outcome{}
+}
+
+// Heartbeat renews the lease of an active attempt or of the uploader.
+func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
+	a := b.Attempt(lease)
+	if b.State.Delivering() && a != nil && a == &b.Attempts[b.Uploader] && a.Worker == worker {
+		a.LeaseUntil = max(a.LeaseUntil, e.Now+b.Lease(e.Params)) // the last uploader's lease is longer
+		return Outcome{Subject: lease}
+	}
+	if out := a.held(worker); out.Code != Done {
+		return out
+	}
+	b.shareTime(e, a)
+	a.LeaseUntil = e.Now + b.Lease(e.Params)
+	return Outcome{Subject: lease}
+}
+
+// Commit ends an attempt's work with a commitment and the sealed opening.
+func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
+	a := b.Attempt(m.Lease)
+	if a != nil && a.Worker == worker && a.Commitment == m.Commitment && a.CommittedAt > 0 {
+		return Outcome{Subject: m.Lease}
+	}
+	if out := a.held(worker); out.Code != Done {
+		return out
+	}
+	if a.State != AttemptStarted && !b.rebuilds(a) { // a rebuild in idle time is started by its commitment
+		return Refuse(CodeWrongState, "a worker must start an assignment before committing to a result")
+	}
+	lodged := Lodgement{beforeRows: !b.Rules.Has(RuleRowsCompared)}
+	if err := wire.Decode(m.Lodged, &lodged); err != nil {
+		return Refuse(CodeMalformed, "cannot decode the sealed result: %v", err)
+	}
+	if len(lodged.Sealed) != len(e.Coordinators) {
+		return Refuse(CodeMalformed, "the result is sealed for %d coordinators, want %d", len(lodged.Sealed), len(e.Coordinators))
+	}
+	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
+		return Refuse(CodeNoMatch, "the commitment differs from the result that this worker promised in its winning bid")
+	}
+	if w := e.Peek(worker); w != nil && a.Round != RoundRecheck && b.changedMachine(e, w) {
+		b.lapse(e, a) // a result of other tools or another sandbox can neither count against its worker nor acquit it
+		return Outcome{Subject: m.Lease}
+	}
+	if m.LeftOut != "" {
+		if !b.MayLeaveOut(a, e.Pool) {
+			return Refuse(CodeNotAllowed, "a builder may leave rows out only in a private pool, and only if the builder gave no direct answers")
+		}
+		b.LeftOut = m.LeftOut
+	}
+	if a.State == AttemptAssigned {
+		b.Start(e, worker, m.Lease)
+	}
+	a.State, a.CommittedAt, a.Commitment, a.Lodged = AttemptCommitted, e.Now, m.Commitment, m.Lodged
+	if w := e.Worker(worker); w != nil {
+		a.Class = w.Class
+	}
+	e.release(worker)
+	if a.Round == RoundFirst && a.Seat == 0 {
+		b.State = Committed
+	} else {
+		b.advance(e)
+	}
+	return Outcome{Subject: m.Lease}
+}
+
+// promised is the commitment to a finished result in the winning bid, or zeros if it
+// had none.
+func (b *Build) promised(a *Attempt) ID {
+	if a.Round != RoundFirst || a.Seat != 0 || b.Posted || int(b.Winner) >= len(b.Bids) {
+		return ID{}
+	}
+	return b.Bids[b.Winner].Result
+}
+
+// Abandon gives an assignment up. It costs what a lease that ran out costs, and the worker is not tried again.
+func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
+	a := b.Attempt(lease)
+	if out := a.held(worker); out.Code != Done {
+		return out
+	}
+	a.GaveUp = b.Rules.Has(RuleSilentTriedAgain)
+	b.lapse(e, a)
+	return Outcome{Subject: lease}
+}
+
+// lapse ends an attempt whose worker did not answer in time. A winner has defaulted, a
+// validator or panel seat is replaced, and a missing recheck counts as one with an
+// unchanged result.
+func (b *Build) lapse(e *Env, a *Attempt) {
+	b.Undefer(e, a)
+	a.State = AttemptSilent
+	e.release(a.Worker)
+	if w := e.Worker(a.Worker); w != nil {
+		w.Absent = true
+	}
+	switch {
+	case a.Round == RoundRecheck:
+		if e.Pool.Lane == LaneRate {
+			b.forfeitSilence(e, a)
+		}
+		b.advance(e)
+	case a.Seat == 0:
+		b.defaulted(e, a)
+	default:
+		b.silentSeat(e, a)
+	}
+}
+
+// defaulted finds a successor for a winner that gave up or fell silent before its
+// commitment.
+func (b *Build) defaulted(e *Env, a *Attempt) {
+	switch {
+	case e.Pool.Lane.Draws():
+		b.forfeitSilence(e, a)
+		b.nextMachine(e)
+		return
+	case b.Posted:
+		b.forfeitSilence(e, a)
+		e.Market.unplace(e, b)
+		b.requeue(e)
+		return
+	}
+	if b.Rules.Has(RuleFinesFollowPay) { // the successor costs the requester no more, so the penalty holds nothing
+		b.forfeitSilence(e, a)
+	}
+	b.Bids[b.Winner].Defaulted = true
+	b.Penalties = append(b.Penalties, Penalty{Worker: a.Worker, Hold: a.Hold, Reference: b.Reference})
+	a.Hold = escrow.TransferID{}
+	b.award(e)
+}
+
+// Lease returns how long a worker of the build may be silent. A build keeps the time that held at its submission.
+func (b *Build) Lease(p *Params) int64 { return cmp.Or(b.LeaseMillis, p.LeaseMillis) }
+
+// shareTime moves the bound of a started attempt at a heartbeat, under RuleSeatsBeside. A worker with more assignments
+// than slots runs its seats beside its other work, so each has only slots/assignments of the time since the last renewal.
+func (b *Build) shareTime(e *Env, a *Attempt) {
+	if !b.Rules.Has(RuleSeatsBeside) || a.State != AttemptStarted {
+		return
+	}
+	if w := e.Peek(a.Worker); w != nil && w.Engaged > w.Slots {
+		passed := e.Now - (a.LeaseUntil - b.Lease(e.Params))
+		a.BoundUntil += passed * int64(w.Engaged-w.Slots) / int64(w.Engaged)
+	}
+}
+
+func (b *Build) dismiss(e *Env) {
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Active() {
+			b.Undefer(e, a)
+			a.State = AttemptReleased
+			e.release(a.Worker)
+		}
+	}
+}

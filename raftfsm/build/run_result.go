@@ -1,0 +1,294 @@
+package build
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"gavel/raftfsm/wire"
+)
+
+// Status is how a command ended.
+type Status uint8
+
+// The ways in which a command ends. StatusTimeout and StatusOOM carry no outputs,
+// because what a killed command left depends on when it was killed.
+const (
+	StatusExited        Status = 1
+	StatusSignaled      Status = 2
+	StatusTimeout       Status = 3
+	StatusOOM           Status = 4
+	StatusMissingOutput Status = 5
+)
+
+var statusNames = map[Status]string{
+	StatusExited: "exited", StatusSignaled: "signaled", StatusTimeout: "timeout",
+	StatusOOM: "out-of-memory", StatusMissingOutput: "missing-output",
+}
+
+func (s Status) String() string {
+	if n, ok := statusNames[s]; ok {
+		return n
+	}
+	return fmt.Sprintf("status-%d", uint8(s))
+}
+
+// ResourceLimit says that the command was stopped by a limit of time or memory. The
+// cause may be the machine, so such a result is never slashed.
+func (s Status) ResourceLimit() bool { return s == StatusTimeout || s == StatusOOM }
+
+// OutputType is what lies at an output's path.
+type OutputType uint8
+
+// The types of outputs.
+const (
+	OutputFile    OutputType = 1
+	OutputDir     OutputType = 2
+	OutputSymlink OutputType = 3
+)
+
+// Output is one path of a result.
+type Output struct {
+	Path       string // clean, slash-separated, relative to the working directory
+	Type       OutputType
+	Executable bool     // of files
+	Target     string   // of symlinks
+	Digest     [32]byte // SHA-256 of a file's content
+	Size       uint64   // bytes of a file
+}
+
+// Code is the canonical encoding.
+func (o *Output) Code(c *wire.Coder) {
+	c.String(&o.Path, MaxPathBytes)
+	c.U8((*uint8)(&o.Type))
+	c.Bool(&o.Executable)
+	c.String(&o.Target, MaxPathBytes)
+	c.Bytes32(&o.Digest)
+	c.U64(&o.Size)
+}
+
+// Manifest is a full result, which validators compare. It holds neither log nor times,
+// because those differ between honest machines.
+type Manifest struct {
+	Status   Status
+	ExitCode uint32 // 0..255, of StatusExited and StatusMissingOutput
+	Signal   uint32 // of StatusSignaled
+	// Outputs holds every file, directory and symlink of the declared outputs,
+	// directories expanded, sorted by Path bytewise, without repeats.
+	Outputs []Output
+}
+
+// Code is the canonical encoding.
+func (m *Manifest) Code(c *wire.Coder) {
+	c.U8((*uint8)(&m.Status))
+	c.U32(&m.ExitCode)
+	c.U32(&m.Signal)
+	wire.Records(c, &m.Outputs, MaxOutputs)
+	if c.Decoding() && c.Err() == nil {
+		if err := m.Validate(); err != nil {
+			c.Refuse("%v", err)
+		}
+	}
+}
+
+// Validate checks a manifest's form: status, ranges, and order and paths of outputs.
+func (m *Manifest) Validate() error {
+	if _, ok := statusNames[m.Status]; !ok {
+		return fmt.Errorf("unknown %v", m.Status)
+	}
+	if m.ExitCode > 255 || m.Signal > 64 {
+		return fmt.Errorf("exit code %d or signal %d is out of range", m.ExitCode, m.Signal)
+	}
+	if m.Status.ResourceLimit() && len(m.Outputs) > 0 {
+		return fmt.Errorf("a result that hit a resource limit must have no outputs, but has %d", len(m.Outputs))
+	}
+	for i := range m.Outputs {
+		if i > 0 && m.Outputs[i-1].Path >= m.Outputs[i].Path {
+			return fmt.Errorf("outputs out of order at %q", m.Outputs[i].Path)
+		}
+		if err := m.Outputs[i].validate(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *Output) validate() error {
+	if !CleanPath(o.Path) {
+		return fmt.Errorf("output path %q is not a clean relative path", o.Path)
+	}
+	isFile, isLink := o.Type == OutputFile, o.Type == OutputSymlink
+	switch {
+	case o.Type < OutputFile || o.Type > OutputSymlink:
+		return fmt.Errorf("output %q has unknown type %d", o.Path, o.Type)
+	case !isFile && (o.Executable || o.Size != 0 || o.Digest != [32]byte{}):
+		return fmt.Errorf("output %q is not a file but has a file's fields", o.Path)
+	case isLink != (o.Target != ""):
+		return fmt.Errorf("output %q: only a symlink has a target, and it must have one", o.Path)
+	}
+	return nil
+}
+
+// CleanPath says whether p is a clean relative path: not empty, without "." or ".."
+// parts and without NUL. It must be UTF-8, because statements about it are JSON.
+func CleanPath(p string) bool {
+	return p != "" && len(p) <= MaxPathBytes && p != "." && p != ".." && !strings.HasPrefix(p, "/") &&
+		!strings.HasPrefix(p, "../") && !strings.ContainsRune(p, 0) && utf8.ValidString(p) && path.Clean(p) == p
+}
+
+// Sort sorts Outputs as Validate requires.
+func (m *Manifest) Sort() {
+	slices.SortFunc(m.Outputs, func(a, b Output) int { return cmp.Compare(a.Path, b.Path) })
+}
+
+// Bytes is the manifest's canonical encoding, which is stored as a blob.
+func (m *Manifest) Bytes() []byte { return wire.Encode(m) }
+
+// Shape is the digest of paths, types, modes, status and exit code, without contents.
+// Results of a non-deterministic build should differ in nothing else.
+func (m *Manifest) Shape() [32]byte {
+	h := wire.NewHasher("shape").U64(uint64(m.Status)).U64(uint64(m.ExitCode)).U64(uint64(m.Signal)).U64(uint64(len(m.Outputs)))
+	for i := range m.Outputs {
+		o := &m.Outputs[i]
+		exec := uint64(0)
+		if o.Executable {
+			exec = 1
+		}
+		h.Text(o.Path).U64(uint64(o.Type)).U64(exec)
+	}
+	return h.Sum()
+}
+
+// Summary is what the state machine keeps of a result. The manifest itself is stored as
+// a blob.
+type Summary struct {
+	Status   Status
+	ExitCode uint32
+	Signal   uint32
+	Shape    [32]byte // Manifest.Shape
+	Content  [32]byte // SHA-256 of Manifest.Bytes
+	// ManifestBytes and OutputBytes are what has to be uploaded.
+	ManifestBytes, OutputBytes uint64
+}
+
+// Code is the canonical encoding.
+func (s *Summary) Code(c *wire.Coder) {
+	c.U8((*uint8)(&s.Status))
+	c.U32(&s.ExitCode)
+	c.U32(&s.Signal)
+	c.Bytes32(&s.Shape)
+	c.Bytes32(&s.Content)
+	c.U64(&s.ManifestBytes)
+	c.U64(&s.OutputBytes)
+}
+
+// Summarise derives the summary of a manifest.
+func (m *Manifest) Summarise() Summary {
+	raw := m.Bytes()
+	s := Summary{Status: m.Status, ExitCode: m.ExitCode, Signal: m.Signal, Shape: m.Shape(), Content: sha256.Sum256(raw), ManifestBytes: uint64(len(raw))}
+	for i := range m.Outputs {
+		s.OutputBytes += m.Outputs[i].Size
+	}
+	return s
+}
+
+// Digest is the digest of a result. Workers commit to it, and it is compared:
+//
+//	H("result" ‖ status ‖ exit code ‖ signal ‖ shape ‖ content ‖ manifest bytes ‖ output bytes)
+func (s *Summary) Digest() [32]byte {
+	return wire.NewHasher("result").U64(uint64(s.Status)).U64(uint64(s.ExitCode)).U64(uint64(s.Signal)).
+		Fixed(s.Shape).Fixed(s.Content).U64(s.ManifestBytes).U64(s.OutputBytes).Sum()
+}
+
+// Opening is what a commitment hides until every worker of the round has committed.
+type Opening struct {
+	Summary Summary
+	Nonce   [32]byte
+	// StartedWallMillis and FinishedWallMillis are the worker's wall clock in milliseconds
+	// since 1970. They stand in its statement, and a metered pool pays by them. They
+	// decide nothing else.
+	StartedWallMillis, FinishedWallMillis int64
+	// Signature is the worker's signature over its provenance statement. Every coordinator
+	// derives the statement from the build, this opening and the manifest. So the worker
+	// has signed even if it dies right after committing.
+	Signature []byte
+	// Findings are the results of the worker's varied builds, if the terms ask for them.
+	Findings Findings
+	// Rows has the RowDigest of each row of a shift. Only under RuleRowsCompared.
+	Rows []ID
+	// Annex describes what the run left beside its result. Only under RuleAnnex.
+	Annex Annexed
+	// Work says how long the run took, and shows that its worker had the outputs.
+	Work Work
+	// Warm says that the run had the warm directories of the terms. Only under RuleWarmBuilds.
+	Warm bool
+}
+
+// Code is the canonical encoding.
+func (o *Opening) Code(c *wire.Coder) {
+	o.Summary.Code(c)
+	c.Bytes32(&o.Nonce)
+	c.I64(&o.StartedWallMillis)
+	c.I64(&o.FinishedWallMillis)
+	c.Blob(&o.Signature, MaxSignatureBytes)
+	o.codeFindingsAndRows(c)
+}
+
+// Commitment hides the opening until it is published. It covers the result, the
+// findings, the row digests, the annex and the times.
+func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
+	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
+}
+
+// blind is the nonce of the commitment: that of the findings, rows, annex, work and warmth, or if the worker
+// measured times
+//
+//	H("measured" ‖ nonce ‖ started ‖ finished)
+//
+// So whoever proposes the opening cannot change the times by which a metered pool pays.
+func (o *Opening) blind() [32]byte {
+	nonce := blindWarm(o.Work.blind(o.Annex.blind(blindRows(o.Findings.Blind(o.Nonce), o.Rows))), o.Warm)
+	if o.StartedWallMillis == 0 && o.FinishedWallMillis == 0 {
+		return nonce
+	}
+	return wire.NewHasher("measured").Fixed(nonce).I64(o.StartedWallMillis).I64(o.FinishedWallMillis).Sum()
+}
+
+// Commitment is H("commit" ‖ cluster ‖ result digest ‖ worker key ‖ build ‖ nonce). It
+// names no round, so that a worker cannot tell whether it sits on a panel.
+func Commitment(cluster, result, worker, build, nonce [32]byte) [32]byte {
+	return wire.NewHasher("commit").Fixed(cluster).Fixed(result).Fixed(worker).Fixed(build).Fixed(nonce).Sum()
+}
+
+// flagWork is the bit of an opening's finding that says that its Work follows.
+const flagWork = 0x20
+
+// Work is what an opening says about the run itself. It is no part of the result.
+type Work struct {
+	// Millis is how long the command ran, by a monotonic clock and at least 1. Of a shift it is the sum over the rows.
+	// Only under RuleDeclaredSize.
+	Millis uint32
+	// Salted, unless zero, shows that the worker had the bytes of the outputs. Only under RuleSaltedOutputs.
+	Salted ID
+}
+
+// Code is the canonical encoding.
+func (w *Work) Code(c *wire.Coder) {
+	c.U32(&w.Millis)
+	c.Bytes32(&w.Salted)
+	if c.Err() == nil && *w == (Work{}) {
+		c.Refuse("an empty record of work must be omitted")
+	}
+}
+
+// blind is the nonce of a commitment that also covers the work: H("work" ‖ nonce ‖ milliseconds ‖ salted).
+func (w *Work) blind(nonce ID) ID {
+	if *w == (Work{}) {
+		return nonce
+	}
+	return wire.NewHasher("work").Fixed(nonce).U64(uint64(w.Millis)).Fixed(w.Salted).Sum()
+}

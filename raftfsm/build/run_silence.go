@@ -1,0 +1,280 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/wire"
+)
+
+// This file has RuleSilentTriedAgain. Silence may pass, because a host can stand still for a while. So a build does
+// not end while a worker that was merely silent can still do the work. docs/spec/PROTOCOL.md, 7.12, has the reasons.
+
+const (
+	// maxTries is how many assignments of a build a worker may have had before it is no longer tried again.
+	maxTries = 3
+	// seatWaitMillis is how long an empty seat waits for an absent worker. The builder's stake is held meanwhile.
+	seatWaitMillis = 120_000
+)
+
+// mayRetry says that a worker has given up no assignment of the build, and has tries left.
+func (b *Build) mayRetry(worker ID) bool {
+	tries := 0
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Worker == worker {
+			tries++
+			if a.GaveUp {
+				return false
+			}
+		}
+	}
+	return b.Rules.Has(RuleSilentTriedAgain) && tries < maxTries
+}
+
+// leftOutBuilders returns the workers that do not get the build: all that have had it. If every eligible worker has
+// had it, those that may be tried again are not among them.
+func (b *Build) leftOutBuilders() map[ID]bool {
+	out := map[ID]bool{}
+	for i := range b.Attempts {
+		out[b.Attempts[i].Worker] = true
+	}
+	if !slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return !out[c.Worker] }) {
+		for _, c := range b.Eligible {
+			out[c.Worker] = !b.mayRetry(c.Worker)
+		}
+	}
+	return out
+}
+
+// bidderWasSilent says that an auction without a winner is worth repeating: a bidder that may be tried again has
+// defaulted, or was passed over because it is absent.
+func (b *Build) bidderWasSilent(e *Env) bool {
+	return slices.ContainsFunc(b.Bids, func(bid Bid) bool {
+		w := e.Peek(bid.Worker)
+		return w != nil && (bid.Defaulted || bid.Revealed && bid.Skipped && w.Absent) && b.mayRetry(bid.Worker)
+	})
+}
+
+// awaitSeats fills the empty seats of the first round after the names have run out. If too many stay empty, it sets the
+// deadline at which it is called again. It returns false if the build has too few validators for good.
+func (b *Build) awaitSeats(e *Env) bool {
+	// Nobody is tried again once a result is open, because that worker could copy the result.
+	open := func(a Attempt) bool { return a.State == AttemptOpened || a.State == AttemptMismatched }
+	if !b.Rules.Has(RuleSilentTriedAgain) || slices.ContainsFunc(b.Attempts, open) {
+		return false
+	}
+	b.Deadline = 0
+	empty := -b.spareSeats()
+	for seat := uint32(1); seat <= b.seats(); seat++ {
+		held := func(a Attempt) bool { return a.Seat == seat && a.State != AttemptSilent }
+		if !slices.ContainsFunc(b.Attempts, held) && !b.fillSeat(e, RoundFirst, seat) && !b.reseat(e, seat) {
+			empty++
+		}
+	}
+	if empty <= 0 {
+		return true
+	}
+	absent := slices.DeleteFunc(b.spareNames(), func(c Candidate) bool { w := e.Peek(c.Worker); return w == nil || !w.Absent })
+	until := b.lastSilence() + seatWaitMillis
+	if len(absent) < empty || e.Now >= until {
+		return false
+	}
+	b.Deadline = min(until, e.Now+e.Params.RetryMillis)
+	return true
+}
+
+// awaitsSeats says that a seat of the first round is empty, so that no result may be opened yet.
+func (b *Build) awaitsSeats() bool { return b.Rules.Has(RuleSilentTriedAgain) && b.Deadline > 0 }
+
+// spareNames returns the names that may be tried again for a seat, each once and in the order of the permutation.
+func (b *Build) spareNames() (spare []Candidate) {
+	if len(b.Names) >= MaxWorkers {
+		return nil
+	}
+	taken, seen := map[string]bool{}, map[ID]bool{}
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.State != AttemptSilent {
+			taken[a.Domain] = true
+		}
+	}
+	for _, c := range b.Names {
+		if !taken[c.Domain] && !seen[c.Worker] && b.mayRetry(c.Worker) {
+			spare = append(spare, c)
+		}
+		seen[c.Worker] = true
+	}
+	return spare
+}
+
+// reseat gives a seat to the first spare name that can take it, and adds that name to the permutation.
+func (b *Build) reseat(e *Env, seat uint32) bool {
+	for _, c := range b.spareNames() {
+		if b.seat(e, RoundFirst, seat, c) {
+			b.Names = append(slices.Clone(b.Names), c) // a list is replaced and never changed
+			b.NextName++
+			b.noteAsked()
+			return true
+		}
+	}
+	return false
+}
+
+// lastSilence is the farm time from which an empty seat waits: the end of the last silent assignment, or the
+// builder's commitment if that is later.
+func (b *Build) lastSilence() int64 {
+	at := b.Builder().CommittedAt
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.State == AttemptSilent {
+			at = max(at, a.LeaseUntil)
+		}
+	}
+	return at
+}
+
+// seatRound is the round in the id of a seat's hold. before are the attempts before that seat. An id is used only
+// once, so it counts the worker's earlier seats.
+func seatRound(before []Attempt, worker ID, round Round) uint64 {
+	id := uint64(round)
+	for i := range before {
+		if a := &before[i]; round == RoundFirst && a.Worker == worker && a.Seat > 0 {
+			id += 1 << 32
+		}
+	}
+	return id
+}
+
+// Interrupted reports whether a build has ended without a result because workers were silent. The same build may
+// succeed when they are back. It holds under all rules, and is no part of the farm state.
+func (b *Build) Interrupted() bool {
+	switch {
+	case b.Verdict == TooFew: // not if each validator that left its seat gave up
+		left := slices.DeleteFunc(slices.Clone(b.Attempts), func(a Attempt) bool { return a.Seat == 0 || a.State != AttemptSilent })
+		return len(left) == 0 || slices.ContainsFunc(left, func(a Attempt) bool { return !a.GaveUp })
+	case b.Verdict != Failed && b.Verdict != NoBids || b.Stranded():
+		return false
+	case b.Delivered != ID{}: // a result that was paid for is not bought again
+		return b.Payment == 0 && b.Attempts[b.Uploader].LeaseUntil <= b.VerdictAt
+	case b.Builder() != nil:
+		return false
+	}
+	// Older rules do not record who gave up. Such a worker's successor was assigned while its own time still ran.
+	for i := range b.Attempts {
+		a, ended := &b.Attempts[i], b.VerdictAt
+		if i+1 < len(b.Attempts) {
+			ended = b.Attempts[i+1].AssignedAt
+		}
+		if !a.GaveUp && a.LeaseUntil <= ended {
+			return true
+		}
+	}
+	return false
+}
+
+// MayPass reports whether a submission with these terms may be accepted later although it was refused with the given
+// code, because workers may come or come back.
+func (t *Terms) MayPass(refusal Code) bool {
+	return refusal == CodeTooFew || refusal == CodePlatform && t.Platform == PlatformHost && t.Kind == ""
+}
+
+// silentSeat fines and replaces a drawn worker that did not commit to a result in time.
+func (b *Build) silentSeat(e *Env, a *Attempt) {
+	round, seat := a.Round, a.Seat
+	b.forfeitSilence(e, a)
+	// A kind panel tests whether a result is specific to one kind of machine. Its silent workers are replaced later, when the votes are counted.
+	filled := !b.OnKindPanel(a) && b.fillSeat(e, round, seat) // fillSeat may reallocate b.Attempts, so `a` is invalid now
+	if !filled && round == RoundFirst && !b.awaitSeats(e) {
+		b.conclude(e, TooFew, "a drawn validator fell silent and nobody was left to replace it")
+		return
+	}
+	if round == RoundFirst {
+		b.addSeats(e)
+	}
+	b.advance(e)
+}
+
+// This file has what a build does about workers that have gone, under RuleAttendance. A gone worker is drawn as
+// if it were there, and its silence costs what any silence costs. The build only need not wait for that.
+
+// GiveUpOn ends one assignment, or upload in a private pool, of a worker that is lost, as if its time had run out. It
+// returns false if there is none, or if only gone workers could take it over: the worker may still come back.
+func (b *Build) GiveUpOn(e *Env, lost, gone func(worker ID) bool) bool {
+	there := func(worker ID) bool { w := e.Peek(worker); return w != nil && !w.Absent && !gone(worker) }
+	if b.State.Delivering() {
+		next := func(i int) bool { return !b.Attempts[i].UploadTried && there(b.Attempts[i].Worker) }
+		if !e.house() || !b.Rules.Has(RuleAttendance) || !lost(b.Attempts[b.Uploader].Worker) || !slices.ContainsFunc(b.holders(), next) {
+			return false
+		}
+		b.nextUploader(e)
+		return true
+	}
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Active() && lost(a.Worker) && b.replaceable(e, a, there) {
+			b.lapse(e, a)
+			return true
+		}
+	}
+	return false
+}
+
+// replaceable says that a worker who is there can take an assignment over.
+func (b *Build) replaceable(e *Env, a *Attempt, there func(ID) bool) bool {
+	switch {
+	case a.Round == RoundRecheck || b.OnKindPanel(a):
+		return false
+	case a.Seat == 0:
+		return e.kindField(b).ok && slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return !b.tried(c.Worker) })
+	}
+	return slices.ContainsFunc(b.Names[b.NextName:], func(c Candidate) bool { return there(c.Worker) }) || len(b.newcomers(e, a.Round, a)) > 0
+}
+
+func (b *Build) tried(worker ID) bool {
+	return slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Worker == worker })
+}
+
+// newcomers are the workers of a private pool that were not eligible when the build began, and could validate it
+// now. Their domains have no part in the build, unless in the attempt that ends.
+func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
+	if !b.Rules.Has(RuleNewcomersValidate) || !e.house() || round != RoundFirst || len(b.Names) >= MaxWorkers {
+		return nil
+	}
+	taken := map[string]bool{}
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a != ends && a.State != AttemptSilent {
+			taken[a.Domain] = true
+		}
+	}
+	return e.fieldOf(slices.DeleteFunc(slices.Clone(e.Workers()), func(w *Worker) bool {
+		if !e.takesWork(w) || !e.fits(w, &b.Terms, b.Operator) || e.suspended(w.ID) || taken[w.DomainIn(e.Pool)] || b.tried(w.ID) || b.changedMachine(e, w) {
+			return true
+		}
+		_, eligible := b.eligible(w.ID)
+		return eligible
+	})).Eligible
+}
+
+// nameNewcomer adds a drawn newcomer to a permutation that is used up. A long build would otherwise fail in a pool
+// whose machines are replaced while it runs.
+func (b *Build) nameNewcomer(e *Env, round Round) bool {
+	all := b.newcomers(e, round, nil)
+	if len(all) == 0 {
+		return false
+	}
+	seats, _ := b.Draw(PurposeSeats)
+	seed := wire.NewHasher("newcomers").Var(seats.Signature[:]).Sum()
+	b.Names = append(slices.Clone(b.Names), draw.Domains(seed, all)[0]) // a list is replaced and never changed
+	return true
+}
+
+// Involves says that a build has a worker on record, or may still draw it.
+func (b *Build) Involves(worker ID) bool {
+	_, eligible := b.eligible(worker)
+	return eligible || b.Allotted == worker || b.Terms.Builder == worker || slices.Contains(b.Named(), worker)
+}
+
+// Involves says that a market may still pay, fine or lease a worker.
+func (m *Market) Involves(worker ID) bool {
+	p := &m.Epoch
+	_, asked := findAsk(p.Asks, worker)
+	return asked && p.State >= EpochOpening || p.SealedBy(worker) || p.late(worker) >= 0 ||
+		slices.ContainsFunc(m.Leases, func(r Reservation) bool { return r.Worker == worker || r.Holder == worker })
+}

@@ -1,0 +1,172 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/escrow"
+)
+
+// seatPurposes are the ledger's labels for the fees of each round.
+var seatPurposes = [...]string{RoundFirst: "validator", RoundRecheck: "recheck", RoundPanel: "panel"}
+
+// fees lists the build's fees in the order in which slashed stake pays them: first the auctioneer, then the validators by
+// round and seat, and last the uploader. A worker that loses stake in this build gets no fee.
+func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
+	if e.house() || b.toolsDiffer() {
+		return nil
+	}
+	var dues []due
+	earner := b.Earner
+	if earner == (ID{}) && (b.Verdict == Cancelled && len(b.Bids) > 0 || b.Verdict == NoBids && b.Rules.Has(RuleEmptyAuctionCosts)) {
+		earner = b.Auctioneer
+	}
+	if earner != (ID{}) {
+		dues = append(dues, due{to: earner, amount: e.Params.AuctioneerFee, purpose: "auctioneer"})
+	}
+	loses := map[ID]bool{}
+	for i := range b.Attempts {
+		if _, loss := losses[i]; loss || b.Attempts[i].LackedBytes {
+			loses[b.Attempts[i].Worker] = true
+		}
+	}
+	_, ends := b.ends()
+	kindFee := b.kindFee(e)
+	unearned := b.sparedFees(e) // validator fees that nobody earned; the requester pays them to the treasury
+	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
+		for _, a := range b.Round(round) {
+			// A worker that reports hitting a limit may not have built at all. It gets no fee if the judged result stayed within the limits.
+			worked := a.State == AttemptOpened && !(ends && a.limited()) || a.State == AttemptCommitted
+			paidByPrice := round == RoundFirst && a.Seat == 0
+			fee := b.seatRuns(round, a.Seat) * b.fee(e, a)
+			if b.OnKindPanel(a) {
+				fee = min(fee, kindFee)
+			}
+			switch {
+			case paidByPrice, b.causedRecheck(e, a):
+			case worked && !loses[a.Worker] && !b.leftUpload(a):
+				dues = append(dues, due{to: a.Worker, amount: fee, purpose: seatPurposes[round], round: round, instead: round == RoundFirst && a.Seat > b.Terms.Validators})
+			case b.Rules.Has(RuleRequesterAlwaysPays) && round == RoundFirst && (a.State == AttemptOpened || a.State == AttemptMismatched):
+				unearned += fee
+			}
+		}
+		if round == RoundFirst && unearned > 0 {
+			dues = append(dues, due{to: e.Treasury, amount: unearned, purpose: seatPurposes[round]})
+		}
+	}
+	if b.Delivers && !b.Rules.Has(RuleUploadIsWork) {
+		if a := &b.Attempts[b.Uploader]; a.Stored && !(a.Round == RoundFirst && a.Seat == 0) {
+			dues = append(dues, due{to: a.Worker, amount: e.Params.UploadFee, purpose: "upload"})
+		}
+	}
+	return dues
+}
+
+// This file has what RulesSecured changed of who pays whom: a requester always pays what an
+// ordinary build costs, so nobody builds for less by making a rival look guilty, and long work
+// and held stake have a price. docs/spec/PROTOCOL.md, 9.1, has the table.
+
+// disputed says that a fee is owed only because results differed. Slashes and fines pay these
+// fees; before RulesSecured they paid all.
+func (b *Build) disputed(d *due) bool {
+	return !b.Rules.Has(RuleRequesterAlwaysPays) || d.purpose == "recheck" || d.purpose == "panel"
+}
+
+// withheld is the fee for an upload that the builder owes, because it had the delivered result
+// and left the upload to another worker. Nobody else pays for uploads: a fee from the requester
+// would pay a builder and a validator that belong together for a claimed timeout.
+func (b *Build) withheld(e *Env) escrow.Credits {
+	a := b.Builder()
+	if e.house() || a == nil || !b.leftUpload(a) {
+		return 0
+	}
+	return min(b.Stake, b.finedBy(e, a).UploadFee)
+}
+
+// leftUpload says that a worker was asked for the delivered result and left the upload to another, who
+// was asked after it. A validator or a panel seat then earns no fee.
+func (b *Build) leftUpload(a *Attempt) bool {
+	if !b.Rules.Has(RuleUploadIsWork) || !b.Delivers || !a.UploadTried || a.Stored {
+		return false
+	}
+	after := false
+	for _, i := range b.holders() {
+		if after && b.Attempts[i].UploadTried {
+			return true
+		}
+		after = after || &b.Attempts[i] == a
+	}
+	return false
+}
+
+const (
+	// longMillis is for how long a build may run for one fee. A validator of a longer one earns
+	// another fee for each such time that has begun.
+	longMillis = 600_000
+	// rentMillis is for how long a thousandth of the value at risk pays each whose stake it holds.
+	rentMillis = 3_600_000
+)
+
+// workedMillis is the median of the times that builder and validators measured, each at most the farm
+// time that passed from its start to its commitment. A clock alone cannot make a build long.
+func (b *Build) workedMillis() int64 {
+	var times []int64
+	for _, a := range b.parties() {
+		if a.State == AttemptOpened {
+			times = append(times, min(max(0, a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis), a.CommittedAt-a.StartedAt))
+		}
+	}
+	return median(times)
+}
+
+// sitsUnstaked says that a worker sits without a stake of its own.
+func (b *Build) sitsUnstaked(worker ID) bool {
+	return slices.ContainsFunc(b.Unstaked, func(i uint32) bool { return b.Attempts[i].Worker == worker })
+}
+
+// mostSupplement keeps the sum of a build's supplements in range.
+const mostSupplement = 1 << 50
+
+// supplements lists what long work and held stake earn, beyond the given fees and the price. They
+// are paid out of what is left of the budget. If that is too little, all get the same part.
+func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
+	if !b.Rules.Has(RuleSupplements) || e.house() || b.Contest != nil {
+		return nil
+	}
+	took := b.workedMillis()
+	longer := escrow.Credits(max(1, (took+longMillis-1)/longMillis) - 1)
+	if e.Pool.Lane == LaneRate { // it pays for time anyway, and nobody's report may enter their own rent
+		took, longer = b.Terms.Size.Millis, 0
+	}
+	rent, err := b.Terms.ValueAtRisk.MulDivCeil(took/rentMillis+1, 1_000)
+	must(err) // a day of the greatest value at risk is in range
+	var all []due
+	total := escrow.Credits(0)
+	add := func(worker ID, round Round, more escrow.Credits) {
+		if more = min(more, mostSupplement); more > 0 {
+			all = append(all, due{to: worker, amount: more, purpose: "supplement", round: round})
+			total += more
+		}
+	}
+	if a := b.Builder(); a != nil && !a.Slashed && b.Delivers && b.Confirms(a) && !b.KeptBack {
+		add(a.Worker, RoundFirst, rent)
+	}
+	for i := range fees {
+		f := &fees[i]
+		if f.purpose != seatPurposes[f.round] || f.to == e.Treasury {
+			continue
+		}
+		held := rent
+		if f.round == RoundRecheck || !b.Rules.Has(RuleSeatsLeaveHalf) && b.sitsUnstaked(f.to) { // a recheck's stake is held for the first round
+			held = 0
+		}
+		add(f.to, f.round, longer*f.amount+held)
+	}
+	if total <= left {
+		return all
+	}
+	for i := range all {
+		all[i].amount, err = all[i].amount.MulDivFloor(int64(max(0, left)), int64(total))
+		must(err)
+	}
+	return all
+}

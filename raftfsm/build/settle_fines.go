@@ -1,0 +1,284 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+// This file has RuleFinesFollowPay: a fine follows from what the build pays, so no requester raises a fine for free
+// by a declared size, a maximum price or a value at risk. docs/spec/PROTOCOL.md, 9.2, has the table.
+
+const (
+	// chanceFees is what bad luck costs, as a multiple of a run's pay: a lapse in a rate pool, or an odd result that
+	// another worker had too. With 4, some workers in lab/attack's model lose more than a tenth of their earnings.
+	chanceFees = 2
+	// shutAskFees is what an ask that stays shut costs, likewise.
+	shutAskFees = 4
+	// riskTimes is how many times the requester's bill the value at risk may add to a fine.
+	riskTimes = 8
+)
+
+// finesByTime says that the build's fines are computed from the paid time.
+func (b *Build) finesByTime(e *Env) bool {
+	return e.Pool.Lane == LaneRate && b.Rules.Has(RuleFinesFollowPay)
+}
+
+// finedBy returns the parameters whose fees set the fines of an attempt.
+func (b *Build) finedBy(e *Env, a *Attempt) *Params {
+	if !b.finesByTime(e) {
+		return e.Params
+	}
+	own, fee := *e.Params, b.fee(e, a)
+	own.ValidatorFee, own.UploadFee = fee, fee
+	return &own
+}
+
+// oddTwice says that another worker had an attempt's result too, in any round. A flaky command mostly leaves that
+// record, and its requester pays the rest of the dispute. Accomplices who imitate it each lose a fine and their fees.
+func (b *Build) oddTwice(a *Attempt) bool {
+	return b.Rules.Has(RuleFinesFollowPay) && slices.ContainsFunc(b.Attempts, func(o Attempt) bool {
+		return o.Worker != a.Worker && o.State == AttemptOpened && o.Result() == a.Result()
+	})
+}
+
+// lapseFine is what it costs to leave a run. By time that is a multiple of the run's pay, and at least the validators'
+// rate for the time that others took: a run whose declaration is too short may be paid for less.
+func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
+	most := e.mostFee(&b.Terms)
+	if a.Round == RoundRecheck { // it stands for up to three runs
+		most *= RecheckRuns - 1
+	}
+	if !b.finesByTime(e) {
+		return most
+	}
+	r, rate := &e.Pool.Rate, e.Pool.Rate.ValidatorRate
+	if a.Round == RoundFirst && a.Seat == 0 {
+		rate = b.Share
+	}
+	if b.Verdict == Cancelled && b.Builder() != nil {
+		a = b.Builder()
+	} else if b.toolsDiffer() {
+		return 0 // the run would have earned nothing
+	} else if !slices.ContainsFunc(b.Attempts, func(o Attempt) bool { return o.State == AttemptOpened }) {
+		return 0 // nobody knows how long the command takes, and the fault may be the build's
+	}
+	return min(most, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.reports(e.Pool, a)))))
+}
+
+// fineLapses takes the fines that have waited for the paid time. Their stakes are still held.
+func (b *Build) fineLapses(e *Env) {
+	if !b.finesByTime(e) {
+		return
+	}
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.State == AttemptSilent {
+			b.fineLapse(e, a)
+		}
+	}
+}
+
+// deterrents returns twice what a forger could expect to gain by the builder's price, and what the value at risk adds
+// to that. ok is false if no fine is high enough.
+func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
+	m, k, a := b.others(), int(b.Terms.Validators), b.Builder()
+	price := max(0, b.earned(e, a), b.bidPrice(e))
+	with := func(risk escrow.Credits) (escrow.Credits, error) {
+		return auction.Deterrent(m, b.colluders(e), k, auction.PanelSize(m, k), price, risk, b.Terms.stakedPPM())
+	}
+	all, err := with(b.Terms.ValueAtRisk)
+	if err != nil {
+		return 0, 0, false
+	}
+	forPrice, err = with(0)
+	must(err) // it is the smaller amount
+	forRisk = all - forPrice
+	if b.Rules.Has(RuleFinesFollowPay) {
+		forRisk = min(forRisk, riskTimes*b.Terms.Budget)
+	}
+	return forPrice, forRisk, true
+}
+
+// riskCharge raises the requester's bill to a share of what its value at risk has cost the builder, or a slashed
+// worker. That worker may be honest: the requester's command can differ by chance, or recognise a machine.
+func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits {
+	if !b.Rules.Has(RuleFinesFollowPay) || b.Terms.ValueAtRisk == 0 {
+		return 0
+	}
+	var lost escrow.Credits
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.Slashed || a == b.Builder() && !a.limited() {
+			lost = max(lost, losses[i])
+		}
+	}
+	if lost == 0 {
+		return 0
+	}
+	_, forRisk, _ := b.deterrents(e)
+	return max(0, min(lost, forRisk)/riskTimes-(b.Terms.Budget-b.leftover(e)))
+}
+
+// RiskBudget is the budget that buys the whole fine for the value at risk X, with the default γ and p_max: an eighth
+// of X·(4 − 2s)/s at the sampling rate s. With a smaller budget a forger that backs down may be fined less.
+func (t *Terms) RiskBudget() escrow.Credits {
+	s := int64(t.stakedPPM())
+	budget, err := t.ValueAtRisk.MulDivCeil(4*draw.PPM-2*s, riskTimes*s)
+	if err != nil {
+		return maxAmount
+	}
+	return min(budget, maxAmount)
+}
+
+// askForfeit is what a worker loses that never opens its ask. In a rate pool a run counts as one core-second.
+func (e *Env) askForfeit() escrow.Credits {
+	switch {
+	case !e.Rules.Has(RuleFinesFollowPay):
+		return e.Pool.askStake()
+	case e.Pool.Lane == LaneRate:
+		return shutAskFees * e.Pool.Rate.ValidatorRate
+	}
+	return min(e.Pool.askStake(), shutAskFees*e.Params.ValidatorFee)
+}
+
+// losses returns the stake that each worker loses to a slash or a fine, by the index of its attempt.
+func (b *Build) losses(e *Env) map[int]escrow.Credits {
+	out := map[int]escrow.Credits{}
+	judged, ends := b.ends() // computed once, because there may be thousands of attempts
+	confirmed := b.confirmedOdd(judged)
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		if a.Slashed {
+			out[i] = b.Stake
+		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) && !b.onlyWarm(a) {
+			switch fine := b.fine(e, a); {
+			case b.uncontradicted(a, judged):
+				out[i] = 0 // a zero entry takes no stake, but still denies the worker its fee
+			case fine > 0 && b.KindOf(a) != "":
+				out[i] = min(b.Stake, fine+b.kindCosts(e, a))
+			case fine > 0:
+				out[i] = fine
+			}
+		}
+	}
+	b.shareDispute(e, out)
+	b.spareWarm(e, out)
+	b.fineLacking(e, out)
+	return out
+}
+
+// oddFees is the base fine for a validator or panel member whose result differs from the judged one, as a multiple of the validator
+// fee. Build.oddFine may raise it. The fine is high enough that a worker loses money if it commits to a made-up result. It is low
+// enough that an honest worker loses less than one fee on average, however flaky the build is (TestFineIsBearable).
+const oddFees = 3
+
+// fine returns the fine for a wrong result that does not lead to a slash. A builder pays twice the gain that a forger could
+// expect, under the same probabilities that set the required stake. No fine exceeds b.Stake.
+func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
+	fees := b.oddFine()
+	if b.oddTwice(a) {
+		fees = chanceFees
+	}
+	least := min(b.Stake, fees*b.finedBy(e, a).ValidatorFee)
+	if a.Round != RoundFirst || a.Seat != 0 {
+		return least
+	}
+	forPrice, forRisk, ok := b.deterrents(e)
+	if !ok {
+		return b.Stake
+	}
+	return min(b.Stake, max(least, forPrice+forRisk))
+}
+
+// oddFine is the most that a validator or a panel seat is fined for a result that others do not
+// have, as a multiple of the validator's fee: what the dispute costs the requester is then at
+// most what it costs the author.
+func (b *Build) oddFine() escrow.Credits {
+	if !b.Rules.Has(RuleFineGrowsWithValidators) {
+		return oddFees
+	}
+	return max(oddFees, (3*escrow.Credits(b.Terms.Validators)+2)/2)
+}
+
+// shareDispute raises fines so that they pay for rechecks and a full panel together, since RulesGuarded.
+// A worker that starts a dispute alone then costs the requester nothing but time.
+func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
+	if !b.Rules.Has(RuleFinesPayDispute) || b.Contest != nil || len(losses) == 0 {
+		return
+	}
+	n := escrow.Credits(len(losses))
+	for i := range b.Attempts {
+		if loss, ok := losses[i]; ok && !b.oddTwice(&b.Attempts[i]) {
+			losses[i] = max(loss, min(b.Stake, (b.Terms.leastStake(b.finedBy(e, &b.Attempts[i]), b.Rules)+n-1)/n))
+		}
+	}
+}
+
+// stakeLosers locks S of the seats that had no stake and lose some, if they have it free now. Their
+// fines then pay for the dispute, which the requester would pay otherwise.
+func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
+	if !b.Rules.Has(RuleSeatsLeaveHalf) {
+		return
+	}
+	b.Unstaked = slices.DeleteFunc(slices.Clone(b.Unstaked), func(i uint32) (staked bool) {
+		a := &b.Attempts[i]
+		if losses[int(i)] > 0 {
+			a.Hold, staked = b.hold(e, a.Worker, seatRound(b.Attempts[:i], a.Worker, a.Round), "seat")
+		}
+		return staked
+	})
+}
+
+// forfeitSilence fines a worker that did not answer in time. In a rate pool the fine can depend on the paid run time, and then settle takes it.
+func (b *Build) forfeitSilence(e *Env, a *Attempt) {
+	if !b.finesByTime(e) {
+		b.fineLapse(e, a)
+	}
+}
+
+// fineLapse fines a worker that did not finish its assignment, and releases the rest of the held stake.
+func (b *Build) fineLapse(e *Env, a *Attempt) {
+	if a.Round == RoundRecheck { // no stake is held for a recheck
+		e.owe(a.Worker, b.lapseFine(e, a))
+		return
+	}
+	fine := min(b.Stake, b.lapseFine(e, a))
+	for i := range b.Attempts {
+		if &b.Attempts[i] == a {
+			b.owes(e, i, due{amount: fine})
+		}
+	}
+	b.post(e, &a.Hold, a.Worker, []due{{to: e.Treasury, amount: fine, purpose: "silence", round: a.Round}})
+}
+
+// payFromSlashes pays the fees of a dispute, in order, from the stake that workers lose. The rest of that stake goes to
+// the treasury. It returns the amounts that are still unpaid.
+func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits) []due {
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		left, loses := losses[i]
+		if !loses || a.Hold == noHold {
+			b.owes(e, i, due{amount: left})
+			continue
+		}
+		var parts []due
+		for k := range dues {
+			if !b.disputed(&dues[k]) {
+				continue
+			}
+			part := dues[k]
+			part.amount = min(part.amount, left)
+			parts = append(parts, part)
+			left -= part.amount
+			dues[k].amount -= part.amount
+		}
+		purpose := "fine"
+		if a.Slashed {
+			purpose = "slash"
+		}
+		parts = append(parts, due{to: e.Treasury, amount: left, purpose: purpose, round: a.Round})
+		b.post(e, &a.Hold, a.Worker, parts)
+	}
+	return dues
+}

@@ -1,0 +1,209 @@
+package build
+
+import (
+	"slices"
+
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/escrow"
+)
+
+// winnerPayment returns the builder's pay under the verdict. A negative amount is the builder's debt.
+func (b *Build) winnerPayment(e *Env) escrow.Credits {
+	a := b.Builder()
+	if a != nil && b.Verdict == Cancelled && !e.house() {
+		return max(0, b.earned(e, a))
+	}
+	if a == nil || a.Slashed || a.State != AttemptOpened || e.house() {
+		return 0
+	}
+	if b.Rules.Has(RuleConfirmedResultPaid) {
+		return b.wages(e, a)
+	}
+	switch b.Verdict {
+	case Agreed, Unsampled:
+		return b.earned(e, a)
+	case Judged:
+		if a.Result() == b.Delivered {
+			return b.earned(e, a)
+		}
+		// The builder's result differs, but its run hit a limit. So the run counts as failed, and the builder is not slashed.
+		owed, err := auction.FailurePayment(b.Reference, b.Terms.Reserve)
+		must(err)
+		return owed
+	case NonDeterministic, EnvironmentDependent:
+		if b.Delivers && b.sameShape() {
+			return b.bidPrice(e)
+		}
+	}
+	return 0
+}
+
+// wages returns the builder's pay since RulesRepeat. A run that hit a limit earns nothing, unless the build is judged to exceed its limits.
+// Such a builder owes nothing either, except a negative price (see owedAtLimit). A confirmed result is paid even if its upload failed.
+func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
+	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
+	switch b.Verdict {
+	case Agreed, Unsampled:
+		return b.earned(e, a)
+	case Judged, Failed:
+		if right && b.confirmed() {
+			return b.earned(e, a)
+		}
+		return b.owedAtLimit(e, a)
+	case NonDeterministic, EnvironmentDependent:
+		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) && !b.skimps(a) {
+			return b.bidPrice(e)
+		}
+	}
+	return 0
+}
+
+// earned returns the builder's pay for a correct result.
+func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
+	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
+}
+
+// lanePrice returns the builder's price under the pool's lane. After an auction, the price is the result's value minus the
+// runner-up's score (b.Reference), clamped to the range from -Reserve to +Reserve.
+func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
+	if price := e.drawnPrice(b.Rules); price > 0 {
+		return price
+	}
+	if b.Posted {
+		return b.metered(e, b.Share)
+	}
+	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
+	must(err)
+	return paid
+}
+
+// drawnPrice is what a lottery's builder earns, and 0 in other lanes. An unpaid builder would gain by
+// claiming a timeout. The price is at most the upload fee, which every budget has and escrow no longer pays.
+func (e *Env) drawnPrice(rules Rules) escrow.Credits {
+	if !rules.Has(RuleLotteryPaysBuilder) || e.Pool.Lane != LaneLottery {
+		return 0
+	}
+	return min(e.Params.ValidatorFee, e.Params.UploadFee)
+}
+
+// bidPrice is what the builder earns for a result that nobody could confirm.
+func (b *Build) bidPrice(e *Env) escrow.Credits {
+	return b.metered(e, b.Price) + e.drawnPrice(b.Rules)
+}
+
+// awaitsPrice says that the build's payment depends on an epoch that is not cleared
+// yet.
+func (b *Build) awaitsPrice() bool {
+	return b.Allotted != (ID{}) && b.Posted && !b.Priced && b.Builder() != nil
+}
+
+// metered is what a build earns at a rate. In a rate pool and a metered pool it is the rate times the
+// core-seconds used, rounded down, and never more than R. In all others it is the rate
+// itself.
+func (b *Build) metered(e *Env, rate escrow.Credits) escrow.Credits {
+	if e.Pool.Lane == LaneRate {
+		return b.runCost(e.Pool, rate, b.Builder())
+	}
+	if !b.Posted || e.Pool.Lane != LaneBatch || !e.Pool.Batch.Metered {
+		return rate
+	}
+	cost, err := rate.MulDivFloor(b.medianMillis(), 1000)
+	if err != nil {
+		return b.Terms.Reserve
+	}
+	return min(cost, b.Terms.Reserve)
+}
+
+// medianMillis is the median of the times that builder and validators measured for
+// their first builds. Of an even number it takes the lower one in the middle. Each time
+// counts up to the timeout, and under RuleMeteredByFarmTime up to the farm time from the
+// run's start to its commitment. Of a cancelled build the farm time since its start counts.
+func (b *Build) medianMillis() int64 {
+	if a := b.Builder(); a != nil && b.Verdict == Cancelled && a.StartedAt > 0 {
+		return min(b.VerdictAt-a.StartedAt, b.Terms.TimeoutMillis)
+	}
+	if b.Rules.Has(RuleMeteredByFarmTime) {
+		return min(b.workedMillis(), b.Terms.TimeoutMillis)
+	}
+	var times []int64
+	for _, a := range b.parties() {
+		if a.State == AttemptOpened {
+			times = append(times, min(max(0, a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis), b.Terms.TimeoutMillis))
+		}
+	}
+	return median(times)
+}
+
+// median is the middle one of some times, of an even number the lower one in the middle, and 0 if there
+// are none.
+func median(times []int64) int64 {
+	if len(times) == 0 {
+		return 0
+	}
+	slices.Sort(times)
+	return times[(len(times)-1)/2]
+}
+
+// sameShape reports whether the first round's results are equal apart from the contents of files.
+func (b *Build) sameShape() bool {
+	var shapes []ID
+	for _, a := range b.parties() {
+		if a.State == AttemptOpened {
+			shapes = append(shapes, a.Opening.Summary.Shape)
+		}
+	}
+	for _, s := range shapes {
+		if s != shapes[0] {
+			return false
+		}
+	}
+	return true
+}
+
+// seenElsewhere reports whether another worker, in any round, got a result of the same shape as a's: only file contents may differ.
+// One match is enough. A flaky test can change the shape on any machine, so an honest builder may not match every worker.
+func (b *Build) seenElsewhere(a *Attempt) bool {
+	for i := range b.Attempts {
+		o := &b.Attempts[i]
+		if o.Worker != a.Worker && o.State == AttemptOpened && o.Opening.Summary.Shape == a.Opening.Summary.Shape {
+			return true
+		}
+	}
+	return false
+}
+
+// unearned is the price that the requester owes although the builder has not earned it. It pays
+// what the dispute costs, and the rest goes to the treasury.
+func (b *Build) unearned(e *Env) escrow.Credits {
+	a := b.Builder()
+	if !b.Rules.Has(RuleRequesterAlwaysPays) || e.house() || !b.Delivers || a == nil {
+		return 0
+	}
+	if b.Verdict == NonDeterministic || b.Verdict == EnvironmentDependent {
+		return b.bidPrice(e)
+	}
+	return max(0, b.earned(e, a))
+}
+
+// payBuilder moves what the builder is paid, or owes if price is negative, the fee for an upload
+// that it withheld, and its fine if it lacked the bytes.
+func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
+	a := b.Builder()
+	if price > 0 {
+		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
+	}
+	var parts []due
+	if price < 0 {
+		b.Payment = -min(-price, b.Stake-withheld)
+		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
+	}
+	if withheld > 0 {
+		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})
+	}
+	if a.LackedBytes {
+		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e, a), b.Stake+b.Payment-withheld), purpose: "fine"})
+	}
+	if len(parts) > 0 {
+		b.post(e, &a.Hold, a.Worker, parts)
+	}
+}

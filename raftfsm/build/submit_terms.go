@@ -1,0 +1,327 @@
+package build
+
+import (
+	"errors"
+	"fmt"
+
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// Terms are what a requester signs: what to build, and what it pays for it. Amounts are
+// micro-credits, times milliseconds.
+type Terms struct {
+	Pool string
+	// ActionDigest and ActionBytes name the REAPI Action in the CAS. The fields below
+	// repeat what the state machine must know of it. The coordinator that takes the
+	// submission checks them against the action.
+	ActionDigest  ID
+	ActionBytes   uint64
+	Platform      string // "host" or an image's config digest
+	TimeoutMillis int64
+	InputBytes    uint64 // of the input tree, and of an image in the farm's store; assignments get more time for large inputs
+	Reserve       escrow.Credits
+	Value         auction.ValueFunction
+	Budget        escrow.Credits
+	Priority      escrow.Credits
+	Validators    uint32
+	SamplePPM     uint32 // probability that validators are drawn at all; 10⁶ is always
+	ValueAtRisk   escrow.Credits
+	// DeadlineMillis is the farm time until which the build may wait for an award.
+	DeadlineMillis int64
+	// LogKey is the X25519 public key to which the builder encrypts its log.
+	LogKey ID
+	// Vary names the properties of the environment that validators change in one more
+	// build each. Zero means none.
+	Vary Dimensions
+	// Cached lets an earlier verified result of the same requester answer the submission.
+	Cached bool
+	// Expect are digests of outputs that somebody else published, sorted by path. They do
+	// not affect the verdict. The evidence says whether the farm's result has them.
+	Expect []Expected
+	// Provisional says that the requester uses the builder's result before the verdict, so rebuilds may wait
+	// for idle time. Only in private pools, under RuleIdleRebuilds.
+	Provisional bool
+	// Builder, unless zero, is the worker that has run the shift's rows already, for direct answers. It is the
+	// builder without a draw. Only with Provisional, under RuleDirectBuilder.
+	Builder ID
+	// Kind, unless empty, is the kind of machine of the builder, the validators and all panels. Under RulePlatforms.
+	Kind string
+	// Size is what the requester expects the build to need. A rate pool demands it. Under RuleDeclaredSize.
+	Size Size
+	// Warm are directories below the command's home, sorted, that builder and validators may keep from the
+	// requester's earlier builds. They are no part of the action. Under RuleWarmBuilds.
+	Warm []string
+	// Once says that a SamplePPM of 0 is meant although the action is no test. Only in private pools, under RuleBuildsOnce.
+	Once bool
+}
+
+// Expected is an output's published digest.
+type Expected struct {
+	Path   string
+	Digest ID // SHA-256 of the file
+}
+
+// Code is the canonical encoding.
+func (x *Expected) Code(c *wire.Coder) {
+	c.String(&x.Path, MaxPathBytes)
+	c.Bytes32(&x.Digest)
+}
+
+// Code is the canonical encoding.
+func (t *Terms) Code(c *wire.Coder) {
+	c.String(&t.Pool, MaxNameBytes)
+	c.Bytes32(&t.ActionDigest)
+	c.U64(&t.ActionBytes)
+	c.String(&t.Platform, MaxPlatformBytes)
+	c.I64(&t.TimeoutMillis)
+	c.U64(&t.InputBytes)
+	c.I64((*int64)(&t.Reserve))
+	t.codeOptions(c)
+	c.I64((*int64)(&t.Budget))
+	c.I64((*int64)(&t.Priority))
+	c.U32(&t.Validators)
+	c.U32(&t.SamplePPM)
+	c.I64((*int64)(&t.ValueAtRisk))
+	c.I64(&t.DeadlineMillis)
+	c.Bytes32(&t.LogKey)
+	c.U32((*uint32)(&t.Vary))
+	c.Bool(&t.Cached)
+	wire.Records(c, &t.Expect, MaxExpected)
+}
+
+// The bits of the byte that says which optional parts terms have. Releases know only the first.
+const (
+	termsValued = 1 << iota // a private pool's terms have no value function; every other has one
+	termsProvisional
+	termsBuilder
+	termsKind
+	termsSize
+	termsWarm
+	termsOnce
+	termsKnown = 1<<iota - 1
+)
+
+func (t *Terms) codeOptions(c *wire.Coder) {
+	var has uint8
+	for i, set := range []bool{len(t.Value.Steps) > 0, t.Provisional, t.Builder != ID{}, t.Kind != "", t.Size.Declared(), len(t.Warm) > 0, t.Once} {
+		if set {
+			has |= 1 << i
+		}
+	}
+	c.U8(&has)
+	if has > termsKnown {
+		c.Refuse("bool is %d", has) // the words of the releases, which an old log may have as an outcome
+		return
+	}
+	if has&termsValued != 0 {
+		t.Value.Code(c)
+	}
+	if has&termsBuilder != 0 {
+		c.Bytes32(&t.Builder)
+		if c.Err() == nil && t.Builder == (ID{}) {
+			c.Refuse("an empty builder id must be omitted")
+		}
+	}
+	if has&termsKind != 0 {
+		codeKind(c, &t.Kind)
+	}
+	if has&termsSize != 0 {
+		t.Size.Code(c)
+	}
+	if has&termsWarm != 0 {
+		c.Strings(&t.Warm, maxWarm, maxWarmBytes)
+		if c.Err() == nil && len(t.Warm) == 0 {
+			c.Refuse("an empty list of warm directories must be omitted")
+		}
+	}
+	if c.Decoding() {
+		t.Provisional, t.Once = has&termsProvisional != 0, has&termsOnce != 0
+	}
+}
+
+// MaxTimeoutMillis bounds a build's own timeout: a day.
+const MaxTimeoutMillis = 24 * 3_600_000
+
+// maxAmount keeps sums of a build's amounts from overflowing.
+const maxAmount = escrow.Credits(1) << 55
+
+// Validate checks everything about terms that depends only on the farm's constants and
+// the pool.
+func (t *Terms) Validate(p *Params, pool *Pool) error {
+	switch {
+	case t.TimeoutMillis <= 0 || t.TimeoutMillis > MaxTimeoutMillis:
+		return fmt.Errorf("the timeout is %d ms, want 1 to %d", t.TimeoutMillis, MaxTimeoutMillis)
+	case t.Validators < 1 || t.Validators > MaxSeats:
+		return fmt.Errorf("%d validators were requested, want 1 to %d", t.Validators, MaxSeats)
+	case t.SamplePPM < 1 || t.SamplePPM > 1_000_000:
+		return fmt.Errorf("the sampling rate is %d ppm, want 1 to 1000000", t.SamplePPM)
+	case t.Vary&^VaryAll != 0:
+		return fmt.Errorf("the build terms vary parts of the environment that this version does not know (%#x)", uint32(t.Vary&^VaryAll))
+	case t.Vary != 0 && t.TimeoutMillis > MaxTimeoutMillis/VariedBuilds:
+		return fmt.Errorf("a varied build may take %d times its timeout, so the timeout must be at most %d ms, not %d", VariedBuilds, int64(MaxTimeoutMillis/VariedBuilds), t.TimeoutMillis)
+	case t.Platform == PlatformImages:
+		return fmt.Errorf("%q does not identify a single image: specify an image by its digest", PlatformImages)
+	case t.Platform == "":
+		return fmt.Errorf("the platform is empty: want \"host\" or an image digest")
+	case !expectedInOrder(t.Expect):
+		return fmt.Errorf("the expected outputs are not clean relative paths in ascending order")
+	case t.InputBytes > 1<<50:
+		return fmt.Errorf("inputs of %d bytes are too large", t.InputBytes)
+	case t.Provisional && pool.Lane != LaneHouse:
+		return fmt.Errorf("only a private pool gives results before the verdict, and pool %q has prices", pool.Name)
+	case t.Builder != (ID{}) && !t.Provisional:
+		return fmt.Errorf("only a build with provisional results may name its builder")
+	}
+	if err := t.Size.validate(t.TimeoutMillis); err != nil {
+		return err
+	}
+	if pool.Lane == LaneHouse {
+		if t.Reserve != 0 || t.Budget != 0 || t.Priority != 0 || t.ValueAtRisk != 0 || len(t.Value.Steps) != 0 {
+			return fmt.Errorf("a private pool has no prices: omit the price, budget, value at risk and priority")
+		}
+		return nil
+	}
+	for _, v := range []struct {
+		name   string
+		amount escrow.Credits
+	}{{"maximum price", t.Reserve}, {"budget", t.Budget}, {"priority extra", t.Priority}, {"value at risk", t.ValueAtRisk}} {
+		if v.amount < 0 || v.amount > maxAmount {
+			return fmt.Errorf("the %s of %s credits is out of range", v.name, v.amount)
+		}
+	}
+	if err := t.Value.Validate(t.Reserve); err != nil {
+		return fmt.Errorf("value function: %w", err)
+	}
+	if err := pool.prices(t); err != nil {
+		return err
+	}
+	switch need := pool.LeastBudget(p, t); {
+	case t.Budget >= need:
+	case pool.Lane == LaneRate:
+		return fmt.Errorf("the budget of %s credits is below %s, the most that the builder, the validators and a dispute can cost in pool %q", t.Budget, need, pool.Name)
+	default:
+		p = p.In(pool)
+		return fmt.Errorf("the budget of %s credits is below the required %s: maximum price %s + auctioneer's fee %s + %d validator's fees of %s + upload fee %s",
+			t.Budget, need, t.Reserve, p.AuctioneerFee, t.rebuilds(), p.ValidatorFee, p.UploadFee)
+	}
+	return nil
+}
+
+func expectedInOrder(list []Expected) bool {
+	for i := range list {
+		if !CleanPath(list[i].Path) || i > 0 && list[i-1].Path >= list[i].Path {
+			return false
+		}
+	}
+	return true
+}
+
+// prices checks the maximum price and the value function against the rules of the
+// pool's lane.
+func (p *Pool) prices(t *Terms) error {
+	switch p.Lane {
+	case LaneLottery:
+		if t.Reserve != 0 {
+			return fmt.Errorf("pool %q allocates its slots by lottery ticket: omit the maximum price", p.Name)
+		}
+	case LaneRate:
+		switch {
+		case !t.Size.Declared():
+			return fmt.Errorf("pool %q pays by time: the build terms must declare the build's size", p.Name)
+		case len(t.Value.Steps) != 1:
+			return fmt.Errorf("pool %q pays by time: the value function must have one step", p.Name)
+		case t.Reserve < p.Rate.Most(t):
+			return fmt.Errorf("the maximum price of %s credits is below %s, the most that a build of this size may cost in pool %q", t.Reserve, p.Rate.Most(t), p.Name)
+		}
+	case LaneBatch:
+		if len(t.Value.Steps) != 1 {
+			return fmt.Errorf("pool %q prices many builds together: the value function must have one step", p.Name)
+		}
+		if most := p.Batch.Most(t.TimeoutMillis); t.Reserve < most {
+			return fmt.Errorf("the maximum price of %s credits is below %s, the most a build may cost in pool %q", t.Reserve, most, p.Name)
+		}
+	}
+	return nil
+}
+
+// Most is the most that a build of the pool may cost: the reserve, or in a metered pool
+// the reserve for the whole timeout, rounded up. If that overflows, it returns more
+// than anybody can pay.
+func (r *BatchRules) Most(timeoutMillis int64) escrow.Credits {
+	if !r.Metered {
+		return r.Reserve
+	}
+	cost, err := r.Reserve.MulDivCeil(timeoutMillis, 1000)
+	if err != nil {
+		return maxAmount + 1
+	}
+	return cost
+}
+
+// MinBudget is the most that a build can cost: R + a + (4k+2)·f + u. If the build is
+// varied, validators and panel build twice, and it is (7k+3)·f instead.
+func (t *Terms) MinBudget(p *Params) escrow.Credits {
+	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.rebuilds())*p.ValidatorFee + p.UploadFee
+}
+
+// rebuilds is the largest number of validator's fees that a build can owe: for k
+// validators, k+1 rechecks and a panel of 2k+1.
+func (t *Terms) rebuilds() int64 {
+	k := int64(t.Validators)
+	if t.Vary != 0 {
+		return 7*k + 3
+	}
+	return 4*k + 2
+}
+
+// BuildID is H("build" ‖ cluster ‖ requester ‖ request id ‖ terms). A repeated
+// submission has the same id.
+func BuildID(cluster, requester ID, request [16]byte, t *Terms) ID {
+	return wire.NewHasher("build").Fixed(cluster).Fixed(requester).Var(request[:]).Var(wire.Encode(t)).Sum()
+}
+
+// AuctionID is H("auction" ‖ build ‖ number).
+func AuctionID(build ID, number uint32) ID {
+	return wire.NewHasher("auction").Fixed(build).U64(uint64(number)).Sum()
+}
+
+// BidCommitment is H("bid" ‖ cluster ‖ auction ‖ worker key ‖ price ‖ finish ‖ result commitment or zeros ‖ nonce).
+func BidCommitment(cluster, auctionID, worker ID, price escrow.Credits, finishMillis int64, result, nonce ID) ID {
+	return wire.NewHasher("bid").Fixed(cluster).Fixed(auctionID).Fixed(worker).I64(int64(price)).I64(finishMillis).Fixed(result).Fixed(nonce).Sum()
+}
+
+// This file has RuleTestsOnce and RuleBuildsOnce: terms with a sampling rate of 0 ask for no rebuild. docs/spec/PROTOCOL.md, 7.10, states them.
+
+// once says that nobody builds again, whatever the builder's result is.
+func (t *Terms) once() bool { return t.SamplePPM == 0 }
+
+// stakedPPM is the sampling rate from which stakes are computed. No stake deters a builder that is never checked, so
+// it stakes what it would if it were always checked.
+func (t *Terms) stakedPPM() uint64 {
+	if t.once() {
+		return draw.PPM
+	}
+	return uint64(t.SamplePPM)
+}
+
+// validateUnder is Validate for a farm with these rules.
+func (t *Terms) validateUnder(rules Rules, p *Params, pool *Pool) error {
+	if err := t.validateWarm(pool); err != nil {
+		return err
+	}
+	if t.Once && (!t.once() || pool.Lane != LaneHouse) {
+		return errors.New("a build that is not a test may skip rebuilds only in a private pool, and only with a sampling rate of 0")
+	}
+	if !t.once() || !rules.Has(RuleTestsOnce) {
+		return t.Validate(p, pool)
+	}
+	if t.ValueAtRisk != 0 || t.Vary != 0 {
+		return errors.New("a build that skips rebuilds cannot have a value at risk or a varied environment")
+	}
+	checked := *t
+	checked.SamplePPM = draw.PPM
+	return checked.Validate(p, pool)
+}

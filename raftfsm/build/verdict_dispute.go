@@ -1,0 +1,140 @@
+package build
+
+import (
+	"fmt"
+
+	"gavel/raftfsm/wire"
+)
+
+// This file has the rules for disputes under RulesRepeat and later versions of the rules. They decide who is slashed, who is fined for
+// a differing result, and which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, gives the reasons and the probabilities.
+
+// RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. If a run differs from the
+// worker's first result, the worker stops and commits to the new result. A wrong result is slashed only if the worker repeats it, so
+// three runs protect honest workers: a race condition that shows in one run of eight will hardly ever show three more times in a row.
+const RecheckRuns = 3
+
+// rechecks returns the maximum number of runs for one worker in a round.
+func (b *Build) rechecks(round Round) int {
+	if b.Rules.Has(RuleGuiltNeedsRepeat) && round == RoundRecheck {
+		return RecheckRuns
+	}
+	return 1
+}
+
+// Runs returns the maximum number of runs if the attempt is a recheck, and 0 otherwise.
+func (b *Build) Runs(a *Attempt) uint32 {
+	if a.Round != RoundRecheck {
+		return 0
+	}
+	return uint32(b.rechecks(a.Round))
+}
+
+// again returns the worker's recheck attempt if its result has been revealed, and otherwise nil.
+func (b *Build) again(worker ID) *Attempt {
+	for _, a := range b.Round(RoundRecheck) {
+		if a.Worker == worker && a.State == AttemptOpened {
+			return a
+		}
+	}
+	return nil
+}
+
+func (b *Build) judgedReason(judged ID, opened int) string {
+	guilty := 0
+	for i := range b.Attempts {
+		if b.Attempts[i].Slashed {
+			guilty++
+		}
+	}
+	switch {
+	case b.limits(judged):
+		return fmt.Sprintf("results differed; most of a panel of %d ran into the build's limits", opened)
+	case guilty > 0:
+		return fmt.Sprintf("results differed; a panel of %d decided against %d", opened, guilty)
+	}
+	return b.flaky(fmt.Sprintf("results differed; a panel of %d has one of them", opened))
+}
+
+// flaky returns the text for b.Reason if the build seems non-deterministic. The text counts the runs and the different
+// results. For any other build, flaky returns `otherwise`.
+func (b *Build) flaky(otherwise string) string {
+	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.random() {
+		return otherwise
+	}
+	runs, results := 0, map[ID]bool{}
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.State == AttemptOpened && !a.limited() {
+			runs++
+			results[a.Result()] = true
+		}
+	}
+	return fmt.Sprintf("flaky: %d runs of the same command gave %d different results", runs, len(results))
+}
+
+// ends returns the judged result, if that result's run ended without hitting a limit. Otherwise, and before RulesRepeat, it returns false.
+func (b *Build) ends() (ID, bool) {
+	if !b.Rules.Has(RuleOddResultFined) {
+		return ID{}, false
+	}
+	judged, ok := b.judged()
+	return judged, ok && !b.limits(judged)
+}
+
+// judged returns the result that won a dispute or a challenge, or false if none did. Usually a panel chose that result.
+func (b *Build) judged() (ID, bool) {
+	if b.toolsDiffer() {
+		return ID{}, false
+	}
+	if b.Contest != nil {
+		verdict, found := b.contestFinding()
+		return found, verdict == Upheld || verdict == Refuted
+	}
+	if !b.Panelled || b.PanelSeats == 0 {
+		return b.withoutBuilder(b.parties())
+	}
+	j := b.judgement()
+	return j.Result, j.Verdict == Judged
+}
+
+// confirmed reports whether other workers also got the delivered result: either all first-round results agree, or a panel
+// chose this result. A failed upload of the result does not change the answer.
+func (b *Build) confirmed() bool {
+	if b.Sampling == SampledOut || b.Delivered == (ID{}) {
+		return false
+	}
+	_, judged := b.judged()
+	return judged || alike(b.parties())
+}
+
+// Judge decides from the first results and the panel's opened results. If two thirds of
+// the panel have a result that is among the first, it is judged right. If two thirds
+// have a result that is not among them, or no two of the panel have the same, the build
+// is non-deterministic. In all other cases it depends on its environment. A panel with
+// fewer than three results decides nothing. The order of both lists does not matter.
+func Judge(first, panel []ID) Judgement {
+	if len(panel) < 3 {
+		return Judgement{Verdict: Unverified}
+	}
+	known := map[ID]bool{}
+	for _, d := range first {
+		known[d] = true
+	}
+	counts := map[ID]int{}
+	for _, d := range panel {
+		counts[d]++
+	}
+	for _, d := range wire.SortedKeys(counts, wire.Compare32) {
+		if 3*counts[d] < 2*len(panel) {
+			continue
+		}
+		if known[d] {
+			return Judgement{Verdict: Judged, Result: d}
+		}
+		return Judgement{Verdict: NonDeterministic}
+	}
+	if len(counts) == len(panel) {
+		return Judgement{Verdict: NonDeterministic}
+	}
+	return Judgement{Verdict: EnvironmentDependent}
+}

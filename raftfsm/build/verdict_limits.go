@@ -1,0 +1,99 @@
+package build
+
+// Since RulesSecured a run that hit a limit, or was said to, is set aside where all others have
+// one result. Before, everybody had to build again, and a claimed timeout cost the requester
+// many fees and its author nothing.
+
+// firstLimits deals with first results of which some hit a limit and all others are equal. Another
+// name takes the seat of each such validator, and one more seat makes up for a builder. ok is false
+// if nobody is asked anew and nothing is decided.
+func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
+	if result, only := b.withoutBuilder(parties); only {
+		b.deliver(e, Judged, result, "the builder's run hit a limit, and one validator more than were asked for have one result")
+		return true
+	}
+	var ended *Attempt
+	var seats []uint32 // that others must take
+	for _, a := range parties {
+		switch {
+		case a.State != AttemptOpened || !a.limited() && ended != nil && a.Result() != ended.Result():
+			return false
+		case !a.limited():
+			ended = a
+		case a.Seat != 0 && e.Pool.Lane == LaneRate:
+			return false // true limits are common there, and passing them over would seat a forger's accomplices
+		case a.Seat != 0:
+			seats = append(seats, a.Seat)
+		}
+	}
+	if ended == nil {
+		return false
+	}
+	if parties[0].limited() && len(parties) == int(b.seats())+1 {
+		seats = append(seats, b.seats()+1)
+	}
+	for _, seat := range seats {
+		if !b.passOn(e, seat) {
+			break
+		}
+		ok = true
+	}
+	if ok {
+		b.State = Validating
+	}
+	return ok
+}
+
+// withoutBuilder is the result of one validator more than were asked for, if they have one and the
+// builder's run hit a limit. A builder that only claims so risks little, so it must take more
+// colluders to forge this result than to confirm a builder's.
+func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
+	if !b.Rules.Has(RuleLimitedRunsSetAside) || len(parties) < int(b.seats())+2 || !parties[0].limited() {
+		return ID{}, false
+	}
+	for _, a := range parties[1:] {
+		if a.State != AttemptOpened || a.limited() || a.Result() != parties[1].Result() {
+			return ID{}, false
+		}
+	}
+	return parties[1].Result(), true
+}
+
+// passOn gives a seat to the next name: that of a validator whose run hit a limit, or the one that
+// makes up for the builder. That may happen once more than there are validators; a command that often
+// runs into its limits is left to a panel.
+func (b *Build) passOn(e *Env, seat uint32) bool {
+	at, before := -1, 0
+	for i := range b.Attempts {
+		switch a := &b.Attempts[i]; {
+		case a.State == AttemptLimited:
+			before++
+		case a.Round == RoundFirst && a.Seat == seat && a.State == AttemptOpened:
+			at = i
+		}
+	}
+	if before > int(b.Terms.Validators) || len(b.Names)-int(b.NextName) <= leastPanel || !b.fillSeat(e, RoundFirst, seat) {
+		return false
+	}
+	if at >= 0 {
+		a := &b.Attempts[at]
+		a.State = AttemptLimited
+		b.void(e, &a.Hold)
+	}
+	return true
+}
+
+// limited reports whether the run hit a time or memory limit. The result of such a run says nothing about the build.
+func (a *Attempt) limited() bool {
+	return a.State == AttemptOpened && a.Opening.Summary.Status.ResourceLimit()
+}
+
+// limits reports whether a result comes from a run that hit a time or memory limit.
+func (b *Build) limits(result ID) bool {
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.limited() && a.Result() == result {
+			return true
+		}
+	}
+	return false
+}

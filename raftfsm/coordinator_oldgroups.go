@@ -1,0 +1,297 @@
+package raftfsm
+
+import (
+	"slices"
+
+	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
+)
+
+// These constants limit replaced groups.
+const (
+	// maxOldGroups is the maximum number of replaced groups that still have builds. At the limit, no new
+	// handover can start. Builds are never delayed by this limit.
+	maxOldGroups = 16
+	// lostMillis is how long a replaced group may leave all its duties unanswered before it counts as lost. A
+	// coordinator restarts in a small fraction of this time.
+	lostMillis = 60_000
+)
+
+// oldGroup is a group that was replaced and still serves the builds that began under its key.
+type oldGroup struct {
+	Keys   KeyGeneration
+	Roster uint64
+	Builds []ID // the group's unsettled builds, sorted
+	certificates
+	Deadline int64 // when the group counts as lost; 0 while the group has no duties
+	Lost     bool  // the group stopped answering and gets no more duties; its remaining builds have verdicts
+}
+
+// Code is the canonical encoding.
+func (o *oldGroup) Code(c *wire.Coder) {
+	o.Keys.Code(c)
+	c.U64(&o.Roster)
+	wire.List(c, &o.Builds, MaxUnderWay, (*wire.Coder).Bytes32)
+	o.certificates.Code(c)
+	c.I64(&o.Deadline)
+	c.Bool(&o.Lost)
+}
+
+// oldGroups lets builds finish under the key and roster that they began with. It is used since
+// build.RulesOperated. A build that is in no old group belongs to the current group.
+type oldGroups struct {
+	*basis
+	builds   *builds
+	evidence *evidence
+
+	groups []*oldGroup       // oldest first
+	lost   []beacon.GroupKey // keys of the most recently lost groups, whose builds a later group had to certify
+}
+
+// Code is the canonical encoding.
+func (gs *oldGroups) Code(c *wire.Coder) {
+	wire.List(c, &gs.groups, maxOldGroups, codePointer[oldGroup])
+	wire.Records(c, &gs.lost, maxFormerKeys)
+}
+
+func (gs *oldGroups) record() wire.Record {
+	if len(gs.groups)+len(gs.lost) == 0 {
+		return nil
+	}
+	return gs
+}
+
+func (gs *oldGroups) rebuild() { gs.edit() }
+
+// edit marks the record as changed.
+func (gs *oldGroups) edit() { gs.touch(kindOldGroups, ID{}) }
+
+// all returns the groups, oldest first. A caller that changes a group must call edit.
+func (gs *oldGroups) all() []*oldGroup { return gs.groups }
+
+// full reports whether the number of old groups has reached maxOldGroups.
+func (gs *oldGroups) full() bool { return len(gs.groups) >= maxOldGroups }
+
+// groupOf returns the old group of a live build, or nil if the build belongs to the current group.
+func (gs *oldGroups) groupOf(id ID) *oldGroup {
+	for _, o := range gs.groups {
+		if _, ok := slices.BinarySearchFunc(o.Builds, id, wire.Compare32); ok {
+			return o
+		}
+	}
+	return nil
+}
+
+// retire turns the current group into an old group. That group keeps the builds that have begun
+// and those that wait for their certificate. Builds that are only queued pass to the new group.
+func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
+	q := gs.evidence.queue()
+	o := &oldGroup{Keys: *keys, Roster: roster, certificates: *q}
+	*q = certificates{}
+	for _, b := range gs.builds.underWay() {
+		if gs.groupOf(b.ID) == nil {
+			o.Builds = append(o.Builds, b.ID)
+		}
+	}
+	slices.SortFunc(o.Builds, wire.Compare32)
+	gs.groups = append(gs.groups, o)
+	gs.edit()
+}
+
+// release removes a build from its old group, if it has one.
+func (gs *oldGroups) release(id ID) {
+	if o := gs.groupOf(id); o != nil {
+		o.Builds = slices.DeleteFunc(o.Builds, func(x ID) bool { return x == id })
+		gs.edit()
+	}
+}
+
+// queue returns the queue in which a group's builds wait for their certificates. A nil o means the current group.
+func (gs *oldGroups) queue(o *oldGroup) *certificates {
+	if o == nil || o.Lost {
+		return gs.evidence.queue()
+	}
+	return &o.certificates
+}
+
+// uncertified returns how many settled builds wait for the certificate of an old group.
+func (gs *oldGroups) uncertified() (n int) {
+	for _, o := range gs.groups {
+		n += o.uncertified()
+	}
+	return n
+}
+
+// answered records that a group has carried out a duty. A nil o means the current group.
+func (gs *oldGroups) answered(o *oldGroup) {
+	if o != nil {
+		o.Deadline = 0
+		gs.edit()
+	}
+}
+
+// watch removes the groups whose builds are all certified. It gives each remaining group a deadline while
+// the group has a duty, such as signing a certificate.
+func (gs *oldGroups) watch(asked map[*oldGroup]bool) {
+	for _, o := range gs.groups {
+		deadline, certifying := o.Deadline, o.Certifying
+		o.certifyNext()
+		switch {
+		case !asked[o] && o.Certifying == 0:
+			o.Deadline = 0
+		case o.Deadline == 0:
+			o.Deadline = gs.now + lostMillis
+		}
+		if o.Deadline != deadline || o.Certifying != certifying {
+			gs.edit()
+		}
+	}
+	// No call to edit is needed here: the change that emptied a group has already marked the record.
+	gs.groups = slices.DeleteFunc(gs.groups, func(o *oldGroup) bool { return len(o.Builds)+o.uncertified() == 0 })
+}
+
+// lose marks a group as lost. The current group then certifies the lost group's builds.
+func (gs *oldGroups) lose(o *oldGroup) {
+	gs.evidence.queue().add(o.Waiting...)
+	o.certificates, o.Deadline, o.Lost = certificates{}, 0, true
+	gs.lost = append(gs.lost[max(0, len(gs.lost)+1-maxFormerKeys):], o.Keys.Group.Key)
+	gs.edit()
+}
+
+// wasLost reports whether the group with this key was marked as lost.
+func (gs *oldGroups) wasLost(key beacon.GroupKey) bool { return slices.Contains(gs.lost, key) }
+
+// nextDeadline returns the farm time at which the next group counts as lost.
+func (gs *oldGroups) nextDeadline() (at int64, ok bool) {
+	for _, o := range gs.groups {
+		if o.Deadline > 0 && (!ok || o.Deadline < at) {
+			at, ok = o.Deadline, true
+		}
+	}
+	return at, ok
+}
+
+// After a handover, the old group of coordinators still signs for the builds that began under its key.
+// This file decides which group is responsible for each build and each signature. A nil *oldGroup stands
+// for the current group.
+
+// signer returns the group that must make the signature that d asks for. A build's certificate and draws
+// are signed by the group under which the build began. That includes the draw that several builds of a
+// batch pool share. The current group signs everything else.
+func (s *State) signer(d Demand) *oldGroup {
+	if len(s.oldGroups.all()) == 0 {
+		return nil
+	}
+	switch d.Purpose {
+	case build.PurposeCertificate:
+		for _, o := range s.oldGroups.all() {
+			if asked, ok := o.certificateDemand(); ok && asked == d {
+				return o
+			}
+		}
+	case build.PurposeSeal:
+		pool, _ := s.markets.poolOf(d.Build)
+		for _, b := range s.builds.committed(pool) {
+			if b.Seal == d.Round {
+				return s.oldGroups.groupOf(b.ID)
+			}
+		}
+	}
+	return s.oldGroups.groupOf(d.Build)
+}
+
+// groupKey returns a group's key.
+func (s *State) groupKey(o *oldGroup) beacon.GroupKey {
+	if o == nil {
+		return s.groupKeys.key()
+	}
+	return o.Keys.Group.Key
+}
+
+// In a batch pool, one draw (a "seal") chooses the validators of several committed builds. sealable
+// returns the builds that the next such draw may cover. One group signs the draw, so sealable returns only
+// the builds that belong to the same group as the oldest committed build.
+func (s *State) sealable(pool string) []*build.Build {
+	committed := s.builds.committed(pool)
+	if len(committed) == 0 || len(s.oldGroups.all()) == 0 {
+		return committed
+	}
+	group := s.oldGroups.groupOf(committed[0].ID)
+	return slices.DeleteFunc(slices.Clone(committed), func(b *build.Build) bool { return s.oldGroups.groupOf(b.ID) != group })
+}
+
+// watchOldGroups runs after an entry is applied. It updates the deadlines by which old groups must provide
+// the signatures and openings that builds wait for. It also forgets the removed coordinators that no build
+// needs any more.
+func (s *State) watchOldGroups() {
+	if len(s.oldGroups.all()) == 0 {
+		return
+	}
+	asked := map[*oldGroup]bool{}
+	for _, d := range s.Demands() {
+		asked[s.signer(d)] = true
+	}
+	for _, d := range s.Openings() {
+		asked[s.oldGroups.groupOf(d.Build)] = true
+	}
+	s.oldGroups.watch(asked)
+	s.membership.drop(func(m Member) bool {
+		return m.Standing == StandingLeaving && !slices.ContainsFunc(s.oldGroups.all(), func(o *oldGroup) bool {
+			return !o.Lost && shareIndex(s.membership.at(o.Roster), m.ID) != 0
+		})
+	})
+}
+
+// expireOldGroups marks the groups that have stopped answering as lost.
+func (s *State) expireOldGroups() {
+	for _, o := range s.oldGroups.all() {
+		if o.Deadline != 0 && o.Deadline <= s.now {
+			s.giveUp(o)
+		}
+	}
+}
+
+// giveUp marks an old group as lost, so the farm no longer waits for it. The group's builds that have no
+// verdict end at no cost to anybody. Builds that have a verdict continue, because the current roster can
+// finish them.
+func (s *State) giveUp(o *oldGroup) {
+	s.oldGroups.lose(o)
+	for _, id := range slices.Clone(o.Builds) {
+		if s.builds.liveBuild(id).Verdict != 0 {
+			continue
+		}
+		s.oldGroups.release(id)
+		s.onBuild(id, func(e *build.Env, b *build.Build) build.Outcome {
+			b.Strand(e)
+			return build.Outcome{}
+		})
+	}
+}
+
+// opened takes the outcome of a TypeOpening or TypeMismatch command for b, and returns it unchanged. If
+// the command was accepted, opened records that b's coordinator group is still responding.
+func (s *State) opened(b *build.Build, out build.Outcome) build.Outcome {
+	if out.Code == build.Done {
+		s.oldGroups.answered(s.oldGroups.groupOf(b.ID))
+	}
+	return out
+}
+
+// checkCertificate verifies the certificate of a build that began under the group key `key`. If that group
+// was marked as lost, a later group may have signed in its place, so the later keys are tried too.
+func (s *State) checkCertificate(key beacon.GroupKey, msg []byte, sig beacon.Signature) (err error) {
+	if !s.oldGroups.wasLost(key) {
+		return s.verify.beacon(key, msg, sig)
+	}
+	verify := s.verify
+	if d, ok := verify.(*deferred); ok {
+		verify = d.cryptography // check now: a deferred check would accept the first key tried, and Prove would report a forgery if another key had signed
+	}
+	for _, k := range s.groupKeys.since(key) {
+		if err = verify.beacon(k, msg, sig); err == nil {
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,259 @@
+package raftfsm
+
+import (
+	"cmp"
+
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// joinWorker admits a worker that has an invitation. Repeating the command changes nothing.
+func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
+	if a, ok := s.participants.account(id); ok {
+		if a.Role == escrow.Worker && a.Name == m.Name && s.participants.admitted(id, m.Proof.Invitation.Operator, m.Machine) {
+			return build.Outcome{Subject: id}
+		}
+		if s.attendance.presenceOf(id).Expired {
+			return build.Refuse(build.CodeBusy, "this worker's record has expired and will be removed when the worker's last build ends: try again then, or join with a new key")
+		}
+		return build.Refuse(build.CodeExists, "this key already has the account %q, with another name, operator or machine: a new worker needs a new key", a.Name)
+	}
+	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome {
+		v := &m.Proof.Invitation
+		if !s.attendance.isReusable(v.ID()) {
+			return s.participants.welcome(id, m, s.Rules(), false)
+		}
+		pool, _ := s.markets.pool(v.Pool)
+		out := cmp.Or(s.attendance.roomUnder(v.ID()), s.markets.countsOperators(pool))
+		if out.Code != build.Done {
+			return out
+		}
+		if out = s.participants.welcome(id, m, s.Rules(), true); out.Code == build.Done {
+			s.attendance.joined(id, v.ID())
+		}
+		return out
+	})
+}
+
+// admitted reports whether an operator lists an account as its member on the given machine.
+func (ps *participants) admitted(id ID, operator, machine string) bool {
+	member, ok := cmp.Or(ps.operators[operator], &build.Admit{}).Member(id)
+	return ok && member.Machine == machine
+}
+
+// welcome opens an invited worker's account, adds the worker to its operator and lends the worker its
+// stake. It does all of that or nothing. If the name is taken or the operator has reached its worker
+// limit, welcome may make room by expiring one of the operator's gone workers.
+func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules, reusable bool) build.Outcome {
+	v := &m.Proof.Invitation
+	pool, known := ps.markets.pool(v.Pool)
+	operator, yielding := ps.invitedOperator(v, rules), ID{}
+	if rules.Has(build.RuleAttendance) {
+		yielding = ps.attendance.displaced(operator, m.Name, reusable)
+	}
+	if yielding != (ID{}) {
+		operator = operator.Without(yielding)
+	}
+	members, room := operator.With(build.Member{Account: id, Machine: m.Machine})
+	switch {
+	case !known:
+		return build.Refuse(build.CodeRefused, "there is no pool %q", v.Pool)
+	case !pool.TakesOperator(v.Operator):
+		return build.Refuse(build.CodeNotAllowed, "pool %q does not accept operator %q", v.Pool, v.Operator)
+	case pool.Lane == build.LaneHouse && v.Stake != 0:
+		return build.Refuse(build.CodeRefused, "a private pool takes no stake")
+	case !ValidName(m.Machine):
+		return build.Refuse(build.CodeMalformed, "a machine needs a name of letters, digits, '.', '_' and '-'")
+	case !room:
+		return build.Refuse(build.CodeRefused, "operator %q has reached its limit of %d keys", v.Operator, len(members.Members)-1)
+	}
+	if out := cmp.Or(ps.keepsOut(pool, v.Operator), ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake), ps.mayOpen(id, m.Key, m.Name, yielding)); out.Code != build.Done {
+		return out
+	}
+	if yielding != (ID{}) {
+		ps.attendance.expire(yielding)
+	}
+	out := ps.open(id, m.Key, m.Name, v.Operator, escrow.Worker)
+	if out.Code == build.Done {
+		must(build.Failure(ps.admit(members)))
+		ps.lend(v.Sponsor, id, v.Stake)
+	}
+	return out
+}
+
+const (
+	// maxReusable is the maximum number of reusable invitations that the state stores. An expired invitation
+	// still counts while it has workers.
+	maxReusable = 1024
+	// defaultWaitMillis is how long a build waits for stopped workers to come back. If the pool has reusable
+	// invitations, their WaitMillis is used instead.
+	defaultWaitMillis = 10 * 60_000
+	// sickWaitMillis is how long a build waits if only sick workers may come back. An engine restarts within that time.
+	// A longer sickness needs a person, so the requester should hear of it.
+	sickWaitMillis = 60_000
+	// maxLingerMillis is the upper limit for two settings of a reusable invitation: how long builds wait for
+	// workers, and how long a worker's record is kept after the worker has gone.
+	maxLingerMillis = 24 * 3_600_000
+)
+
+// setReusable makes an invitation reusable. If m.AtOnce is 0, it revokes the invitation.
+func (s *State) setReusable(m *build.Reusable) build.Outcome {
+	v := &m.Invitation
+	id := v.ID()
+	_, spent := s.invitations.user(id)
+	pool, known := s.markets.pool(v.Pool)
+	payee, _ := s.participants.account(m.Payee)
+	switch {
+	case v.Cluster != s.cluster:
+		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, but this is cluster %x", v.Cluster[:8], s.cluster[:8])
+	case m.AtOnce == 0:
+		out := s.invitations.room("invitations")
+		if out.Code == build.Done {
+			s.invitations.add(id, s.adminID(), v.ExpiresWallMillis)
+			out.Subject = id
+		}
+		return out
+	case v.Role != escrow.Worker || m.AtOnce > build.MaxAtOnce:
+		return build.Refuse(build.CodeMalformed, "a reusable invitation must be for workers, and must admit 1 to %d workers at once", build.MaxAtOnce)
+	case min(m.WaitMillis, m.ForgetMillis) < 1000 || max(m.WaitMillis, m.ForgetMillis) > maxLingerMillis:
+		return build.Refuse(build.CodeMalformed, "the invitation's --wait and --forget-after must be between 1s and 24h")
+	case spent || s.invitations.expired(v.ExpiresWallMillis):
+		return build.Refuse(build.CodeStale, "the invitation was used or revoked, or has expired")
+	case !known:
+		return build.Refuse(build.CodeRefused, "there is no pool %q", v.Pool)
+	case !pool.TakesOperator(v.Operator):
+		return build.Refuse(build.CodeNotAllowed, "pool %q does not accept operator %q", v.Pool, v.Operator)
+	case m.Payee != (ID{}) && m.Payee != s.treasury && (payee == nil || payee.Role == escrow.Worker || s.jobs.principal(m.Payee) != m.Payee):
+		return build.Refuse(build.CodeUnknownAccount, "the payee needs a permanent account that is not a worker's")
+	}
+	if out := cmp.Or(s.participants.keepsOut(pool, v.Operator), s.markets.countsOperators(pool)); out.Code != build.Done {
+		return out
+	}
+	return s.attendance.addReusable(id, m)
+}
+
+// countsOperators checks that a reusable invitation is safe for pool. It returns a refusal if the pool's
+// workers would serve a priced pool that counts each machine, rather than each operator, as an independent
+// party. Whoever holds a reusable invitation chooses the machine names. In such a pool, one person could
+// therefore pose as both the builder and all validators of a build.
+func (ms *markets) countsOperators(pool *build.Pool) build.Outcome {
+	for _, p := range ms.all() {
+		if (p.Name == pool.Name || p.Shares == pool.Name) && !isPrivate(p) && p.Domain == build.DomainMachine {
+			return build.Refuse(build.CodeNotAllowed, "pool %q has prices and counts each machine as an independent party, so workers cannot join it with a reusable invitation: invite each one", p.Name)
+		}
+	}
+	return build.Outcome{}
+}
+
+func (at *attendance) addReusable(id ID, m *build.Reusable) build.Outcome {
+	if at.reusable[id] == nil && len(at.reusable) >= maxReusable {
+		return build.Refuse(build.CodeBusy, "the limit of %d reusable invitations is reached: revoke some (gavel cluster invite --revoke)", maxReusable)
+	}
+	at.reusable[id] = m
+	at.touch(kindReusable, id)
+	return build.Outcome{Subject: id}
+}
+
+func (at *attendance) isReusable(invitation ID) bool { return at.reusable[invitation] != nil }
+
+// workersOf counts the unexpired workers that joined with a reusable invitation. `holding` is how many of
+// them count towards the invitation's limit of simultaneous workers. A worker that has gone normally does
+// not count. A suspended one still does, so that its machine cannot escape the suspension by joining with
+// a new key.
+func (at *attendance) workersOf(invitation ID) (all, holding int) {
+	for _, p := range at.byWorker { // the loop only counts, so the order does not matter
+		if p.Invitation == invitation && !p.Expired {
+			all++
+			if !p.Gone || at.participants.suspended(p.Worker) {
+				holding++
+			}
+		}
+	}
+	return all, holding
+}
+
+// roomUnder refuses a new worker if its reusable invitation has reached its
+// limit of workers.
+func (at *attendance) roomUnder(invitation ID) build.Outcome {
+	if r := at.reusable[invitation]; r != nil {
+		if _, holding := at.workersOf(invitation); holding >= int(r.AtOnce) {
+			return build.Refuse(build.CodeBusy, "the invitation admits %d workers at once, and that many are present or suspended (gavel worker list): try again when a worker has left", r.AtOnce)
+		}
+	}
+	return build.Outcome{}
+}
+
+// joined records a worker that has joined with a reusable invitation. If the
+// worker does not register within startMillis, it is marked gone.
+func (at *attendance) joined(worker, invitation ID) {
+	r := at.reusable[invitation]
+	at.change(worker, func(p *Presence) {
+		p.Invitation, p.ForgetMillis, p.Payee, p.Due = invitation, r.ForgetMillis, r.Payee, at.now+startMillis
+	})
+}
+
+// dropReusable deletes the reusable invitations that are no longer valid and have no workers left.
+func (at *attendance) dropReusable(valid func(id ID, v *build.JoinInvitation) bool) {
+	for id, r := range at.reusable { // invitations are independent, so the order does not matter
+		if !valid(id, &r.Invitation) {
+			if all, _ := at.workersOf(id); all == 0 {
+				delete(at.reusable, id)
+				at.touch(kindReusable, id)
+			}
+		}
+	}
+}
+
+// admits reports whether an invitation has not expired and was neither used nor revoked.
+func (s *State) admits(id ID, v *build.JoinInvitation) bool { return s.admitsAt(s.wall, id, v) }
+
+func (s *State) admitsAt(wall int64, id ID, v *build.JoinInvitation) bool {
+	_, spent := s.invitations.user(id)
+	return !spent && !s.invitations.expiredAt(wall, v.ExpiresWallMillis)
+}
+
+// outlook returns the function for build.Env.Outlook, which lists the workers that pool may still get:
+// stopped workers that may restart, sick ones that may recover, and new workers that reusable invitations may
+// admit. outlook returns nil if the farm has none of these.
+func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvitation) bool) func() build.Outlook {
+	if len(at.away)+len(at.sick)+len(at.reusable) == 0 {
+		return nil
+	}
+	return func() build.Outlook {
+		o, registered := build.Outlook{Empty: true}, map[ID]int{} // registered counts workers by invitation; a worker that has joined but not registered is still expected
+		var sick []*build.Worker
+		for _, w := range at.participants.serving(pool) {
+			p := at.presenceOf(w.ID)
+			if p.Expired || at.keyrings.revoked(w.ID) {
+				continue
+			}
+			registered[p.Invitation]++
+			o.Empty = false
+			switch {
+			case p.Drains || p.Held:
+			case at.away[w.ID] || w.Absent && p.Invitation != ID{}:
+				o.Away = append(o.Away, w)
+			case at.sick[w.ID]:
+				sick = append(sick, w)
+			}
+		}
+		for id, r := range at.reusable { // the results are only counted, so the order does not matter
+			if v := &r.Invitation; valid(id, v) && (v.Pool == pool.Name || v.Pool == pool.Shares) && pool.TakesOperator(v.Operator) {
+				o.Places = append(o.Places, build.Places{Operator: v.Operator, Free: max(0, int(r.AtOnce)-registered[id])})
+				o.WaitMillis = max(o.WaitMillis, r.WaitMillis)
+			}
+		}
+		if len(o.Away) == 0 && len(sick) > 0 {
+			o.WaitMillis = cmp.Or(o.WaitMillis, sickWaitMillis)
+		}
+		o.Away = append(o.Away, sick...)
+		o.WaitMillis = cmp.Or(o.WaitMillis, defaultWaitMillis)
+		return o
+	}
+}
+
+// LacksWorkers reports whether a queued build cannot begin because too few of its pool's workers accept work.
+func (s *State) LacksWorkers(b *build.Build) bool {
+	pool, ok := s.markets.pool(b.Terms.Pool)
+	return ok && b.LacksWorkers(s.reading(pool))
+}
