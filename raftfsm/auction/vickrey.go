@@ -1,0 +1,154 @@
+package auction
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// The second price (Vickrey 1961): the best sealed bid wins, and the second-best bid sets the price. A worker's own bid
+// decides only whether it wins, never what it is paid. So a worker does best by bidding its true cost.
+//
+// A requester may value an early result more than a late one. Therefore bids compete by score, and not by price alone:
+//
+//	score     = the build's value at the bid's finish time − the bid's price
+//	winner    = the bid with the highest score, if that score is at least 0
+//	reference = the best score among the bids of other domains, or 0 if there is none
+//	payment   = the build's value at the actual finish time − reference
+//
+// A domain is an independent party: an operator or a machine. Only another domain sets the price, so that an operator's
+// second worker does not lower the pay of its first. The reserve is the requester's maximum price, and bounds the payment.
+//
+// Most requesters do not care about time. The value is then the reserve, and the payment is simply the lowest price that
+// another domain has bid. In vickrey_example_test.go the reserve is 10 credits:
+//
+//	ann bids 3 and scores 7
+//	bob bids 5 and scores 5
+//	cid bids 8 and scores 2
+//	ann wins, and the reference is 5
+//	ann is paid 10 - 5 = 5
+//
+// The rule has two steps, because the actual finish time is known only after the build. [Clear] finds the winner and the
+// reference at the award, and [Payment] computes the price at the settlement.
+
+// Ranked is a bid with its score and tie-breaker.
+type Ranked struct {
+	Bid
+	Score escrow.Credits // the result's value at the promised finish time, minus the price; must be at least 0 to win
+	Tie   [32]byte       // the operator's lot: a hash of sigma and the operator; the lowest wins a tie
+}
+
+// Outcome is the result of clearing an auction.
+type Outcome struct {
+	Ranking   []Ranked       // every bid, best first
+	Awarded   bool           // whether the first bid in Ranking has a score of at least 0
+	Reference escrow.Credits // the runner-up's score: the best among the other independent parties' bids; at least 0
+	drawn     int            // the winner's index in Ranking; 0 unless [Outcome.Among] drew the winner
+}
+
+// Winner returns the winning bid, if there is one. A bid needs a score of at least 0 to win.
+func (o Outcome) Winner() (Ranked, bool) {
+	if !o.Awarded {
+		return Ranked{}, false
+	}
+	return o.Ranking[o.drawn], true
+}
+
+// Clear finds an auction's winner and its reference. The order of bids does not matter. sigma is a random signature of the
+// coordinators that nobody knew during the bidding, and it breaks ties. If the winner abandons the build, call Clear again
+// without its bid. Clear fails if a bid is invalid or a worker bids twice, because the caller should have refused such a bid.
+func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
+	ranking, err := rankBids(bids, value, sigma)
+	if err != nil {
+		return Outcome{}, err
+	}
+	if len(ranking) == 0 || ranking[0].Score < 0 {
+		return Outcome{Ranking: ranking}, nil
+	}
+	return Outcome{Ranking: ranking, Awarded: true, Reference: secondScore(ranking)}, nil
+}
+
+// rankBids scores the bids, and sorts them with the best first.
+func rankBids(bids []Bid, value ValueFunction, sigma []byte) ([]Ranked, error) {
+	if len(bids) > MaxAsks {
+		return nil, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)
+	}
+	ranking := make([]Ranked, 0, len(bids))
+	for _, b := range bids {
+		if err := b.Validate(); err != nil {
+			return nil, fmt.Errorf("clearing auction: %w", err)
+		}
+		score, err := value.At(b.FinishMillis).Sub(b.Price)
+		if err != nil {
+			return nil, fmt.Errorf("clearing auction: scoring bid of %x: %w", b.Worker[:4], err)
+		}
+		tie := wire.NewHasher("tie").Var(sigma).Fixed(b.Operator).Sum()
+		ranking = append(ranking, Ranked{Bid: b, Score: score, Tie: tie})
+	}
+	if err := refuseRepeats(bids); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(ranking, compareRanked)
+	return ranking, nil
+}
+
+// compareRanked puts the higher score first. A tie goes to the operator with the lower lot, so more workers give an
+// operator no more chances. Among one operator's workers it goes to the lower id.
+func compareRanked(a, b Ranked) int {
+	return cmp.Or(
+		cmp.Compare(b.Score, a.Score),
+		wire.Compare32(a.Tie, b.Tie),
+		wire.Compare32(a.Worker, b.Worker),
+	)
+}
+
+// secondScore returns the best score of a domain other than the winner's. It is 0 if no such bid could have won, and
+// the winner is then paid the build's whole value.
+func secondScore(ranking []Ranked) escrow.Credits {
+	for _, r := range ranking {
+		if r.Domain != ranking[0].Domain {
+			return max(0, r.Score)
+		}
+	}
+	return 0
+}
+
+// Payment returns the second price: value minus reference, within [−reserve, reserve]. value is what the build is worth to
+// the requester at the time when it actually finished, and reference is Outcome.Reference. If the winner was so late that
+// the result is negative, the winner pays the requester.
+func Payment(value, reference, reserve escrow.Credits) (escrow.Credits, error) {
+	if reserve < 0 || !reserve.Valid() {
+		return 0, fmt.Errorf("computing payment: %w: a reserve price of %v, want 0 to %v", ErrRefused, reserve, escrow.MaxCredits)
+	}
+	return PaymentWithin(value, reference, -reserve, reserve)
+}
+
+// PaymentWithin is Payment with the range [least, most].
+func PaymentWithin(value, reference, least, most escrow.Credits) (escrow.Credits, error) {
+	payment, err := value.Sub(reference)
+	if err != nil {
+		return 0, fmt.Errorf("computing payment: %w", err)
+	}
+	if !least.Valid() || !most.Valid() || least > most {
+		return 0, fmt.Errorf("computing payment: %w: the minimum is %v and the maximum is %v, want minimum <= maximum and both within ±%v", ErrRefused, least, most, escrow.MaxCredits)
+	}
+	return max(least, min(payment, most)), nil
+}
+
+// FailurePayment returns the payment to the winner of a failed build: −min(reserve, reference). The amount
+// is never positive. The winner pays for the score that the best competing bid would have achieved, but
+// never more than the reserve.
+func FailurePayment(reference, reserve escrow.Credits) (escrow.Credits, error) {
+	return Payment(0, max(0, reference), reserve)
+}
+
+// CostCoveredFailurePayment implements an alternative rule for failed builds, which still pays the
+// winner's price. It returns price minus reference, clamped to [−reserve, reserve]. This rule is not the
+// default, because it ranks unreliable bidders too high. If a bidder succeeds with probability p, its best
+// strategy is to bid a score of p·(value − price), but its work is worth only p·value − price.
+func CostCoveredFailurePayment(price, reference, reserve escrow.Credits) (escrow.Credits, error) {
+	return Payment(price, reference, reserve)
+}
