@@ -7,6 +7,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// The award gives a build to its builder. In an auction, ../auction/vickrey.go decides the winner and the second price, and
+// award applies that outcome. A private pool and a lottery draw the builder, and other lanes appoint it.
+
 // award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its price is
 // above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier winners that
 // abandoned the build. It does so only now, because a penalty depends on the new auction outcome.

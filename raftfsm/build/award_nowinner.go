@@ -6,6 +6,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// An auction may end without a winner, or its winner may abandon the build. The build then returns to the queue, or ends.
+
 // quietAuctions is the number of auctions without a bid after which a build ends. One auction is not enough, because a
 // machine under load may miss the short bidding time.
 const quietAuctions = 4

@@ -8,6 +8,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
+// The revealed bids are prepared here for auction.Clear: the price and the finish time with which each one competes, the
+// lots that break ties, and the ceiling of a crowded auction. ../auction/vickrey.go has the second price itself.
+
 // standing returns the revealed bids that are still in the running: their bidders have neither defaulted nor been skipped.
 func (b *Build) standing(e *Env) []auction.Bid {
 	var bids []auction.Bid
@@ -93,21 +96,6 @@ func (b *Build) leastBid() escrow.Credits {
 // counted is the price with which a bid competes. No builder pays more than R, so a lower bid would cost nothing.
 func (b *Build) counted(bid *Bid) escrow.Credits { return max(bid.Price, -b.Terms.Reserve) }
 
-// owedAtLimit is the payment of a builder whose run hit a limit while others confirmed a result. Under
-// RuleNegativePrices it owes a price below 0 all the same, or it would claim a timeout to be rid of it.
-func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
-	if !b.Rules.Has(RuleNegativePrices) || b.Posted || !a.limited() || !b.confirmed() {
-		return 0
-	}
-	return min(0, b.lanePrice(e, a))
-}
-
-// FinishMillis is the actual finish of an auction's winner. The time that earlier winners lost before they
-// defaulted does not count for a successor.
-func (b *Build) FinishMillis(a *Attempt) int64 {
-	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
-}
-
 // leastFinish is the lowest finish that a bid may name. Under RuleSpeedPromised −t promises the finish t, so the
 // estimates of released workers promise nothing.
 func (b *Build) leastFinish() int64 {
@@ -129,24 +117,6 @@ func (b *Build) CountedFinish(bid *Bid) int64 {
 		return b.Terms.Size.Millis
 	}
 	return max(bid.Finish, -bid.Finish)
-}
-
-// PaidWorth is the amount of which an auction's winner is paid what exceeds the reference.
-func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
-	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
-	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
-		return worth
-	}
-	bid, reference := &b.Bids[b.Winner], b.Reference
-	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
-	if len(b.Penalties) > 0 { // a default raises the price only as far as the successor's bid demands
-		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
-	}
-	if !b.promises(bid) {
-		worth = offered
-	}
-	// The requester can make a run slow, so lateness lowers the price to 0 at most.
-	return max(worth, min(offered, reference)) - reference + b.Reference
 }
 
 // Since RulesGuarded an auction has a ceiling if so few workers are free that colluders could set

@@ -1,5 +1,8 @@
 package build
 
+// Bids are sealed. A worker first sends only a hash of its bid, and reveals the bid after the bidding has closed. So no
+// worker and no coordinator can see a price and undercut it.
+
 // open records the eligible workers and the required stake, and starts the bidding.
 func (b *Build) open(e *Env) {
 	f, out := b.field(e, b.stakeAt(e))

@@ -2,6 +2,9 @@ package build
 
 import "gavel/raftfsm/draw"
 
+// The auctioneer is a coordinator that is drawn for one auction. It opens, closes and clears the auction, and earns a fee.
+// It cannot choose the winner, because every replica computes the award.
+
 // drawAuctioneer picks a coordinator at random. It prefers one whose operator owns none of the workers that have bid.
 func (b *Build) drawAuctioneer(e *Env, seed [32]byte) ID {
 	n := len(e.Coordinators)

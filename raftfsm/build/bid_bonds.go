@@ -2,9 +2,9 @@ package build
 
 import "gavel/raftfsm/escrow"
 
-// Since RulesGuarded a worker can bid and ask while its stake is held elsewhere. Before, a stranger's
-// auction could hold the free stake of all honest workers, and a coalition then bid alone.
-// docs/spec/PROTOCOL.md, 7.2 and 10.3.
+// A worker can bid and ask while its stake is held elsewhere. Otherwise a stranger's auction could hold the free stake of all
+// honest workers, and a coalition would bid alone. Rules older than RulesGuarded hold a bond for each bid.
+// docs/spec/PROTOCOL.md, 7.2 and 10.3, has the reasons.
 
 // Bond is the free stake that a bid for the build holds.
 func (b *Build) Bond() escrow.Credits {

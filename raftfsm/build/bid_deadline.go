@@ -7,9 +7,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleEarlyClose: bidding ends as soon as every invited worker has sealed a bid or passed. The farm waits for
-// busy workers too. Otherwise the last bidder could end the auction at a moment when a cheaper rival is busy.
-// docs/spec/PROTOCOL.md, 7.2.
+// Bidding ends as soon as every invited worker has sealed a bid or passed (RuleEarlyClose). The farm waits for busy workers
+// too. Otherwise the last bidder could end the auction at a moment when a cheaper rival is busy.
+// docs/spec/PROTOCOL.md, 7.2, has the reasons.
 
 // TypePass is signed by a worker, and says that it will not bid in an auction. Only under RuleEarlyClose.
 const TypePass Type = 106

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleRetention: the coordinators agree on how long the farm keeps what it stores.
+// The coordinators agree on how long the farm keeps what it stores (RuleRetention).
 
 // TypeRetain is signed by a coordinator, and states its keys. Only under RuleRetention.
 const TypeRetain Type = 97

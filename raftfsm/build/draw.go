@@ -7,6 +7,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// The validators are drawn after the builder has committed to its result. ../draw/uniform.go has the uniform draw itself,
+// which gives a list of names. The functions here fill the build's seats from that list.
+
 // sample decides whether the build gets validators. The seed comes from a beacon signature made after the builder's
 // commitment. A build that mixes workers of several classes (installed tools) always gets validators, unless its
 // terms ask for one run only. Without this rule a builder could avoid any fine by claiming to have different tools.

@@ -5,6 +5,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
+// The beacon is a threshold signature of the coordinators, which nobody can predict or choose. Each draw of a build takes its
+// seed from such a signature.
+
 // Demand names a beacon signature that a state waits for, on
 // H("draw" ‖ cluster ‖ purpose ‖ build ‖ round).
 type Demand struct {

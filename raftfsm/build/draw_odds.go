@@ -7,7 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleOddsKept: nobody chooses validators by what they claim. docs/spec/PROTOCOL.md, 8.9, has the reasons.
+// Nobody may choose a build's validators by claiming tools, kinds or sizes (RuleOddsKept). The build records how far such
+// claims have narrowed its draw, and gets more validators in return. docs/spec/PROTOCOL.md, 8.9, has the reasons.
 
 // seatsPerPass is how many validators a private pool adds for each drawn party that it passes over. With one, the odds
 // would still grow in a class of which almost half collude.

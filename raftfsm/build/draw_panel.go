@@ -1,5 +1,7 @@
 package build
 
+// A panel decides a dispute. Its members are the next names of the draw that chose the validators.
+
 // leastPanel is the smallest panel that decides. As many names stay for it.
 const leastPanel = 3
 

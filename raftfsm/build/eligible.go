@@ -8,6 +8,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// The eligible workers of a build, its field, are those that may bid for it or be drawn to validate it. The field is fixed
+// before the bidding opens. The files eligible_*.go each add one condition.
+
 // Field is the set of workers that could serve a build, and the stake that each needs.
 type Field struct {
 	Eligible []Candidate // sorted by domain, then worker

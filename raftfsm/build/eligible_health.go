@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleHealth and RuleGaveUpLast. docs/spec/PROTOCOL.md, 5.9 and 8.1, has the reasons.
+// A worker reports when it is sick, and then gets no new work (RuleHealth). docs/spec/PROTOCOL.md, 5.9, has the reasons.
 
 // TypeHealth is signed by a worker, and says whether it can work. Only under RuleHealth.
 const TypeHealth Type = 105

@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleOneProfile: all runs of a build have the same sandbox. docs/spec/PROTOCOL.md, 8.7, has the reasons.
+// All runs of a build have the same sandbox profile (RuleOneProfile). docs/spec/PROTOCOL.md, 8.7, has the reasons.
 
 // Profile is what a build can see of its sandbox. Builds under older rules have the zero Profile, which every worker gives.
 type Profile struct {

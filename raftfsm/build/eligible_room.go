@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleRoom. In a pool with prices a worker is fined for a build that it cannot hold, and it cannot
-// decline a seat or an award by rate. So it states its room, and builds go to others. docs/spec/PROTOCOL.md, 8.8.
+// A worker states its room, so that builds which it cannot hold go to others (RuleRoom). In a pool with prices the worker
+// would be fined for such a build, and it cannot decline a seat or an award by rate. docs/spec/PROTOCOL.md, 8.8, has the reasons.
 
 // Room is what a worker's machine has for one build. The zero Room is enough for every build.
 type Room struct {

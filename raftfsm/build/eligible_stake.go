@@ -5,8 +5,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file keeps a coalition from choosing a build's validators by locking up the stake of all
-// others, since RulesSecured. docs/spec/PROTOCOL.md, 7.1, has the reasons.
+// A worker needs enough stake to be eligible. A coalition must not be able to choose a build's validators by locking up the
+// stake of all others. docs/spec/PROTOCOL.md, 7.1, has the reasons.
 
 // stakeAt is what counts as a worker's stake when the build's eligible workers are fixed. What is
 // locked elsewhere counts since RulesSecured: others could lock it for that reason alone.

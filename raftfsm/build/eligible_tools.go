@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleOneClass: builder, validators and panel of a build without an image have the same tools.
+// Builder, validators and panel of a build without an image have the same tools (RuleOneClass).
 // docs/spec/PROTOCOL.md, 8.6, has the reasons.
 
 // stampPrefix begins the last component of a class that has a stamp.

@@ -5,7 +5,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RulePoolsChange. docs/spec/PROTOCOL.md, section 10, states it.
+// The admin can change a pool's prices, and a build keeps those of its submission (RulePoolsChange).
+// docs/spec/PROTOCOL.md, section 10, has the reasons.
 
 // TypeSetPool is signed by the admin, and changes a pool. Only under RulePoolsChange.
 const TypeSetPool Type = 104

@@ -131,3 +131,14 @@ func (e *Env) leastLease() escrow.Credits {
 	}
 	return max(least, period)
 }
+
+// noteSale adds a builder's pay to the pool's past prices. Batch pools and rate pools have recorded theirs already.
+func (b *Build) noteSale(e *Env, price escrow.Credits) {
+	if price <= 0 || b.Priced {
+		return
+	}
+	e.quote(QuotePaid, price, 1)
+	if b.Ceiling == 0 { // a capped price is not recorded as a sale, because it would raise the next auction's cap
+		e.sold(b.Builder().Worker, price)
+	}
+}

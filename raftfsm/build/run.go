@@ -7,6 +7,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
+// An assignment asks one worker to run the build once. The worker starts it, sends heartbeats, and commits to a result. If it
+// falls silent or gives up, another worker takes its place.
+
 // bound is the longest time that an attempt may take: the time limit for each build that
 // it may need, a grace period, and some time for each MB of input.
 func (b *Build) bound(e *Env, round Round, seat uint32) int64 {
@@ -224,6 +227,7 @@ func (b *Build) shareTime(e *Env, a *Attempt) {
 	}
 }
 
+// dismiss ends the assignments that are still active, at no cost to their workers.
 func (b *Build) dismiss(e *Env) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Active() {

@@ -6,8 +6,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleAnnex. docs/spec/PROTOCOL.md, 7.10, states it. What an opening says of its annex is its worker's own
-// claim, and no verdict depends on it. Coordinators compare it with the annex before they sign that a result is stored.
+// An annex holds a run's side outputs (RuleAnnex). What an opening says of its annex is its worker's own claim, and no
+// verdict depends on it. Coordinators compare the claim with the annex before they sign that a result is stored.
+// docs/spec/PROTOCOL.md, 7.10, has the reasons.
 
 // Annexed is what an opening says of its worker's annex. The zero value says that there is none.
 type Annexed struct {

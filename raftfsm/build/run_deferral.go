@@ -6,9 +6,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has the deferred assignments of RuleIdleRebuilds. The requester of a provisional build has its result
-// already, so the validators may wait for idle time. A deferred assignment does not engage its worker and has no
-// lease. Its BoundUntil is the farm time at which its build becomes due. docs/spec/PROTOCOL.md, 7.6, has the reasons.
+// The requester of a provisional build has its result already, so the validators may wait for idle time (RuleIdleRebuilds).
+// Such a deferred assignment does not engage its worker and has no lease. Its BoundUntil is the farm time at which its build
+// becomes due. docs/spec/PROTOCOL.md, 7.6, has the reasons.
 
 // deferLast defers the attempt that was just assigned, if it may wait and the backlog has room. Whatever follows
 // the first openings is a dispute, and never waits.

@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleSilentTriedAgain. Silence may pass, because a host can stand still for a while. So a build does
-// not end while a worker that was merely silent can still do the work. docs/spec/PROTOCOL.md, 7.12, has the reasons.
+// Silence may pass, because a host can stand still for a while. So a build does not end while a worker that was merely
+// silent can still do the work (RuleSilentTriedAgain). docs/spec/PROTOCOL.md, 7.12, has the reasons.
 
 const (
 	// maxTries is how many assignments of a build a worker may have had before it is no longer tried again.
@@ -192,7 +192,7 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 	b.advance(e)
 }
 
-// This file has what a build does about workers that have gone, under RuleAttendance. A gone worker is drawn as
+// A worker has gone if it has said goodbye or missed a roll call (RuleAttendance). A gone worker is drawn as
 // if it were there, and its silence costs what any silence costs. The build only need not wait for that.
 
 // GiveUpOn ends one assignment, or upload in a private pool, of a worker that is lost, as if its time had run out. It

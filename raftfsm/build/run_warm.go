@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleWarmBuilds. docs/spec/PROTOCOL.md, 7.11, states it. A warm directory is an input that the requester's
-// earlier builds have written and nobody has verified. So a warm run alone proves nothing against its worker.
+// A warm directory is an input that the requester's earlier builds have written and nobody has verified (RuleWarmBuilds).
+// So a warm run alone proves nothing against its worker. docs/spec/PROTOCOL.md, 7.11, has the reasons.
 
 const (
 	// maxWarm is how many warm directories terms may name. A tool has one or two.

@@ -3,19 +3,51 @@ package build
 import (
 	"slices"
 
+	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 )
 
-// conclude ends a build without delivering a result.
-func (b *Build) conclude(e *Env, verdict State, reason string) {
-	b.Verdict, b.Reason, b.VerdictAt = verdict, reason, e.Now
-	b.Delivers = false
-	b.settle(e)
-}
+// The release of escrow pays for a build, and only after its verdict. At the submission the requester's whole budget moves into
+// the build's own escrow account. Each worker that takes part has some of its stake held. settle empties the account and ends
+// the holds, in six phases:
+//
+//	phase             who pays       who is paid             what
+//	1 assess                                                 computes the price, the fees and the losses
+//	2 payFromSlashes  losers' stake  recheck and panel       the fees of a dispute; the treasury gets the rest
+//	3 payFees         escrow         auctioneer, validators  their fees, and what phase 2 has left unpaid
+//	4 payPrice        escrow         builder                 the second price, if its result was right
+//	5 payExtras       escrow         workers, treasury       supplements and charges, which most builds lack
+//	6 closeBooks      escrow         requester               all that is left; held stake returns to its workers
+//
+// No credit is made or lost, and the escrow of a settled build is zero. settle_example_test.go has a builder that bids 3 credits
+// against a rival's 5. She is honest once, and forges once. The requester pays the same in both cases:
+//
+//	ann's output is "hello"
+//	  requester pays escrow            25  escrow
+//	  escrow    pays auctioneer       0.1  auctioneer
+//	  escrow    pays cid                1  validator
+//	  escrow    pays bob                1  validator
+//	  escrow    pays ann                5  price
+//	  escrow    pays requester       17.9  refund
+//	ann's output is "forged"
+//	  requester pays escrow            25  escrow
+//	  ann       pays cid                1  recheck
+//	  ann       pays bob                1  recheck
+//	  ann       pays eve                1  panel
+//	  ann       pays dee                1  panel
+//	  ann       pays fay                1  panel
+//	  ann       pays treasury    8.333334  slash
+//	  escrow    pays auctioneer       0.1  auctioneer
+//	  escrow    pays cid                1  validator
+//	  escrow    pays bob                1  validator
+//	  escrow    pays treasury           5  price
+//	  escrow    pays requester       17.9  refund
+//
+// settle_fees.go computes the fees, and settle_fines.go the losses. The code asks b.Rules.Has where builds of older rules are paid
+// otherwise. New builds have all those rules. docs/spec/PROTOCOL.md, section 9, has all amounts.
 
-// settle makes all payments of the build and ends it. It must not be called for a settled build. Slashed stake pays the
-// fees of a dispute, and the rest of that stake goes to the treasury. Escrow pays the other fees and the price. The
-// requester gets the rest of the escrow.
+// settle makes all payments of the build and ends it. It is called once for each verdict: when the coordinators have stored
+// the delivered outputs, or at once if the verdict delivers nothing. In a batch pool it is called again when the price is known.
 func (b *Build) settle(e *Env) {
 	if b.State == Settled {
 		panic("build: broken invariant: settled twice")
@@ -25,58 +57,196 @@ func (b *Build) settle(e *Env) {
 		b.State, b.Deadline, b.ActDeadline = Pricing, 0, 0
 		return
 	}
-	if b.Stranded() {
+	if b.Stranded() { // the build's coordinators are lost, so nobody earns or loses anything
 		b.closeBooks(e)
 		return
 	}
+	bill := b.assess(e)
+	unpaid := b.payFromSlashes(e, slices.Clone(bill.fees), bill.losses)
+	disputeCost := b.payFees(e, unpaid)
+	b.payPrice(e, bill, disputeCost)
+	b.payExtras(e, bill)
+	b.closeBooks(e)
+}
+
+// bill says who earns and who loses what under a build's verdict.
+type bill struct {
+	price     escrow.Credits         // the builder's pay; below 0 if the builder owes the requester
+	uploadFee escrow.Credits         // what the builder owes a worker that uploaded the outputs in its place
+	losses    map[int]escrow.Credits // the stake that workers lose to slashes and fines, by the index of their attempts
+	fees      []due                  // what the auctioneer, the validators and the panel earn
+}
+
+// assess is phase 1. It fines the workers that fell silent, and computes the bill.
+func (b *Build) assess(e *Env) bill {
 	b.fineLapses(e)
 	price := b.winnerPayment(e)
-	if a := b.Builder(); e.house() || price > 0 && a.LackedBytes {
+	if price > 0 && b.Builder().LackedBytes { // it had the right digest, but not the files
 		price = 0
 	}
-	losses, withheld := b.losses(e), b.withheld(e)
+	losses, uploadFee := b.losses(e), b.withheld(e)
 	b.fineLimits(e, losses)
 	b.stakeLosers(e, losses)
 	b.fineLeasedLimit(e)
-	dues := b.fees(e, losses)
-	owed := slices.Clone(dues)
-	dues = b.payFromSlashes(e, dues, losses)
-	var fees, disputed escrow.Credits
-	for _, d := range dues {
+	return bill{price: price, uploadFee: uploadFee, losses: losses, fees: b.fees(e, losses)}
+}
+
+// winnerPayment returns the builder's pay. A slashed or silent builder earns nothing, and a private pool pays nobody.
+func (b *Build) winnerPayment(e *Env) escrow.Credits {
+	a := b.Builder()
+	switch {
+	case a == nil || e.house():
+		return 0
+	case b.Verdict == Cancelled:
+		return max(0, b.earned(e, a))
+	case a.Slashed || a.State != AttemptOpened:
+		return 0
+	case !b.Rules.Has(RuleConfirmedResultPaid):
+		return b.wagesOfRules1(e, a)
+	}
+	return b.wages(e, a)
+}
+
+// wages returns the builder's pay under the verdict. A right result earns the price, and a flaky one only the builder's own bid.
+// A run that hit a limit earns nothing, unless the build is judged to exceed its limits.
+// Such a builder owes nothing either, except a negative price (see owedAtLimit). A confirmed result is paid even if its upload failed.
+func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
+	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
+	switch b.Verdict {
+	case Agreed, Unsampled:
+		return b.earned(e, a)
+	case Judged, Failed:
+		if right && b.confirmed() {
+			return b.earned(e, a)
+		}
+		return b.owedAtLimit(e, a)
+	case NonDeterministic, EnvironmentDependent:
+		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) && !b.skimps(a) {
+			return b.bidPrice(e)
+		}
+	}
+	return 0
+}
+
+// earned returns the builder's pay for a right result: the price, up to the auction's ceiling. A builder that kept its
+// outputs back pays for the validators that this made necessary.
+func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
+	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
+}
+
+// lanePrice returns the builder's price. After an auction that is the second price of auction/vickrey.go. A pool of another
+// lane sets the price without bids for this build.
+func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
+	if price := e.drawnPrice(b.Rules); price > 0 {
+		return price
+	}
+	if b.Posted {
+		return b.metered(e, b.Share)
+	}
+	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
+	must(err)
+	return paid
+}
+
+// payFromSlashes is phase 2. It pays the fees of a dispute, in order, from the stake that workers lose. The rest of that
+// stake goes to the treasury. It returns the fees with the amounts that are still unpaid.
+func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits) []due {
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		left, loses := losses[i]
+		if !loses || a.Hold == noHold {
+			b.owes(e, i, due{amount: left})
+			continue
+		}
+		var parts []due
+		for k := range dues {
+			if !b.disputed(&dues[k]) {
+				continue
+			}
+			part := dues[k]
+			part.amount = min(part.amount, left)
+			parts = append(parts, part)
+			left -= part.amount
+			dues[k].amount -= part.amount
+		}
+		purpose := "fine"
+		if a.Slashed {
+			purpose = "slash"
+		}
+		parts = append(parts, due{to: e.Treasury, amount: left, purpose: purpose, round: a.Round})
+		b.post(e, &a.Hold, a.Worker, parts)
+	}
+	return dues
+}
+
+// payFees is phase 3. It pays the remaining fees from escrow, and returns how much of that sum a dispute has caused.
+func (b *Build) payFees(e *Env, fees []due) (disputeCost escrow.Credits) {
+	var paid escrow.Credits
+	for _, d := range fees {
 		b.pay(e, d)
-		fees += d.amount
+		paid += d.amount
 		if b.disputed(&d) || d.instead {
-			disputed += d.amount
+			disputeCost += d.amount
 		}
 	}
-	if b.Contest != nil {
-		b.settleBond(e, fees)
+	if b.Contest != nil { // the build is a challenge of an old result
+		b.settleBond(e, paid)
 	}
-	b.Payment = price
-	if price > 0 && !b.Priced { // batch pools and rate pools have already recorded their prices
-		e.quote(QuotePaid, price, 1)
-		if b.Ceiling == 0 { // a capped price is not recorded as a sale, because it would raise the next auction's cap
-			e.sold(b.Builder().Worker, price)
-		}
-	}
+	return disputeCost
+}
+
+// payPrice is phase 4. It pays the builder from escrow. If the requester gets a result whose builder has earned nothing,
+// the requester still owes the price. Otherwise a requester could build for less by making a rival look guilty. That price
+// covers the dispute's cost, and the rest of it goes to the treasury.
+func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
+	b.Payment = bill.price
+	b.noteSale(e, bill.price)
 	if b.Builder() != nil {
-		b.payBuilder(e, price, withheld)
+		b.payBuilder(e, bill.price, bill.uploadFee)
 	}
-	if price == 0 {
-		b.pay(e, due{to: e.Treasury, amount: max(0, b.unearned(e)-disputed), purpose: "price"})
+	if bill.price == 0 {
+		b.pay(e, due{to: e.Treasury, amount: max(0, b.unearned(e)-disputeCost), purpose: "price"})
 	}
-	for _, d := range b.supplements(e, owed, b.leftover(e)) {
+}
+
+// payBuilder pays a positive price from escrow. It takes the builder's debts from its stake: a negative price, the fee for an
+// upload that it withheld, and its fine if it lacked the files.
+func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
+	a := b.Builder()
+	if price > 0 {
+		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
+	}
+	var parts []due
+	if price < 0 {
+		b.Payment = -min(-price, b.Stake-withheld)
+		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
+	}
+	if withheld > 0 {
+		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})
+	}
+	if a.LackedBytes {
+		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e, a), b.Stake+b.Payment-withheld), purpose: "fine"})
+	}
+	if len(parts) > 0 {
+		b.post(e, &a.Hold, a.Worker, parts)
+	}
+}
+
+// payExtras is phase 5. Escrow pays workers a supplement for long runs and for their held stake. It pays the treasury a
+// charge if the requester's value at risk has raised a fine, and the price of a better place in the queue.
+func (b *Build) payExtras(e *Env, bill bill) {
+	for _, d := range b.supplements(e, bill.fees, b.leftover(e)) {
 		b.pay(e, d)
 	}
-	b.pay(e, due{to: e.Treasury, amount: b.riskCharge(e, losses), purpose: "risk"})
+	b.pay(e, due{to: e.Treasury, amount: b.riskCharge(e, bill.losses), purpose: "risk"})
 	if b.FirstAwardedAt > 0 && b.PriorityCharge > 0 {
 		b.pay(e, due{to: e.Treasury, amount: b.PriorityCharge, purpose: "priority"})
 		e.quote(QuotePriority, b.PriorityCharge, 1)
 	}
-	b.closeBooks(e)
 }
 
-// closeBooks releases all holds, refunds and closes the escrow account, and removes the build's transfers from the ledger.
+// closeBooks is phase 6. It releases all stake that is still held, refunds the rest of the escrow to the requester, and closes
+// the escrow account. The ledger then forgets the build's transfers.
 func (b *Build) closeBooks(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)
@@ -94,10 +264,4 @@ func (b *Build) closeBooks(e *Env) {
 	b.Used = nil
 	b.State, b.SettledAt = Settled, e.Now
 	b.Deadline, b.ActDeadline = 0, 0
-}
-
-// leftover returns the unspent budget, without the priority fee.
-func (b *Build) leftover(e *Env) escrow.Credits {
-	a, _ := e.Ledger.Account(EscrowID(b.ID))
-	return a.Available - b.Terms.Priority
 }

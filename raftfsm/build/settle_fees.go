@@ -6,6 +6,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// The auctioneer, the validators and the panel earn fees, which settle.go pays. Long runs and held stake earn supplements
+// besides. docs/spec/PROTOCOL.md, 9.1, has the table.
+
 // seatPurposes are the ledger's labels for the fees of each round.
 var seatPurposes = [...]string{RoundFirst: "validator", RoundRecheck: "recheck", RoundPanel: "panel"}
 
@@ -60,10 +63,6 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	}
 	return dues
 }
-
-// This file has what RulesSecured changed of who pays whom: a requester always pays what an
-// ordinary build costs, so nobody builds for less by making a rival look guilty, and long work
-// and held stake have a price. docs/spec/PROTOCOL.md, 9.1, has the table.
 
 // disputed says that a fee is owed only because results differed. Slashes and fines pay these
 // fees; before RulesSecured they paid all.

@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// This file has RuleFinesFollowPay: a fine follows from what the build pays, so no requester raises a fine for free
-// by a declared size, a maximum price or a value at risk. docs/spec/PROTOCOL.md, 9.2, has the table.
+// Slashes and fines are computed here, and settle.go takes them. A fine follows from what the build pays (RuleFinesFollowPay).
+// So no requester raises a fine for free by a declared size, a maximum price or a value at risk.
+// docs/spec/PROTOCOL.md, 9.2, has the table.
 
 const (
 	// chanceFees is what bad luck costs, as a multiple of a run's pay: a lapse in a rate pool, or an odd result that
@@ -250,35 +251,4 @@ func (b *Build) fineLapse(e *Env, a *Attempt) {
 		}
 	}
 	b.post(e, &a.Hold, a.Worker, []due{{to: e.Treasury, amount: fine, purpose: "silence", round: a.Round}})
-}
-
-// payFromSlashes pays the fees of a dispute, in order, from the stake that workers lose. The rest of that stake goes to
-// the treasury. It returns the amounts that are still unpaid.
-func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits) []due {
-	for i := range b.Attempts {
-		a := &b.Attempts[i]
-		left, loses := losses[i]
-		if !loses || a.Hold == noHold {
-			b.owes(e, i, due{amount: left})
-			continue
-		}
-		var parts []due
-		for k := range dues {
-			if !b.disputed(&dues[k]) {
-				continue
-			}
-			part := dues[k]
-			part.amount = min(part.amount, left)
-			parts = append(parts, part)
-			left -= part.amount
-			dues[k].amount -= part.amount
-		}
-		purpose := "fine"
-		if a.Slashed {
-			purpose = "slash"
-		}
-		parts = append(parts, due{to: e.Treasury, amount: left, purpose: purpose, round: a.Round})
-		b.post(e, &a.Hold, a.Worker, parts)
-	}
-	return dues
 }

@@ -6,6 +6,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// A build moves credits only through these functions, which also add each payment to the build's record.
+
 // due is a payment that somebody is owed.
 type due struct {
 	to      ID
@@ -91,4 +93,10 @@ func (e *Env) owe(worker ID, amount escrow.Credits) {
 	if amount > 0 && e.Owe != nil {
 		e.Owe(worker, amount)
 	}
+}
+
+// leftover returns the unspent budget, without the priority fee.
+func (b *Build) leftover(e *Env) escrow.Credits {
+	a, _ := e.Ledger.Account(EscrowID(b.ID))
+	return a.Available - b.Terms.Priority
 }

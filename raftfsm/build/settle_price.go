@@ -7,75 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// winnerPayment returns the builder's pay under the verdict. A negative amount is the builder's debt.
-func (b *Build) winnerPayment(e *Env) escrow.Credits {
-	a := b.Builder()
-	if a != nil && b.Verdict == Cancelled && !e.house() {
-		return max(0, b.earned(e, a))
-	}
-	if a == nil || a.Slashed || a.State != AttemptOpened || e.house() {
-		return 0
-	}
-	if b.Rules.Has(RuleConfirmedResultPaid) {
-		return b.wages(e, a)
-	}
-	switch b.Verdict {
-	case Agreed, Unsampled:
-		return b.earned(e, a)
-	case Judged:
-		if a.Result() == b.Delivered {
-			return b.earned(e, a)
-		}
-		// The builder's result differs, but its run hit a limit. So the run counts as failed, and the builder is not slashed.
-		owed, err := auction.FailurePayment(b.Reference, b.Terms.Reserve)
-		must(err)
-		return owed
-	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && b.sameShape() {
-			return b.bidPrice(e)
-		}
-	}
-	return 0
-}
-
-// wages returns the builder's pay since RulesRepeat. A run that hit a limit earns nothing, unless the build is judged to exceed its limits.
-// Such a builder owes nothing either, except a negative price (see owedAtLimit). A confirmed result is paid even if its upload failed.
-func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
-	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
-	switch b.Verdict {
-	case Agreed, Unsampled:
-		return b.earned(e, a)
-	case Judged, Failed:
-		if right && b.confirmed() {
-			return b.earned(e, a)
-		}
-		return b.owedAtLimit(e, a)
-	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) && !b.skimps(a) {
-			return b.bidPrice(e)
-		}
-	}
-	return 0
-}
-
-// earned returns the builder's pay for a correct result.
-func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
-	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
-}
-
-// lanePrice returns the builder's price under the pool's lane. After an auction, the price is the result's value minus the
-// runner-up's score (b.Reference), clamped to the range from -Reserve to +Reserve.
-func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
-	if price := e.drawnPrice(b.Rules); price > 0 {
-		return price
-	}
-	if b.Posted {
-		return b.metered(e, b.Share)
-	}
-	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
-	must(err)
-	return paid
-}
+// settle.go pays the builder's price. The functions here compute it in the less usual cases: a drawn builder, a metered pool,
+// a flaky build, a late finish, and rules 1.
 
 // drawnPrice is what a lottery's builder earns, and 0 in other lanes. An unpaid builder would gain by
 // claiming a timeout. The price is at most the upload fee, which every budget has and escrow no longer pays.
@@ -185,25 +118,56 @@ func (b *Build) unearned(e *Env) escrow.Credits {
 	return max(0, b.earned(e, a))
 }
 
-// payBuilder moves what the builder is paid, or owes if price is negative, the fee for an upload
-// that it withheld, and its fine if it lacked the bytes.
-func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
-	a := b.Builder()
-	if price > 0 {
-		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
+// owedAtLimit is the payment of a builder whose run hit a limit while others confirmed a result. Under
+// RuleNegativePrices it owes a price below 0 all the same, or it would claim a timeout to be rid of it.
+func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
+	if !b.Rules.Has(RuleNegativePrices) || b.Posted || !a.limited() || !b.confirmed() {
+		return 0
 	}
-	var parts []due
-	if price < 0 {
-		b.Payment = -min(-price, b.Stake-withheld)
-		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
+	return min(0, b.lanePrice(e, a))
+}
+
+// FinishMillis is the actual finish of an auction's winner. The time that earlier winners lost before they
+// defaulted does not count for a successor.
+func (b *Build) FinishMillis(a *Attempt) int64 {
+	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
+}
+
+// PaidWorth is the amount of which an auction's winner is paid what exceeds the reference.
+func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
+	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
+	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
+		return worth
 	}
-	if withheld > 0 {
-		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})
+	bid, reference := &b.Bids[b.Winner], b.Reference
+	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
+	if len(b.Penalties) > 0 { // a default raises the price only as far as the successor's bid demands
+		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
 	}
-	if a.LackedBytes {
-		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e, a), b.Stake+b.Payment-withheld), purpose: "fine"})
+	if !b.promises(bid) {
+		worth = offered
 	}
-	if len(parts) > 0 {
-		b.post(e, &a.Hold, a.Worker, parts)
+	// The requester can make a run slow, so lateness lowers the price to 0 at most.
+	return max(worth, min(offered, reference)) - reference + b.Reference
+}
+
+// wagesOfRules1 is wages under rules 1.
+func (b *Build) wagesOfRules1(e *Env, a *Attempt) escrow.Credits {
+	switch b.Verdict {
+	case Agreed, Unsampled:
+		return b.earned(e, a)
+	case Judged:
+		if a.Result() == b.Delivered {
+			return b.earned(e, a)
+		}
+		// The builder's result differs, but its run hit a limit. So the run counts as failed, and the builder is not slashed.
+		owed, err := auction.FailurePayment(b.Reference, b.Terms.Reserve)
+		must(err)
+		return owed
+	case NonDeterministic, EnvironmentDependent:
+		if b.Delivers && b.sameShape() {
+			return b.bidPrice(e)
+		}
 	}
+	return 0
 }

@@ -2,6 +2,8 @@ package build
 
 import "gavel/raftfsm/escrow"
 
+// A submission is checked before anything is stored. An accepted build gets its record and its escrow, and waits in the queue.
+
 // Acceptable checks a submission. If the submission is refused, the outcome says why.
 func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	if out := e.checkTerms(t); out.Code != Done {

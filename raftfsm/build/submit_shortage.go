@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// This file has RuleBuildsAwaitWorkers: a pool takes a build for which it has too few workers, if enough may come.
+// A pool takes a build for which it has too few workers, if enough workers may come (RuleBuildsAwaitWorkers).
 
 // ReasonNoWorkers is the Reason of a build that has waited for workers in vain.
 const ReasonNoWorkers = "too few workers came in time: start some (gavel worker list shows them), and submit it again"

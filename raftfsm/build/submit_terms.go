@@ -293,7 +293,7 @@ func BidCommitment(cluster, auctionID, worker ID, price escrow.Credits, finishMi
 	return wire.NewHasher("bid").Fixed(cluster).Fixed(auctionID).Fixed(worker).I64(int64(price)).I64(finishMillis).Fixed(result).Fixed(nonce).Sum()
 }
 
-// This file has RuleTestsOnce and RuleBuildsOnce: terms with a sampling rate of 0 ask for no rebuild. docs/spec/PROTOCOL.md, 7.10, states them.
+// Terms with a sampling rate of 0 ask for no rebuild (RuleTestsOnce, RuleBuildsOnce). docs/spec/PROTOCOL.md, 7.10, has the reasons.
 
 // once says that nobody builds again, whatever the builder's result is.
 func (t *Terms) once() bool { return t.SamplePPM == 0 }

@@ -7,10 +7,41 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// decideFirst compares the first results. If all are equal, the verdict is Agreed. Otherwise every worker builds again.
+// The comparison of digests decides which result of a build is right. A result is the digest of the command's exit status and
+// of all its output files ([Summary.Digest]). Each worker first commits to its result with a hash, and no result is revealed
+// until all workers of the round have committed. So nobody can copy another worker's result.
+//
+// There are up to three rounds, and verdict_rounds.go calls the function of each when its results are revealed:
+//
+//	round    who builds                      what the results say                       verdict
+//	first    the builder and the validators  all are equal                              Agreed
+//	                                         they differ                                none yet: recheck
+//	recheck  the same workers again          each differs from its own first result     NonDeterministic
+//	                                         some worker repeats its first result       none yet: panel
+//	panel    three or more other workers     two thirds have one of the first results   Judged: that result is right
+//	                                         two thirds have a new one, or all differ   NonDeterministic
+//	                                         anything else                              EnvironmentDependent
+//	                                         fewer than three have answered             Unverified
+//
+// A worker is slashed, and so loses its stake, only if it repeats a wrong result and the whole panel contradicts it. An honest
+// worker with a flaky command hardly ever does that. In verdict_example_test.go the builder is honest once, and forges once:
+//
+//	ann's output is "hello"
+//	  first: ann 0641, cid 0641, bob 0641
+//	  verdict: agreed, 0641 is delivered; ann is slashed: false
+//	ann's output is "forged"
+//	  first: ann cda4, cid 0641, bob 0641
+//	  recheck: ann cda4, cid 0641, bob 0641
+//	  panel: eve 0641, dee 0641, fay 0641
+//	  verdict: judged, 0641 is delivered; ann is slashed: true
+//
+// The code asks b.Rules.Has where builds of older rules are decided otherwise. New builds have all those rules. A run that hit
+// a time or memory limit says nothing about the build, so it does not vote. docs/spec/PROTOCOL.md, section 8, has all cases.
+
+// decideFirst compares the results of the builder and the validators. If all are equal, the verdict is Agreed.
 func (b *Build) decideFirst(e *Env) {
 	parties := b.parties()
-	if b.Sampling == SampledOut {
+	if b.Sampling == SampledOut { // no validator was drawn
 		b.decideUnsampled(e, parties[0])
 		return
 	}
@@ -18,26 +49,21 @@ func (b *Build) decideFirst(e *Env) {
 		b.deliver(e, Agreed, parties[0].Result(), "")
 		return
 	}
-	if b.onlyToolsDiffer() {
+	if b.onlyToolsDiffer() { // machines with other compilers may honestly differ
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
-	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
+	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) { // other workers replace the runs that hit a limit
 		return
 	}
 	if len(parties) > int(b.seats())+1 { // an extra validator means that the builder hit a limit, and a recheck says nothing about that
 		b.callPanel(e)
 		return
 	}
-	b.State = Recheck
-	for _, a := range parties {
-		if a.State == AttemptOpened {
-			b.assign(e, RoundRecheck, a.Seat, Candidate{Domain: a.Domain, Worker: a.Worker}, noHold)
-		}
-	}
-	b.advance(e)
+	b.callRecheck(e, parties)
 }
 
+// unanimous reports whether the builder and all validators have revealed the same result.
 func (b *Build) unanimous(parties []*Attempt) bool {
 	if b.Rules.Has(RuleLimitsDoNotVote) {
 		return alike(parties)
@@ -58,6 +84,17 @@ func alike(parties []*Attempt) bool {
 		}
 	}
 	return true
+}
+
+// callRecheck asks each worker that revealed a first result to build again.
+func (b *Build) callRecheck(e *Env, parties []*Attempt) {
+	b.State = Recheck
+	for _, a := range parties {
+		if a.State == AttemptOpened {
+			b.assign(e, RoundRecheck, a.Seat, Candidate{Domain: a.Domain, Worker: a.Worker}, noHold)
+		}
+	}
+	b.advance(e)
 }
 
 // decideRecheck ends the build as NonDeterministic if every worker revealed a recheck that differs from its own first result.
@@ -86,63 +123,17 @@ func (b *Build) changes(a *Attempt) bool {
 	return r != nil && a.State == AttemptOpened && r.Result() != a.Result() && !r.limited() && !a.limited()
 }
 
-// decidePanel applies the panel's judgement. Workers whose result differs from the
-// judged one are slashed, unless their run hit a limit.
+// decidePanel ends a dispute by the panel's judgement.
 func (b *Build) decidePanel(e *Env) {
-	seats := b.firstPanel()
-	opened := 0
-	for _, a := range seats {
-		if a.State == AttemptOpened {
-			opened++
-		}
-	}
 	j := b.judgement()
-	if (j.Verdict == NonDeterministic || j.Verdict == EnvironmentDependent) && b.votedAcross(e) {
+	switch {
+	case j.Verdict == Judged:
+		b.decideFor(e, j.Result)
+	case j.Verdict == Unverified:
+		b.decideWithoutVotes(e)
+	case b.votedAcross(e): // the panel's machines have different compilers
 		b.conclude(e, Unverified, ReasonToolsDiffer)
-		return
-	}
-	switch j.Verdict {
-	case Unverified:
-		if opened < leastPanel && b.deliverMajority(e) {
-			return
-		}
-		if opened < leastPanel && opened == int(b.PanelSeats) { // all that were to break a tie have answered
-			b.noPanel(e)
-			return
-		}
-		reason := fmt.Sprintf("results differ, and only %d of the panel's seats were opened", opened)
-		if opened >= 3 {
-			reason = "results differ, and the panel's machines ran into the build's limits"
-		}
-		b.conclude(e, Unverified, reason)
-	case Judged:
-		if b.toolsMayExplain(e, j.Result) {
-			b.conclude(e, Unverified, ReasonToolsDiffer)
-			return
-		}
-		if b.Rules.Has(RuleGuiltNeedsRepeat) {
-			if b.askKinds(e, j.Result) {
-				return
-			}
-			b.convict(j.Result)
-			if confirmed := b.confirmedOdd(j.Result); len(confirmed) > 0 {
-				b.deliverByKind(e, j.Result, confirmed)
-				return
-			}
-			b.deliver(e, Judged, j.Result, b.judgedReason(j.Result, opened))
-			return
-		}
-		wrong := 0
-		for _, a := range append(b.parties(), seats...) {
-			if a.State == AttemptOpened && a.Result() != j.Result && !a.Opening.Summary.Status.ResourceLimit() {
-				a.Slashed = true
-			}
-			if a.Slashed { // including those whose lodged opening did not match
-				wrong++
-			}
-		}
-		b.deliver(e, Judged, j.Result, fmt.Sprintf("results differed; a panel of %d decided against %d", opened, wrong))
-	case NonDeterministic:
+	case j.Verdict == NonDeterministic:
 		b.deliverBuilders(e, NonDeterministic, b.flaky("the panel's results differ from all first ones or from each other"))
 	default:
 		b.deliverBuilders(e, EnvironmentDependent, b.flaky("the result depends on the machine: the panel found no result that two thirds share"))
@@ -155,6 +146,7 @@ type Judgement struct {
 	Result  ID    // if Judged
 }
 
+// judgement passes the revealed results of the first round and of the panel to JudgeRepeat, or under rules 1 to Judge.
 func (b *Build) judgement() Judgement {
 	limited := map[ID]bool{}
 	results := func(list []*Attempt) (out []ID) {
@@ -173,52 +165,78 @@ func (b *Build) judgement() Judgement {
 	return Judge(first, panel)
 }
 
-// JudgeRepeat decides a dispute. `first` and `panel` are the results of the first round and of the panel. `limited` is the
-// set of results whose runs hit a time or memory limit. Since RulesRepeat, JudgeRepeat replaces Judge.
+// JudgeRepeat counts the panel's votes. first and panel are the results of the first round and of the panel. limited is the
+// set of results whose runs hit a time or memory limit.
 //
 // Each panel result is a vote, unless it hit a limit. A result wins if it has at least two thirds of the votes, and more
-// than half of the whole panel got it. The winner must also be in `first`, unless exactly one entry of `first` stayed within
+// than half of the whole panel got it. The winner must also be in first, unless exactly one entry of first stayed within
 // the limits. If at least two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result
-// is then the earliest entry of `first` that hit a limit.
+// is then the earliest entry of first that hit a limit.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
-	if len(panel) < 3 {
+	if len(panel) < leastPanel {
 		return Judgement{Verdict: Unverified}
 	}
-	counts, ended := map[ID]int{}, 0
-	for _, d := range panel {
-		if !limited[d] {
-			counts[d]++
-			ended++
+	votesFor, votes := map[ID]int{}, 0
+	for _, result := range panel {
+		if !limited[result] {
+			votesFor[result]++
+			votes++
 		}
 	}
-	if 3*(len(panel)-ended) >= 2*len(panel) {
-		for _, d := range first {
-			if limited[d] {
-				return Judgement{Verdict: Judged, Result: d}
+	if twoThirds(len(panel)-votes, len(panel)) {
+		for _, result := range first {
+			if limited[result] {
+				return Judgement{Verdict: Judged, Result: result}
 			}
 		}
 		return Judgement{Verdict: Unverified}
 	}
-	known, alone := map[ID]bool{}, 0
-	for _, d := range first {
-		if !limited[d] {
-			known[d] = true
-			alone++
+	amongFirst, firstVotes := map[ID]bool{}, 0
+	for _, result := range first {
+		if !limited[result] {
+			amongFirst[result] = true
+			firstVotes++
 		}
 	}
-	for _, d := range wire.SortedKeys(counts, wire.Compare32) {
-		switch {
-		case 3*counts[d] < 2*ended || 2*counts[d] <= len(panel):
-		case known[d], alone == 1:
-			return Judgement{Verdict: Judged, Result: d}
-		default:
-			return Judgement{Verdict: NonDeterministic}
+	for _, result := range wire.SortedKeys(votesFor, wire.Compare32) {
+		if !twoThirds(votesFor[result], votes) || 2*votesFor[result] <= len(panel) {
+			continue
 		}
+		if amongFirst[result] || firstVotes == 1 {
+			return Judgement{Verdict: Judged, Result: result}
+		}
+		return Judgement{Verdict: NonDeterministic}
 	}
-	if len(counts) == ended && ended >= 3 {
+	if len(votesFor) == votes && votes >= leastPanel { // no two are equal
 		return Judgement{Verdict: NonDeterministic}
 	}
 	return Judgement{Verdict: EnvironmentDependent}
+}
+
+// twoThirds reports whether part is at least two thirds of whole.
+func twoThirds(part, whole int) bool { return 3*part >= 2*whole }
+
+// decideFor slashes the forgers, and delivers the result that the panel has judged right.
+func (b *Build) decideFor(e *Env, judged ID) {
+	answers := b.panelAnswers()
+	if b.toolsMayExplain(e, judged) {
+		b.conclude(e, Unverified, ReasonToolsDiffer)
+		return
+	}
+	if !b.Rules.Has(RuleGuiltNeedsRepeat) {
+		wrong := b.convictAll(judged)
+		b.deliver(e, Judged, judged, fmt.Sprintf("results differed; a panel of %d decided against %d", answers, wrong))
+		return
+	}
+	if b.askKinds(e, judged) { // machines of the loser's kind build first, in case its result is right for that hardware
+		return
+	}
+	b.convict(judged)
+	if confirmed := b.confirmedOdd(judged); len(confirmed) > 0 { // such machines have got the loser's result too
+		b.deliverByKind(e, judged, confirmed)
+		return
+	}
+	b.deliver(e, Judged, judged, b.judgedReason(judged, answers))
 }
 
 // convict slashes each worker that repeated a wrong result in its recheck. It slashes nobody if the build may be

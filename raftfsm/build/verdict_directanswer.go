@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleDirectBuilder: a direct answer is the builder's run. docs/spec/PROTOCOL.md states it in the section
-// on provisional answers.
+// A direct answer is a result that an idle worker has signed before any build was submitted. That run then counts as the
+// builder's (RuleDirectBuilder), and a wrong answer can be refuted. docs/spec/PROTOCOL.md has the reasons, under provisional answers.
 
 // Answered says that an attempt is the builder's, and that its worker has given direct answers for the rows.
 func (b *Build) Answered(a *Attempt) bool {

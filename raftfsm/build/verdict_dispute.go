@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has the rules for disputes under RulesRepeat and later versions of the rules. They decide who is slashed, who is fined for
-// a differing result, and which failed runs cost nothing. docs/spec/PROTOCOL.md, section 8.1, gives the reasons and the probabilities.
+// A dispute is a build whose first results differ. verdict.go decides it. The functions here say how often a worker builds
+// again, what a decided dispute has found, and how rules 1 decided. docs/spec/PROTOCOL.md, 8.1, has the reasons and the probabilities.
 
 // RecheckRuns is the maximum number of runs in a recheck, in which a worker repeats a disputed build. If a run differs from the
 // worker's first result, the worker stops and commits to the new result. A wrong result is slashed only if the worker repeats it, so
@@ -40,6 +40,32 @@ func (b *Build) again(worker ID) *Attempt {
 	return nil
 }
 
+// panelAnswers counts the results that the panel has revealed.
+func (b *Build) panelAnswers() int {
+	n := 0
+	for _, a := range b.firstPanel() {
+		if a.State == AttemptOpened {
+			n++
+		}
+	}
+	return n
+}
+
+// decideWithoutVotes ends a dispute whose panel has too few votes for a judgement.
+func (b *Build) decideWithoutVotes(e *Env) {
+	answers := b.panelAnswers()
+	switch {
+	case answers >= leastPanel:
+		b.conclude(e, Unverified, "results differ, and the panel's machines ran into the build's limits")
+	case b.deliverMajority(e):
+	case answers == int(b.PanelSeats): // all that were to break a tie have answered
+		b.noPanel(e)
+	default:
+		b.conclude(e, Unverified, fmt.Sprintf("results differ, and only %d of the panel's seats were opened", answers))
+	}
+}
+
+// judgedReason returns the text for b.Reason if a panel has chosen a result.
 func (b *Build) judgedReason(judged ID, opened int) string {
 	guilty := 0
 	for i := range b.Attempts {
@@ -107,7 +133,7 @@ func (b *Build) confirmed() bool {
 	return judged || alike(b.parties())
 }
 
-// Judge decides from the first results and the panel's opened results. If two thirds of
+// Judge is JudgeRepeat under rules 1. It decides from the first results and the panel's opened results. If two thirds of
 // the panel have a result that is among the first, it is judged right. If two thirds
 // have a result that is not among them, or no two of the panel have the same, the build
 // is non-deterministic. In all other cases it depends on its environment. A panel with
@@ -137,4 +163,18 @@ func Judge(first, panel []ID) Judgement {
 		return Judgement{Verdict: NonDeterministic}
 	}
 	return Judgement{Verdict: EnvironmentDependent}
+}
+
+// convictAll is convict under rules 1. It slashes each worker whose result differs from the judged one, unless its run hit
+// a limit. It returns the number of slashed workers, including those whose sealed result did not match their commitment.
+func (b *Build) convictAll(judged ID) (slashed int) {
+	for _, a := range append(b.parties(), b.firstPanel()...) {
+		if a.strays(judged) {
+			a.Slashed = true
+		}
+		if a.Slashed {
+			slashed++
+		}
+	}
+	return slashed
 }

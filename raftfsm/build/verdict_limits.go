@@ -1,8 +1,7 @@
 package build
 
-// Since RulesSecured a run that hit a limit, or was said to, is set aside where all others have
-// one result. Before, everybody had to build again, and a claimed timeout cost the requester
-// many fees and its author nothing.
+// A run that hit a limit, or was said to, is set aside if all other runs have one result (RuleLimitedRunsSetAside). Otherwise
+// everybody would have to build again, and a claimed timeout would cost the requester many fees and its author nothing.
 
 // firstLimits deals with first results of which some hit a limit and all others are equal. Another
 // name takes the seat of each such validator, and one more seat makes up for a builder. ok is false

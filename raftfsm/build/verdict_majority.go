@@ -8,7 +8,8 @@ import (
 	"gavel/internal/assurance"
 )
 
-// This file has RuleNeverContradicted and RuleMajorityDecides. docs/spec/PROTOCOL.md, 8.4 and 8.5, states them.
+// No result is delivered against a majority of the runs (RuleNeverContradicted). In a private pool that is too small for a
+// panel, the majority decides (RuleMajorityDecides). docs/spec/PROTOCOL.md, 8.4 and 8.5, has the reasons.
 
 // votes lists the runs that say something about the result: the opened ones that are no recheck and
 // hit no limit. Each is of another machine.

@@ -1,5 +1,8 @@
 package build
 
+// A round is one set of runs of a build: the first runs, the rechecks or the panel. Its results stay sealed until all its
+// workers have committed. The functions here reveal them, and then hand the round to the comparison in verdict.go.
+
 // advance moves the build on after an attempt has changed. It does nothing while a worker of the current round is active.
 // Then it waits for the sealed results to be revealed, and once all are, it decides the round.
 func (b *Build) advance(e *Env) {

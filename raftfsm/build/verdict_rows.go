@@ -8,9 +8,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleRowsCompared. docs/spec/PROTOCOL.md, 7.9, states it. Verdicts are about whole
-// results. Row digests are each worker's own claim: only those of the delivered result are known to be true,
-// because coordinators compare them with its manifest before they sign that it is stored.
+// A shift is one build that runs many actions, its rows, and rows are compared one by one (RuleRowsCompared). Verdicts are
+// still about whole results. Row digests are each worker's own claim: only those of the delivered result are known to be true,
+// because coordinators compare them with its manifest before they sign that it is stored. docs/spec/PROTOCOL.md, 7.9, has the reasons.
 
 const (
 	// MaxRows is how many rows a shift can have. An opening with as many digests, sealed to nine coordinators,

@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleSaltedOutputs. Verdicts compare digests, which anybody can copy. So an opening also has a hash
-// of the outputs' bytes behind a salt of its own, and coordinators check it when they have the bytes.
+// Verdicts compare digests, which anybody can copy. So an opening also has a hash of the outputs' bytes behind a salt of its
+// own, and coordinators check that hash when they have the bytes (RuleSaltedOutputs).
 
 // Salt is what a worker hashes before the bytes of its outputs: H("salt" ‖ cluster ‖ build ‖ worker). It names no
 // round, so that a worker cannot tell whether it sits on a panel.

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has RuleSuspension: a private pool has no stake, so a worker that sends wrong results loses
-// its work instead. docs/spec/PROTOCOL.md, 8.5, has the odds for an honest worker.
+// A private pool has no stake, so a worker that sends wrong results loses its work instead (RuleSuspension).
+// docs/spec/PROTOCOL.md, 8.5, has the odds for an honest worker.
 
 // The penalty points that a build gives a worker.
 const (

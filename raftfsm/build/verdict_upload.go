@@ -6,6 +6,15 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
+// After the verdict one worker uploads the delivered result. The build settles when the coordinators have stored it.
+
+// conclude ends a build with a verdict that delivers no result.
+func (b *Build) conclude(e *Env, verdict State, reason string) {
+	b.Verdict, b.Reason, b.VerdictAt = verdict, reason, e.Now
+	b.Delivers = false
+	b.settle(e)
+}
+
 // deliverBuilders delivers the builder's own first result, if it opened one, under a
 // verdict that confirms none.
 func (b *Build) deliverBuilders(e *Env, verdict State, reason string) {
@@ -147,8 +156,8 @@ func (b *Build) holders() []int {
 	return b.confirmedFirst(out)
 }
 
-// Since RulesGuarded a builder cannot fail an unsampled build by keeping its outputs back.
-// docs/spec/PROTOCOL.md, 8.2.
+// A builder cannot make an unsampled build fail by keeping its outputs back, because validators are then drawn after all.
+// docs/spec/PROTOCOL.md, 8.2, has the reasons.
 
 // validateAfterAll takes the verdict Unsampled back after the builder has not delivered. Validators
 // are drawn, so that others have the outputs too. It returns false for all other builds.
