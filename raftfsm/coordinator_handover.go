@@ -281,7 +281,7 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 	return build.Outcome{Subject: m.Build}
 }
 
-// A handover replaces the coordinators' group key. This file has the extra steps for a handover that also
+// A handover replaces the coordinators' group key. The functions below are the extra steps of a handover that also
 // adds or removes coordinators.
 
 // changeMembers begins a handover to the next roster, if a change is due and no handover is under way.

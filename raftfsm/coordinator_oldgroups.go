@@ -173,7 +173,7 @@ func (gs *oldGroups) nextDeadline() (at int64, ok bool) {
 }
 
 // After a handover, the old group of coordinators still signs for the builds that began under its key.
-// This file decides which group is responsible for each build and each signature. A nil *oldGroup stands
+// The functions below decide which group is responsible for each build and each signature. A nil *oldGroup stands
 // for the current group.
 
 // signer returns the group that must make the signature that d asks for. A build's certificate and draws

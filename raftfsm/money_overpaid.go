@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// This file has build.RuleOverpaid. A recovery can lose earnings, or a whole account, that the bank has already paid
-// out. The bank is then short of that amount. The one account owes it, and all others go on.
+// A recovery can lose earnings, or a whole account, that the bank has already paid
+// out. The bank is then short of that amount. The one account owes it, and all others go on (build.RuleOverpaid).
 
 // maxOverpaid limits the overpayments in a farm's lifetime. Each stays after it is repaid, so that its reference is not
 // used again.
