@@ -1,0 +1,65 @@
+package repocheck
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// mapEntry is a file, or a pattern of files, in the map of a doc.go.
+var mapEntry = regexp.MustCompile(`[a-z_./*]+\.go\b`)
+
+// The doc.go of each package of the core maps its files. A file that the map lacks has no stage or group,
+// and an entry without a file misleads a reader.
+func TestTheMapsOfTheCoreHaveEveryFile(t *testing.T) {
+	for _, dir := range []string{"raftfsm", "raftfsm/build", "worker"} {
+		doc := filepath.Join(dir, "doc.go")
+		mapped := map[string]bool{doc: true}
+		for _, entry := range mapEntry.FindAllString(textOf(t, doc), -1) {
+			files := filesLike(t, filepath.Join(dir, entry))
+			if len(files) == 0 {
+				t.Errorf("%s names %s, which is not there", doc, entry)
+			}
+			for _, file := range files {
+				mapped[file] = true
+			}
+		}
+		for _, file := range filesLike(t, filepath.Join(dir, "*.go")) {
+			if !mapped[file] && !strings.HasSuffix(file, "_test.go") {
+				t.Errorf("the map in %s lacks %s", doc, file)
+			}
+		}
+	}
+}
+
+// The file of each central rule shows a worked example. Its lines must be those that the Example function prints.
+func TestCentralRulesShowWhatTheirExamplesPrint(t *testing.T) {
+	for _, rule := range []string{"raftfsm/auction/vickrey", "raftfsm/draw/uniform", "raftfsm/build/verdict", "raftfsm/build/settle"} {
+		_, output, _ := strings.Cut(textOf(t, rule+"_example_test.go"), "\t// Output:\n")
+		output, _, _ = strings.Cut(output, "}\n")
+		shown := strings.ReplaceAll(output, "\t// ", "//\t")
+		if shown == "" || !strings.Contains(textOf(t, rule+".go"), "//\n"+shown) {
+			t.Errorf("%s.go does not show what its example prints:\n%s", rule, shown)
+		}
+	}
+}
+
+func textOf(t *testing.T, file string) string {
+	t.Helper()
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(raw)
+}
+
+func filesLike(t *testing.T, pattern string) []string {
+	t.Helper()
+	files, err := filepath.Glob(pattern)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
