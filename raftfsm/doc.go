@@ -18,15 +18,15 @@
 //	         bid_asks.go              a batch pool or a rate pool wants a worker's ask
 //	award    award.go                 queued builds start, by the rules of each pool's lane
 //	run      run.go                   what each worker must do now
-//	         run_backlog.go           rebuilds that wait for idle time
+//	         run_backlog.go           all rebuilds that wait for idle time, by worker
 //	draw     draw_beacon.go           the signatures that draws wait for, and their checks
 //	verdict  verdict_openings.go      the sealed results that coordinators must reveal
 //	         verdict_assurance.go     whether a result was checked well enough
 //	         verdict_challenge.go     an old result is challenged
-//	         verdict_withdrawals.go   the results that challenges have refuted
-//	         verdict_directanswer.go  a wrong direct answer is refuted
+//	         verdict_refuted.go       the results that challenges have refuted
+//	         verdict_directanswer.go  a result that was signed before its build began is refuted
 //	         verdict_suspension.go    penalty points in private pools
-//	settle   settle_certificates.go   the coordinators sign a settled build's transcript
+//	settle   settle_transcript.go     the coordinators sign a settled build's transcript
 //	         settle_debts.go          fines that no held stake has covered
 //
 // The other files serve all stages:
@@ -51,5 +51,6 @@
 // several concerns are methods of State.
 //
 // The subpackages are pure: wire (the codec), escrow (the ledger), draw, auction and build (a build's
-// lifecycle). docs/spec/PROTOCOL.md describes the whole state machine.
+// lifecycle). Package beacon has the coordinators' threshold signatures.
+// docs/spec/PROTOCOL.md describes the whole state machine.
 package raftfsm

@@ -28,13 +28,13 @@ var replacedWords = map[string]string{
 
 // keptWords lists the files whose texts may have a replaced word.
 var keptWords = map[string]string{
-	"raftfsm/auction/bid.go":        storedText,
-	"raftfsm/auction/stake.go":      storedText,
-	"raftfsm/build/run_annex.go":    storedText,
-	"raftfsm/build/pool.go":         storedText,
-	"raftfsm/build/verdict_rows.go": storedText,
-	"lab/cases/rules.go":            "it lists the fields of a released JSON format",
-	"lab/deviation.go":              "a deviation from a strategy is the term of game theory",
+	"raftfsm/auction/bid.go":           storedText,
+	"raftfsm/auction/stake.go":         storedText,
+	"raftfsm/build/run_sideoutputs.go": storedText,
+	"raftfsm/build/pool.go":            storedText,
+	"raftfsm/build/verdict_rows.go":    storedText,
+	"lab/cases/rules.go":               "it lists the fields of a released JSON format",
+	"lab/deviation.go":                 "a deviation from a strategy is the term of game theory",
 }
 
 const storedText = "a refusal's text is part of the farm state"

@@ -19,20 +19,22 @@ import (
 //	reference = the best score among the bids of other domains, or 0 if there is none
 //	payment   = the build's value at the actual finish time − reference
 //
-// A domain is an independent party: an operator or a machine. Only another domain sets the price, so that an operator's
-// second worker does not lower the pay of its first. The reserve is the requester's maximum price, and bounds the payment.
+// A domain is the owner of a worker. That is its operator, or its machine if the admin has set the pool to count machines.
+// Only another domain sets the price, so that an operator's second worker does not lower the pay of its first.
+// The reserve is the requester's maximum price, and bounds the payment.
 //
 // Most requesters do not care about time. The value is then the reserve, and the payment is simply the lowest price that
 // another domain has bid. In vickrey_example_test.go the reserve is 10 credits:
 //
 //	ann bids 3 and scores 7
-//	bob bids 5 and scores 5
+//	bob bids 6 and scores 4
 //	cid bids 8 and scores 2
-//	ann wins, and the reference is 5
-//	ann is paid 10 - 5 = 5
+//	ann wins, and the reference is 4
+//	ann is paid 10 - 4 = 6
 //
 // The rule has two steps, because the actual finish time is known only after the build. [Clear] finds the winner and the
-// reference at the award, and [Payment] computes the price at the settlement.
+// reference at the award, and [Payment] computes the price at the settlement. A pool that is set to share its work among
+// several cheap workers draws the winner from the best bids instead; chance.go has that variant.
 
 // Ranked is a bid with its score and tie-breaker.
 type Ranked struct {
@@ -45,8 +47,8 @@ type Ranked struct {
 type Outcome struct {
 	Ranking   []Ranked       // every bid, best first
 	Awarded   bool           // whether the first bid in Ranking has a score of at least 0
-	Reference escrow.Credits // the runner-up's score: the best among the other independent parties' bids; at least 0
-	drawn     int            // the winner's index in Ranking; 0 unless [Outcome.Among] drew the winner
+	Reference escrow.Credits // the runner-up's score: the best among the other domains' bids; at least 0
+	drawn     int            // the winner's index in Ranking; 0 except in the variant of chance.go
 }
 
 // Winner returns the winning bid, if there is one. A bid needs a score of at least 0 to win.
@@ -73,7 +75,7 @@ func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 
 // rankBids scores the bids, and sorts them with the best first.
 func rankBids(bids []Bid, value ValueFunction, sigma []byte) ([]Ranked, error) {
-	if len(bids) > MaxAsks {
+	if len(bids) > MaxAsks { // the limit of every kind of auction
 		return nil, fmt.Errorf("clearing auction: %w: %d bids, want at most %d", ErrRefused, len(bids), MaxAsks)
 	}
 	ranking := make([]Ranked, 0, len(bids))
@@ -136,19 +138,4 @@ func PaymentWithin(value, reference, least, most escrow.Credits) (escrow.Credits
 		return 0, fmt.Errorf("computing payment: %w: the minimum is %v and the maximum is %v, want minimum <= maximum and both within ±%v", ErrRefused, least, most, escrow.MaxCredits)
 	}
 	return max(least, min(payment, most)), nil
-}
-
-// FailurePayment returns the payment to the winner of a failed build: −min(reserve, reference). The amount
-// is never positive. The winner pays for the score that the best competing bid would have achieved, but
-// never more than the reserve.
-func FailurePayment(reference, reserve escrow.Credits) (escrow.Credits, error) {
-	return Payment(0, max(0, reference), reserve)
-}
-
-// CostCoveredFailurePayment implements an alternative rule for failed builds, which still pays the
-// winner's price. It returns price minus reference, clamped to [−reserve, reserve]. This rule is not the
-// default, because it ranks unreliable bidders too high. If a bidder succeeds with probability p, its best
-// strategy is to bid a score of p·(value − price), but its work is worth only p·value − price.
-func CostCoveredFailurePayment(price, reference, reserve escrow.Credits) (escrow.Credits, error) {
-	return Payment(price, reference, reserve)
 }

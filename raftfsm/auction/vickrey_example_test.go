@@ -11,7 +11,7 @@ import (
 func Example_secondPrice() {
 	const reserve = 10 * escrow.One
 	bids := []auction.Bid{
-		{Worker: [32]byte{1}, Domain: "bob", Price: 5 * escrow.One},
+		{Worker: [32]byte{1}, Domain: "bob", Price: 6 * escrow.One},
 		{Worker: [32]byte{2}, Domain: "ann", Price: 3 * escrow.One},
 		{Worker: [32]byte{3}, Domain: "cid", Price: 8 * escrow.One},
 	}
@@ -32,8 +32,8 @@ func Example_secondPrice() {
 	fmt.Printf("%s is paid %v - %v = %v\n", winner.Domain, reserve, outcome.Reference, price)
 	// Output:
 	// ann bids 3 and scores 7
-	// bob bids 5 and scores 5
+	// bob bids 6 and scores 4
 	// cid bids 8 and scores 2
-	// ann wins, and the reference is 5
-	// ann is paid 10 - 5 = 5
+	// ann wins, and the reference is 4
+	// ann is paid 10 - 4 = 6
 }

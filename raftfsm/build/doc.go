@@ -14,7 +14,7 @@
 //	  submit_size.go            the declared size of a build
 //	  submit_cache.go           when an earlier result answers a submission
 //	  submit_shortage.go        a build waits for workers that may come
-//	  submit_prospect.go        what would become of a build that was submitted now
+//	  submit_forecast.go        what would become of a build that was submitted now
 //	  submit_standingorder.go   a coordinator submits for an account
 //	bid: workers offer to build it
 //	  bid.go                    bids are sealed, and then revealed
@@ -30,15 +30,15 @@
 //	  run.go                    an assignment starts, is renewed, and is committed or lapses
 //	  run_attempt.go            the record of one assignment
 //	  run_result.go             a result, its digest and its commitment
-//	  run_annex.go              side outputs that no verdict compares
+//	  run_sideoutputs.go        side outputs that no verdict compares
 //	  run_vary.go               further runs in a varied environment
 //	  run_warm.go               runs that reuse a cache directory
-//	  run_deferral.go           rebuilds that wait for idle time
+//	  run_backlog.go            a rebuild waits until its validator is idle
 //	  run_silence.go            workers that fall silent or leave
 //	draw: validators are chosen; ../draw/uniform.go has THE UNIFORM DRAW
-//	  draw.go                   the drawn names take the seats
+//	  draw_seats.go             the drawn names take the seats
 //	  draw_beacon.go            the signatures from which the seeds come
-//	  draw_odds.go              a narrowed draw gets more seats
+//	  draw_odds.go              a draw from only a part of the pool gets more validators
 //	  draw_panel.go             the next names form a panel
 //	verdict: the results are compared
 //	  verdict.go                THE COMPARISON OF DIGESTS
@@ -46,17 +46,17 @@
 //	  verdict_dispute.go        rechecks, and what a dispute has found
 //	  verdict_limits.go         runs that hit a time or memory limit
 //	  verdict_majority.go       a majority decides without a panel
-//	  verdict_kindpanel.go      machines of the loser's kind are asked
-//	  verdict_rows.go           the actions of a shift are compared one by one
-//	  verdict_directanswer.go   a wrong direct answer is refuted
+//	  verdict_hardware.go       the loser's result may be right for its kind of hardware
+//	  verdict_rows.go           a build of many short actions (a shift) is compared action by action
+//	  verdict_directanswer.go   a result that was signed before its build began is refuted
 //	  verdict_challenge.go      a new panel judges an old result
 //	  verdict_suspension.go     what a wrong result costs in a private pool
 //	  verdict_assurance.go      how well a result was checked
 //	  verdict_upload.go         a worker uploads the delivered result
-//	  verdict_salt.go           a worker shows that it had the files
+//	  verdict_possession.go     a worker shows that it had the files
 //	settle: everybody is paid
 //	  settle.go                 THE RELEASE OF ESCROW
-//	  settle_price.go           the builder's price in less usual cases
+//	  settle_rareprices.go      the builder's price in less usual cases
 //	  settle_fees.go            fees and supplements
 //	  settle_fines.go           slashes and fines
 //	  settle_cancel.go          a build is cancelled, or its coordinators are lost
@@ -68,7 +68,7 @@
 //	record.go, record_*.go      a build's record, its parts in the state hash, and its transcript in the log
 //	eligible.go, eligible_*.go  which workers may bid and be drawn: stake, tools, kinds, profile, room, health
 //	pool.go, pool_*.go          a pool, its settings, its prices and its market
-//	lane_*.go                   pools without an auction for each build: batch, rate, lease, lottery; and resale
+//	lane_*.go                   the ways to sell work without an auction for each build: batch, rate, lease, lottery, resale
 //	command.go, command_*.go    the commands and their encodings
 //	env.go                      what a transition may use beside its build
 //	rules.go                    the versions of the rules, and the names by which the code asks for them

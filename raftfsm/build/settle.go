@@ -15,12 +15,14 @@ import (
 //	1 assess                                                 computes the price, the fees and the losses
 //	2 payFromSlashes  losers' stake  recheck and panel       the fees of a dispute; the treasury gets the rest
 //	3 payFees         escrow         auctioneer, validators  their fees, and what phase 2 has left unpaid
-//	4 payPrice        escrow         builder                 the second price, if its result was right
+//	4 payPrice        escrow         builder                 the second price; the treasury gets it if the builder has forged
 //	5 payExtras       escrow         workers, treasury       supplements and charges, which most builds lack
 //	6 closeBooks      escrow         requester               all that is left; held stake returns to its workers
 //
-// No credit is made or lost, and the escrow of a settled build is zero. settle_example_test.go has a builder that bids 3 credits
-// against a rival's 5. She is honest once, and forges once. The requester pays the same in both cases:
+// No credit is made or lost, and the escrow of a settled build is zero. In settle_example_test.go the requester's budget is 25
+// credits. The builder ann bids 3 against a rival's 5. The default fees are 0.1 for the auctioneer, and 1 for each further
+// run. The build holds 13.333334 of each worker's stake, an amount at which forging does not pay (../auction/stake.go).
+// ann is honest once, and forges once. The requester pays 7.1 in both cases:
 //
 //	ann's output is "hello"
 //	  requester pays escrow            25  escrow
@@ -43,8 +45,8 @@ import (
 //	  escrow    pays treasury           5  price
 //	  escrow    pays requester       17.9  refund
 //
-// settle_fees.go computes the fees, and settle_fines.go the losses. The code asks b.Rules.Has where builds of older rules are paid
-// otherwise. New builds have all those rules. docs/spec/PROTOCOL.md, section 9, has all amounts.
+// settle_fees.go computes the fees, and settle_fines.go the losses. b.Rules.Has is always true for a new build, so the other
+// branches serve only old logs. docs/spec/PROTOCOL.md, section 9, has all amounts.
 
 // settle makes all payments of the build and ends it. It is called once for each verdict: when the coordinators have stored
 // the delivered outputs, or at once if the verdict delivers nothing. In a batch pool it is called again when the price is known.
@@ -84,10 +86,10 @@ func (b *Build) assess(e *Env) bill {
 	if price > 0 && b.Builder().LackedBytes { // it had the right digest, but not the files
 		price = 0
 	}
-	losses, uploadFee := b.losses(e), b.withheld(e)
-	b.fineLimits(e, losses)
-	b.stakeLosers(e, losses)
-	b.fineLeasedLimit(e)
+	losses, uploadFee := b.losses(e), b.owedUploadFee(e)
+	b.fineLimits(e, losses)  // in a rate pool, a run that claimed a limit is fined if others finished
+	b.stakeLosers(e, losses) // a loser that sat without held stake gets it held now, so that phase 2 can take it
+	b.fineLeasedLimit(e)     // a leased builder that claimed a limit is fined if others finished
 	return bill{price: price, uploadFee: uploadFee, losses: losses, fees: b.fees(e, losses)}
 }
 
@@ -95,7 +97,7 @@ func (b *Build) assess(e *Env) bill {
 func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	a := b.Builder()
 	switch {
-	case a == nil || e.house():
+	case a == nil || e.house(): // the house lane is that of private pools
 		return 0
 	case b.Verdict == Cancelled:
 		return max(0, b.earned(e, a))
@@ -108,24 +110,31 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 }
 
 // wages returns the builder's pay under the verdict. A right result earns the price, and a flaky one only the builder's own bid.
-// A run that hit a limit earns nothing, unless the build is judged to exceed its limits.
-// Such a builder owes nothing either, except a negative price (see owedAtLimit). A confirmed result is paid even if its upload failed.
+// A run that hit a limit is right only if the build is judged to exceed its limits.
 func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
 	switch b.Verdict {
 	case Agreed, Unsampled:
 		return b.earned(e, a)
-	case Judged, Failed:
+	case Judged, Failed: // Failed: no worker could upload the result. It is paid if others have confirmed it.
 		if right && b.confirmed() {
 			return b.earned(e, a)
 		}
-		return b.owedAtLimit(e, a)
+		return b.owedAtLimit(e, a) // 0, unless the builder had offered to pay for the work
 	case NonDeterministic, EnvironmentDependent:
-		if b.Delivers && (right || b.displaced(a)) && b.seenElsewhere(a) && !b.skimps(a) {
+		if b.earnsFlakyPay(a, right) {
 			return b.bidPrice(e)
 		}
 	}
 	return 0
+}
+
+// earnsFlakyPay reports whether the builder of a flaky build has shown that it did the work. No digest can prove that.
+func (b *Build) earnsFlakyPay(builder *Attempt, right bool) bool {
+	return b.Delivers && // the requester gets a result,
+		(right || b.displaced(builder)) && // which is the builder's, or has replaced it only because more workers had it;
+		b.seenElsewhere(builder) && // another worker's output has the same files, apart from their contents;
+		!b.skimps(builder) // and the validators do not all contradict the builder about one action of the build
 }
 
 // earned returns the builder's pay for a right result: the price, up to the auction's ceiling. A builder that kept its
@@ -134,13 +143,13 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice returns the builder's price. After an auction that is the second price of auction/vickrey.go. A pool of another
-// lane sets the price without bids for this build.
+// lanePrice returns the builder's price. A pool's lane is its way to sell work. In the usual lane each build has an
+// auction, and the price is the second price of ../auction/vickrey.go.
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
-	if price := e.drawnPrice(b.Rules); price > 0 {
+	if price := e.drawnPrice(b.Rules); price > 0 { // a lottery pays a fixed amount
 		return price
 	}
-	if b.Posted {
+	if b.Posted { // the pool has set a price or a rate, b.Share, without bids for this build
 		return b.metered(e, b.Share)
 	}
 	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
@@ -211,21 +220,21 @@ func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 
 // payBuilder pays a positive price from escrow. It takes the builder's debts from its stake: a negative price, the fee for an
 // upload that it withheld, and its fine if it lacked the files.
-func (b *Build) payBuilder(e *Env, price, withheld escrow.Credits) {
+func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 	a := b.Builder()
 	if price > 0 {
 		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
 	}
 	var parts []due
 	if price < 0 {
-		b.Payment = -min(-price, b.Stake-withheld)
+		b.Payment = -min(-price, b.Stake-uploadFee)
 		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
 	}
-	if withheld > 0 {
-		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: withheld, purpose: "upload"})
+	if uploadFee > 0 {
+		parts = append(parts, due{to: b.Attempts[b.Uploader].Worker, amount: uploadFee, purpose: "upload"})
 	}
-	if a.LackedBytes {
-		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e, a), b.Stake+b.Payment-withheld), purpose: "fine"})
+	if a.LackedBytes { // b.Payment is at most 0 then, so the fine takes no more than the rest of the held stake
+		parts = append(parts, due{to: e.Treasury, amount: min(b.lackingFine(e, a), b.Stake+b.Payment-uploadFee), purpose: "fine"})
 	}
 	if len(parts) > 0 {
 		b.post(e, &a.Hold, a.Worker, parts)
@@ -251,7 +260,7 @@ func (b *Build) closeBooks(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)
 	}
-	b.payPenalties(e, 0)
+	b.payPenalties(e, 0) // winners that abandoned the build, and for whom no successor was found, pay their whole penalty
 	for i := range b.Attempts {
 		b.void(e, &b.Attempts[i].Hold)
 		b.Attempts[i].Lodged = nil

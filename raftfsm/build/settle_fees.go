@@ -70,10 +70,10 @@ func (b *Build) disputed(d *due) bool {
 	return !b.Rules.Has(RuleRequesterAlwaysPays) || d.purpose == "recheck" || d.purpose == "panel"
 }
 
-// withheld is the fee for an upload that the builder owes, because it had the delivered result
+// owedUploadFee is the fee for an upload that the builder owes, because it had the delivered result
 // and left the upload to another worker. Nobody else pays for uploads: a fee from the requester
 // would pay a builder and a validator that belong together for a claimed timeout.
-func (b *Build) withheld(e *Env) escrow.Credits {
+func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 	a := b.Builder()
 	if e.house() || a == nil || !b.leftUpload(a) {
 		return 0

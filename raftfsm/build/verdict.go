@@ -35,12 +35,16 @@ import (
 //	  panel: eve 0641, dee 0641, fay 0641
 //	  verdict: judged, 0641 is delivered; ann is slashed: true
 //
-// The code asks b.Rules.Has where builds of older rules are decided otherwise. New builds have all those rules. A run that hit
-// a time or memory limit says nothing about the build, so it does not vote. docs/spec/PROTOCOL.md, section 8, has all cases.
+// The table leaves out runs that hit a time or memory limit. Such a run may only have had a slow machine, so it does not count
+// against a run that finished. But if all first runs hit a limit, or two thirds of the panel do, then exceeding the limit is
+// the build's result. After any verdict, a build becomes Failed if no worker uploads its result (verdict_upload.go).
+//
+// The farm's rules have versions, and a build keeps the version of its submission. b.Rules.Has is always true for a new build,
+// so the other branches serve only old logs. docs/spec/PROTOCOL.md, section 8, has all cases.
 
 // decideFirst compares the results of the builder and the validators. If all are equal, the verdict is Agreed.
 func (b *Build) decideFirst(e *Env) {
-	parties := b.parties()
+	parties := b.parties()        // the attempts of the builder and of the validators, in that order
 	if b.Sampling == SampledOut { // no validator was drawn
 		b.decideUnsampled(e, parties[0])
 		return
@@ -56,7 +60,8 @@ func (b *Build) decideFirst(e *Env) {
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) { // other workers replace the runs that hit a limit
 		return
 	}
-	if len(parties) > int(b.seats())+1 { // an extra validator means that the builder hit a limit, and a recheck says nothing about that
+	builderReplaced := len(parties) > int(b.seats())+1 // an extra validator has run because the builder hit a limit
+	if builderReplaced {                               // a recheck would say nothing about that
 		b.callPanel(e)
 		return
 	}
@@ -110,7 +115,7 @@ func (b *Build) decideRecheck(e *Env) {
 		changed = changed && r != nil && a.State == AttemptOpened && r.Result() != a.Result()
 	}
 	if changed {
-		b.deliverBuilders(e, NonDeterministic, b.flaky("building it again gave every machine another result than its own first"))
+		b.deliverUnverified(e, NonDeterministic, b.flaky("building it again gave every machine another result than its own first"))
 		return
 	}
 	b.callPanel(e)
@@ -134,9 +139,9 @@ func (b *Build) decidePanel(e *Env) {
 	case b.votedAcross(e): // the panel's machines have different compilers
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 	case j.Verdict == NonDeterministic:
-		b.deliverBuilders(e, NonDeterministic, b.flaky("the panel's results differ from all first ones or from each other"))
+		b.deliverUnverified(e, NonDeterministic, b.flaky("the panel's results differ from all first ones or from each other"))
 	default:
-		b.deliverBuilders(e, EnvironmentDependent, b.flaky("the result depends on the machine: the panel found no result that two thirds share"))
+		b.deliverUnverified(e, EnvironmentDependent, b.flaky("the result depends on the machine: the panel found no result that two thirds share"))
 	}
 }
 
@@ -146,7 +151,8 @@ type Judgement struct {
 	Result  ID    // if Judged
 }
 
-// judgement passes the revealed results of the first round and of the panel to JudgeRepeat, or under rules 1 to Judge.
+// judgement passes the revealed results of the first round and of the panel to JudgeRepeat. The first version of
+// the rules used Judge.
 func (b *Build) judgement() Judgement {
 	limited := map[ID]bool{}
 	results := func(list []*Attempt) (out []ID) {
@@ -165,7 +171,8 @@ func (b *Build) judgement() Judgement {
 	return Judge(first, panel)
 }
 
-// JudgeRepeat counts the panel's votes. first and panel are the results of the first round and of the panel. limited is the
+// JudgeRepeat counts the panel's votes. It is named after RulesRepeat, the version of the rules that brought it.
+// first and panel are the results of the first round and of the panel. limited is the
 // set of results whose runs hit a time or memory limit.
 //
 // Each panel result is a vote, unless it hit a limit. A result wins if it has at least two thirds of the votes, and more
@@ -246,7 +253,10 @@ func (b *Build) convict(judged ID) {
 	if b.limits(judged) {
 		return
 	}
-	if b.random() || b.rowsBelied(judged) {
+	if b.random() {
+		return
+	}
+	if b.rowsBelied(judged) { // the winners contradict each other about single actions of the build, so one of them lies
 		return
 	}
 	for _, a := range b.firstPanel() {

@@ -11,7 +11,9 @@ import (
 )
 
 // The uniform draw chooses the validators of a build. Every domain has the same chance of each seat, however many workers
-// it has. A domain is an independent party: an operator or a machine. So a forger cannot improve its odds by adding workers.
+// it has. A domain is the owner of a worker, and usually its operator. So a forger cannot improve its odds by adding workers.
+// The admin can set a pool to count machines as domains. That suits only a pool whose operators are trusted, because an
+// operator with more machines then gets more seats.
 //
 // The seed is the hash of a signature that the coordinators make together, after the builder has committed to its result.
 // So the builder cannot know who will check it, and an auditor can repeat the draw. The caller leaves out the builder's domain.
@@ -19,7 +21,8 @@ import (
 //  1. [Sampled] decides whether the build gets validators at all. A requester may order them for only a share of its builds.
 //  2. [Domains] shuffles the domains, and picks one worker from each.
 //  3. The caller fills the seats from the front of that list. If a worker is missing, the next name takes its seat. A panel
-//     that decides a dispute takes the names after those. Nothing is drawn twice, so nobody gets a second try.
+//     that decides a dispute takes the names after those. The list is not shuffled again, so a forger gains no new draw if
+//     it keeps a validator away. Workers that are suspended or gave the build up move to the end (../build/draw_seats.go).
 //
 // Steps 1 and 2 take their numbers from a [Stream]. In uniform_example_test.go the operator acme has four of six workers,
 // and still gets the first seat in only a third of the draws:
@@ -62,7 +65,8 @@ func Domains(seed [32]byte, candidates []Candidate) []Candidate {
 
 // groupByDomain returns one sorted slice without duplicates for each domain. It sorts a copy, unless the
 // candidates are in order already, as a build's eligible workers are.
-func groupByDomain(sorted []Candidate) [][]Candidate {
+func groupByDomain(candidates []Candidate) [][]Candidate {
+	sorted := candidates
 	for i := 1; i < len(sorted); i++ {
 		if Compare(sorted[i-1], sorted[i]) >= 0 {
 			sorted = slices.Compact(slices.SortedFunc(slices.Values(sorted), Compare))
@@ -85,7 +89,7 @@ const PPM = 1_000_000
 
 // Sampled decides whether a build is validated at all, with probability ratePPM / PPM. At a rate of PPM or
 // more, every build is validated. The same seed is also used to draw the validators. To keep the two draws
-// independent, Sampled uses H("sample": seed) instead of the seed itself.
+// independent, Sampled uses a hash of the word "sample" and the seed.
 func Sampled(seed [32]byte, ratePPM uint64) bool {
 	stream := NewStream(wire.NewHasher("sample").Fixed(seed).Sum())
 	return stream.Below(PPM) < ratePPM

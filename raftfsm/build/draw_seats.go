@@ -22,7 +22,7 @@ func (b *Build) sample(seed [32]byte) {
 	b.State = Unsealing
 }
 
-// drawSeats draws the validators. It shuffles the independent parties, except the builder's, and fills the seats in that order.
+// drawSeats draws the validators. It shuffles the domains, except the builder's, and fills the seats in that order.
 func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	winner, peers := b.Builder(), b.peers()
 	others := make([]Candidate, 0, len(peers))
@@ -77,8 +77,8 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// seatHold locks S for a seat. Since RulesGuarded seats leave half of a worker's stake free, because a
-// stranger gets a seat for one fee, and the worker needs free stake to win a build.
+// seatHold locks b.Stake of a worker's stake for a seat. Seats must leave half of the worker's stake free, because it needs
+// free stake to win builds. Otherwise a rival could order cheap builds until their seats have locked all of that stake.
 func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
 	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
 		return noHold, false
@@ -86,8 +86,9 @@ func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, boo
 	return b.hold(e, w.ID, seatRound(b.Attempts, w.ID, round), "seat")
 }
 
-// seatUnstaked seats a drawn worker although its stake is held elsewhere. It has the stake, and would
-// otherwise make room for whoever holds it. What it loses here it owes.
+// seatUnstaked seats a drawn worker that has enough stake, although other builds hold it. Otherwise a forger could lock the
+// honest workers' stake with builds of its own, and their seats would pass to its accomplices. If the worker loses stake
+// here, it owes that amount.
 func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
 	if !b.Rules.Has(RuleHeldStakeCounts) || e.wholeStake(w) < b.Stake {
 		return false
