@@ -16,7 +16,15 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/internal/protocol/gaveup"
+	"gavel/raftfsm/build"
 )
+
+// abandon gives the assignment back, so that the farm need not wait for it to expire.
+func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
+	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
+	w.giveReason(ctx, l, why)
+	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
+}
 
 // reasonTimeout is how long a reason may delay the next worker.
 const reasonTimeout = 3 * time.Second

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/base/retry"
@@ -332,66 +331,6 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 // sendStart tells the farm that the command has started. It is safe to call more than once.
 func (w *workshop) sendStart(ctx context.Context, l assignment) error {
 	return w.insist(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
-}
-
-// conclude prepares the commitment to the result p. It creates and signs the opening (the data to reveal later) with the
-// given nonce, and encrypts a copy for the coordinators. All of this is on disk when conclude returns.
-func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
-	o := build.Opening{
-		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
-		Findings: p.Findings, Warm: p.Warm, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
-	}
-	if l.salts {
-		o.Work.Salted = p.Salted
-	}
-	leftOut, err := describe(l, j, p, &o)
-	if err != nil {
-		return err
-	}
-	if o.Signature, err = w.attester.sign(j, p, &o); err != nil {
-		return err
-	}
-	commitment := o.Commitment(w.farm, w.id, j.Build)
-	lodged, err := w.lodge(l, commitment, &o)
-	if err != nil {
-		return err
-	}
-	*r = attemptRecord{
-		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
-		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
-	}
-	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
-		r.Action = build.ID{} // never sell this result again: it may lack rows, have one requester's side outputs, or come from a warm build
-	}
-	return w.kept.keep(j.Lease, p.parcel(j), r)
-}
-
-// commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command, so the farm may refuse the
-// commitment because Start is late or was lost in a crash. In that case commit sends Start and then the commitment again.
-func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
-	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
-	err := w.classes.asClass(ctx, r.Class, func() error {
-		err := w.send(ctx, build.TypeCommit, m, l)
-		if no := (*api.RefusedError)(nil); !errors.As(err, &no) || no.Code != build.CodeWrongState {
-			return w.passRefusal(err, build.TypeCommit, l)
-		}
-		if err := w.sendStart(ctx, l); err != nil {
-			return err
-		}
-		return w.insist(ctx, build.TypeCommit, m, l)
-	})
-	if err != nil {
-		return err
-	}
-	w.log.Info("committed", "build", full(l.build), "lease", short(l.id), "commitment", short(r.Commitment))
-	return nil
-}
-
-// abandon gives the assignment back, so that the farm need not wait for it to expire.
-func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
-	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
-	w.giveReason(ctx, l, why)
-	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
 // insist is like w.send, but logs a refusal instead of returning it. So it fails only when ctx ends.

@@ -19,50 +19,6 @@ import (
 	"gavel/worker/engine"
 )
 
-// The commitment is to the result that was built. Its opening matches, every coordinator
-// can decrypt it, and it has the worker's signature of a statement that can be derived
-// again.
-func TestCommitOpensAndIsSigned(t *testing.T) {
-	for _, builder := range []bool{true, false} {
-		t.Run(fmt.Sprint("builder ", builder), func(t *testing.T) {
-			b := newBench(t, nil)
-			l := b.parsed(b.assignment("l", builder))
-			if err := b.w.workshop.serve(t.Context(), l); err != nil {
-				t.Fatal(err)
-			}
-			if len(b.farm.of(build.TypeStart)) != 1 {
-				t.Error("the farm did not hear once that the command began")
-			}
-			commits := b.commits()
-			if len(commits) != 1 {
-				t.Fatalf("%d commits", len(commits))
-			}
-			o := b.opening(commits[0])
-			if o.Commitment(b.cluster, b.signer.ID, l.build) != commits[0].Commitment {
-				t.Error("the opening does not match the commitment")
-			}
-			kept, err := b.w.kept.readParcel(l.id)
-			m := kept.manifest
-			if err != nil {
-				t.Fatal(err)
-			}
-			if m.Summarise() != o.Summary || len(m.Outputs) != 2 {
-				t.Errorf("kept %+v", m)
-			}
-			if text, err := kept.read(kept.blobs()[0]); err != nil || string(text) != "honest bytes bin/app" {
-				t.Errorf("kept %q, %v", text, err)
-			}
-			b.checkSignature(l, m, o)
-			if got, want := b.printed(l), map[bool]string{true: "built 2 outputs\n"}[builder]; got != want {
-				t.Errorf("the log is %q, want %q; only a builder has one", got, want)
-			}
-			if len(b.commits()) != 1 || b.uploads() != 0 {
-				t.Error("something was uploaded before the verdict")
-			}
-		})
-	}
-}
-
 // checkSignature derives the statement as a coordinator does, and checks its signature.
 func (b *bench) checkSignature(l assignment, m *build.Manifest, o *build.Opening) {
 	b.t.Helper()

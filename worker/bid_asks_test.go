@@ -223,3 +223,30 @@ func TestRefusedAskIsMadeAnewForTheNextEpoch(t *testing.T) {
 		t.Errorf("asked again for epoch %d", epoch)
 	}
 }
+
+// A rate stands until the worker replaces it, so the worker asks again only if its configuration has changed.
+func TestStandingRateIsReplacedWhenItDiffers(t *testing.T) {
+	b := newBench(t, nil)
+	for standing, want := range map[int64]int{15_000: 0, 14_000: 1} {
+		d := &gavelv1.AskDuty{Pool: "rate", Epoch: 2, Reserve: 20_000, Metered: true, Rate: true, Sealed: true, Standing: &standing}
+		if got := len(b.w.askedAsks(nil, &gavelv1.Assignments{Asks: []*gavelv1.AskDuty{d}})); got != want {
+			t.Errorf("with a standing rate of %d: %d duties, want %d", standing, got, want)
+		}
+	}
+}
+
+// The admin lowers the validators' rate below the rate of a worker that has been in the pool for a while.
+func TestAWorkerWarnsWhenThePoolBecomesTooCheapForIt(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Rate = new(Amount(13_000)) })
+	for epoch, c := range []struct {
+		reserve int64
+		warns   int
+	}{{20_000, 0}, {12_000, 1}, {12_000, 1}, {20_000, 1}, {12_000, 2}} {
+		if err := b.w.bidder.seal(t.Context(), &gavelv1.AskDuty{Pool: "rate", Epoch: uint64(epoch + 1), Reserve: c.reserve, Metered: true, Rate: true}, 0); err != nil {
+			t.Fatal(err)
+		}
+		if n := strings.Count(b.log.String(), "gets no work in this pool"); n != c.warns {
+			t.Errorf("epoch %d: %d warnings, want %d", epoch+1, n, c.warns)
+		}
+	}
+}

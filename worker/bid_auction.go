@@ -160,27 +160,6 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	return "", nil
 }
 
-// priceAndTime returns a bid's price, and the time that the worker expects to need from winning to committing. sells means that the bid offers a
-// result that the worker already has. The time may be estimated from earlier builds, but the price never uses that estimate, because this build may
-// take far longer.
-func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis int64, err error) {
-	if sells {
-		return *b.finished, finishMillis, nil
-	}
-	if millis, err = b.estimates.bidMillis(c); err != nil {
-		return 0, 0, err
-	}
-	priced, err := b.pricedMillis(c)
-	if err != nil {
-		return 0, 0, err
-	}
-	price, err = b.price.Price(priced)
-	if !c.rules.Has(build.RuleNegativePrices) {
-		price = max(0, price)
-	}
-	return price, millis + int64(c.inputBytes/fetchBytesPerMilli), err
-}
-
 // reveal reads an auction's bid from the state database and reveals it to the farm.
 func (b *bidder) reveal(ctx context.Context, auction build.ID) error {
 	var r bidRecord

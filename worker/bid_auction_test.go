@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/testkit/part"
@@ -224,43 +223,6 @@ func TestBidsOnlyWhatItCanServe(t *testing.T) {
 	}
 }
 
-// A worker once bid 0.043 credits for a build of 20 s, because its last build had been short.
-func TestPricePerSecondFollowsTheTerms(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.Price, c.PricePerSecond = nil, new(Amount(10_000)) })
-	if err := b.w.bidder.estimates.learn(id("action"), "host", 40); err != nil {
-		t.Fatal(err)
-	}
-	check := func(name, account string, declared int64, price escrow.Credits, finish int64) {
-		t.Helper()
-		a := auction(name)
-		a.Account, a.Size = []byte(account), &gavelv1.Size{Millis: declared}
-		if name != "an action that it has run" && declared > 0 {
-			a.ActionDigest = a.Auction
-		}
-		if r := b.bidOn(a); r.Price != price || r.FinishMillis != 100+auctionMillis+finish {
-			t.Errorf("%s: %v credits and a finish of %d ms, want %v and %d after the award", name, r.Price, r.FinishMillis, price, finish)
-		}
-	}
-	check("by the time limit", "ann", 0, 6*escrow.One, 40)
-	check("by the declared time", "ann", 5000, 50_000, 5000)
-	check("an action that it has run", "ann", 5000, 50_000, 40)
-	for account, ran := range map[string]time.Duration{"ann": 19 * time.Second, "bob": 20 * time.Second} {
-		b.runner.run = taking(ran)
-		m := b.assignment(account, true)
-		m.Account, m.DeclaredMillis = []byte(account), 5000
-		if err := b.w.workshop.serve(t.Context(), b.parsed(m)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	b.restart()
-	check("after a longer build", "ann", 5000, 50_000, 5000)
-	check("after an overrun", "bob", 5000, 6*escrow.One, 5000)
-	if err := b.stateDB.Put(bucketOverruns, accountKey("bob"), &overrunRecord{time.Now().Add(-overrunAge).UnixMilli()}); err != nil {
-		t.Fatal(err)
-	}
-	check("a day later", "bob", 5000, 50_000, 5000)
-}
-
 // bidOn returns the worker's bid in an auction.
 func (b *bench) bidOn(a *gavelv1.Auction) (r bidRecord) {
 	b.t.Helper()
@@ -273,40 +235,80 @@ func (b *bench) bidOn(a *gavelv1.Auction) (r bidRecord) {
 	return r
 }
 
-// Older rules refuse a promise, and the worker would forfeit its bid.
-func TestOnlyTheOwnerPromisesSpeed(t *testing.T) {
-	for _, asked := range []bool{false, true} {
-		b := newBench(t, func(c *Config) { c.PromiseSpeed = asked })
-		for _, rules := range []build.Rules{build.RulesAssured, build.NewestRules} {
-			a := auction(fmt.Sprint(rules))
-			a.Rules = uint32(rules)
-			if r := b.bidOn(a); r.FinishMillis < 0 != (asked && rules == build.NewestRules) {
-				t.Errorf("promise_speed %v under rules %d: a finish of %d ms", asked, rules, r.FinishMillis)
+// asking is a list of duties with one auction.
+func asking(rules build.Rules, farmMillis int64) *gavelv1.Assignments {
+	a := auction("a")
+	a.Rules = uint32(rules)
+	return &gavelv1.Assignments{Registered: true, FarmMillis: farmMillis, Stake: int64(100 * escrow.One), Auctions: []*gavelv1.Auction{a}}
+}
+
+// answer does the duties that a list of duties gives the bidder.
+func (b *bench) answer(a *gavelv1.Assignments) (err error) {
+	for _, d := range b.w.askedBids(nil, a) {
+		err = errors.Join(err, d.run(b.t.Context()))
+	}
+	return err
+}
+
+func TestAWorkerThatDeclinesPasses(t *testing.T) {
+	for why, change := range map[string]func(*bench, *gavelv1.Assignments){
+		"exceeds the reserve": func(_ *bench, a *gavelv1.Assignments) { a.Auctions[0].Reserve = 1_999_999 },
+		"is leaving":          func(b *bench, _ *gavelv1.Assignments) { b.w.attendance.leaving.Store(true) },
+	} {
+		t.Run(why, func(t *testing.T) {
+			for rules, want := range map[build.Rules]int{build.RulesFair: 1, build.RulesShared: 0} { // rules 11 know no pass
+				b, a := newBench(t, nil), asking(rules, 1100)
+				change(b, a)
+				if err := b.answer(a); err != nil {
+					t.Fatal(err)
+				}
+				passes, bids := b.farm.of(build.TypePass), b.farm.of(build.TypeBid)
+				if len(passes) != want || len(bids) > 0 || !strings.Contains(b.log.String(), why) {
+					t.Fatalf("under rules %d: %d passes and %d bids, want %d passes, with the reason in the log", rules, len(passes), len(bids), want)
+				}
+				if want > 0 && *passes[0].(*build.Pass) != (build.Pass{Build: id("build of a"), Auction: id("a")}) {
+					t.Errorf("it sends %+v", passes[0])
+				}
 			}
+		})
+	}
+}
+
+// A pass that the farm refuses came too late. One that got no answer is sent again, or the auction would wait its whole time.
+func TestOnlyALostPassIsRepeated(t *testing.T) {
+	for answer, again := range map[error]bool{refusal(build.CodeWrongState): false, errors.New("no answer"): true} {
+		b := newBench(t, func(c *Config) { c.Price = nil })
+		b.farm.answer = func(build.Type, wire.Record) error { return answer }
+		if err := b.answer(asking(build.RulesFair, 1100)); (err != nil) != again {
+			t.Errorf("after %v the duty ends with %v", answer, err)
 		}
 	}
 }
 
-func TestNegativePriceNeedsItsRule(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.Price = new(Amount(-escrow.One)) })
-	for rules, want := range map[build.Rules]escrow.Credits{build.NewestRules: -escrow.One, build.RuleNegativePrices.Since() - 1: 0} {
-		a := auction(fmt.Sprint(rules))
-		a.Rules = uint32(rules)
-		if b.bidOn(a).Price != want {
-			t.Errorf("under rules %d it bids %v, want %v", rules, b.bidOn(a).Price, want)
-		}
+// The farm may have the first bid. A pass would then be refused, and otherwise it would throw the bid away.
+func TestAStoredBidIsSentAgainAndNotWithdrawn(t *testing.T) {
+	b, a := newBench(t, nil), asking(build.RulesFair, 1100)
+	first := b.answer(a)
+	b.w.attendance.leaving.Store(true)
+	if err := errors.Join(first, b.answer(a)); err != nil {
+		t.Fatal(err)
 	}
+	if passes, bids := len(b.farm.of(build.TypePass)), len(b.farm.of(build.TypeBid)); passes != 0 || bids != 2 {
+		t.Errorf("%d passes and %d bids", passes, bids)
+	}
+	b.checkBids("a")
 }
 
-func TestMedianAndMemoryAreBounded(t *testing.T) {
-	b := newBench(t, nil)
-	e := newEstimator(b.stateDB)
-	for i := range int64(40) {
-		if err := e.learn(id("x"), "host", i); err != nil {
+// A full worker once passed. The search for attacks found that a dearer rival then gained by answering late.
+func TestAFullWorkerBidsWhereAnAuctionCanCloseEarly(t *testing.T) {
+	for rules, want := range map[build.Rules]int{build.RulesFair: 1, build.RulesShared: 0} {
+		b, a := newBench(t, nil), asking(rules, 1100)
+		a.Leases = []*gavelv1.Lease{b.assignment("l", true)}
+		if err := b.answer(a); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if got, err := e.estimate(id("x"), "host", 1000); err != nil || got != 35 {
-		t.Errorf("median of the last %d: %d, %v", estimateSamples, got, err)
+		if bids, passes := len(b.farm.of(build.TypeBid)), len(b.farm.of(build.TypePass)); bids != want || passes > 0 {
+			t.Errorf("under rules %d: %d bids and %d passes, want %d bids", rules, bids, passes, want)
+		}
 	}
 }

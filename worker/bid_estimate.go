@@ -2,13 +2,11 @@ package worker
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
@@ -142,27 +140,4 @@ func (e *estimator) forget() error {
 func median(v []int64) int64 {
 	s := slices.Sorted(slices.Values(v))
 	return s[(len(s)-1)/2]
-}
-
-// pricer sets the price of a bid.
-type pricer interface {
-	Price(millis int64) (escrow.Credits, error)
-}
-
-// flatPrice is a price that is the same for every build.
-type flatPrice escrow.Credits
-
-// Price implements pricer.
-func (p flatPrice) Price(int64) (escrow.Credits, error) { return escrow.Credits(p), nil }
-
-// secondPrice is a price per second.
-type secondPrice escrow.Credits
-
-// Price implements pricer; it rounds up, so that a bid covers its cost.
-func (p secondPrice) Price(millis int64) (escrow.Credits, error) {
-	c, err := escrow.Credits(p).MulDivCeil(millis, 1000)
-	if err != nil {
-		return 0, fmt.Errorf("pricing %d ms at %s credits a second: %w", millis, escrow.Credits(p), err)
-	}
-	return c, nil
 }

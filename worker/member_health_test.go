@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -101,5 +102,30 @@ func TestASickWorkerTellsTheFarmUntilTheFarmKnows(t *testing.T) {
 	known := &gavelv1.Assignments{Registered: true, Rules: uint32(build.NewestRules), Attendance: &gavelv1.Attendance{Sick: "disk"}}
 	if ds := b.w.askedHealth(nil, known); len(ds) > 0 {
 		t.Error("the worker repeats what the farm knows")
+	}
+}
+
+func TestAWorkerWithAFullDiskOffersAndRenewsNothing(t *testing.T) {
+	b := newBench(t, nil)
+	b.w.disk.Spare = math.MaxUint64
+	b.w.told = b.w.offer
+	b.loop()
+	b.farm.feed <- &gavelv1.Assignments{Registered: true}
+	b.farm.await(t, "an offer of nothing", func() bool {
+		for _, m := range b.farm.of(build.TypeUpdate) {
+			if len(m.(*build.Update).Platforms) == 0 {
+				return true
+			}
+		}
+		for _, m := range b.farm.of(build.TypeRegister) {
+			if len(m.(*build.Register).Platforms) == 0 {
+				return true
+			}
+		}
+		return false
+	})
+	_, err := diskBound{b.farm, &b.w.disk}.Do(t.Context(), build.TypeHeartbeat, &build.LeaseRef{})
+	if err == nil || !strings.Contains(err.Error(), "is full") {
+		t.Errorf("a heartbeat ends with %v", err)
 	}
 }

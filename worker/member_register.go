@@ -1,13 +1,135 @@
 package worker
 
 import (
+	"context"
+	"fmt"
+	"os"
 	"slices"
+	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
 	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/worker/load"
 )
+
+// takesBuilds is the status text of a registered worker.
+const takesBuilds = "it takes builds"
+
+// EventRegistered is the message that the worker logs after it has registered.
+const EventRegistered = "registered"
+
+// register registers the worker with its stake.
+func (w *worker) register(ctx context.Context) error {
+	platforms, offer := w.offered()
+	c := &w.config
+	w.declaring.Lock()
+	err := w.declarePresent(ctx)
+	w.declaring.Unlock()
+	if err != nil {
+		return err
+	}
+	if c.rate() != nil || c.MaxStake > 0 { // in a private pool there is no stake
+		if err := w.limitRisk(ctx); err != nil {
+			return err
+		}
+	}
+	w.mu.Lock()
+	w.told = offer
+	w.mu.Unlock()
+	w.showReady()
+	w.log.Info(EventRegistered, "name", c.Name, "pool", c.Pool, "operator", c.Operator, "class", w.class(), "platforms", platforms)
+	return nil
+}
+
+// hasTold returns the number of the last offer sent to the farm, and the number
+// of the current offer.
+func (w *worker) hasTold() (told, offer uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.told, w.offer
+}
+
+// hello tells the farm that the worker is online and which platforms it offers.
+func (w *worker) hello(ctx context.Context) error {
+	if err := w.disk.Hung(diskHungLimit); err != nil {
+		return fmt.Errorf("%w for its disk to respond: %w", errWaits, err)
+	}
+	platforms, offer := w.offered()
+	if err := w.update(ctx, platforms); err != nil {
+		return fmt.Errorf("sending this worker's offer to the farm: %w", err)
+	}
+	w.mu.Lock()
+	w.told = offer
+	w.mu.Unlock()
+	w.log.Info("said hello", "platforms", platforms)
+	return nil
+}
+
+func (w *worker) offered() ([]string, uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.platforms, w.offer
+}
+
+// offers reports whether the worker can take a build of this platform now.
+func (w *worker) offers(platform string) bool {
+	platforms, _ := w.offered()
+	as := build.Worker{Platforms: platforms}
+	return as.Offers(platform) && w.health().sickness == build.Healthy
+}
+
+// readRoots asks the sandbox which root file systems it has, and offers them as platforms.
+func (w *worker) readRoots(ctx context.Context) error {
+	roots, err := w.runner.Roots(ctx)
+	if err != nil {
+		return fmt.Errorf("listing the sandbox's root file systems: %w", err)
+	}
+	roots = slices.Clone(roots)
+	if w.images != nil {
+		roots = append(roots, build.PlatformImages)
+	}
+	slices.Sort(roots)
+	if len(roots) > build.MaxPlatforms {
+		w.log.Warn("more roots than a worker can offer; the first are offered", "roots", len(roots), "offered", build.MaxPlatforms)
+		roots = roots[:build.MaxPlatforms]
+	}
+	w.mu.Lock()
+	w.roots = roots
+	w.mu.Unlock()
+	w.updateOffer()
+	return nil
+}
+
+// updateOffer offers the sandbox's platforms. Under rules that know no sickness, a sick worker offers none.
+func (w *worker) updateOffer() {
+	withdraws := !w.rules().Has(build.RuleHealth) && w.health().sickness != build.Healthy
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	platforms := w.roots
+	if withdraws {
+		platforms = nil
+	}
+	if w.offer == 0 || !slices.Equal(platforms, w.platforms) {
+		w.platforms = platforms
+		w.offer++
+		w.nudge()
+	}
+}
+
+func (w *worker) watchRoots(ctx context.Context) {
+	for retry.Pause(ctx, rootsEvery) {
+		w.measureRoom()
+		if w.health().sickness == build.SickEngine {
+			continue
+		}
+		if err := w.readRoots(ctx); err != nil && ctx.Err() == nil {
+			w.log.Warn("roots are not refreshed", "why", err)
+		}
+	}
+}
 
 // A worker states its sandbox profiles in its registration, which each process sends before its first commitment.
 // So the farm never judges a result by what an earlier program has stated.
@@ -41,4 +163,33 @@ func resultKey(action build.ID, p build.Profile) build.ID {
 		return action
 	}
 	return wire.NewHasher("kept-result").Fixed(action).Text(p.String()).Sum()
+}
+
+// bootIDFile contains a random id that the kernel generates at boot. All containers and namespaces of one
+// machine share it. /etc/machine-id is unsuitable, because containers have their own and cloned machines
+// share one.
+const bootIDFile = "/proc/sys/kernel/random/boot_id"
+
+// nameHost tells the farm which machine the worker runs on, once the farm's rules support that
+// command. Attestations can then say which workers share a machine.
+func (w *worker) nameHost(ctx context.Context) error {
+	if err := w.awaitRule(ctx, build.RuleHostsNamed); err != nil {
+		return err
+	}
+	var host build.Host // the zero value clears the host that an earlier process reported
+	raw, err := os.ReadFile(bootIDFile)
+	if id := strings.TrimSpace(string(raw)); err == nil && id != "" {
+		host = build.HostOf(w.farm, id)
+	} else {
+		w.log.Warn("the kernel's boot id cannot be read, so attestations cannot say whether this worker shares a machine", "file", bootIDFile, "why", err)
+	}
+	memory := w.config.MemoryBytes
+	if memory == 0 {
+		memory, _ = load.Machine{}.TotalBytes() // 0 means unknown
+	}
+	if _, err := w.cluster.Do(ctx, build.TypeHost, &build.NameHost{Host: host, MemoryBytes: uint64(memory)}); err != nil {
+		return fmt.Errorf("reporting the worker's machine to the farm: %w", err)
+	}
+	w.hostNamed.Store(true)
+	return nil
 }

@@ -2,13 +2,68 @@ package worker
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 )
+
+// A worker registers once in each life, and says hello when it was away or
+// offers something else.
+func TestRegistersAndSaysHello(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Stake, c.Slots = 5, 3 })
+	b.loop()
+	b.farm.feed <- &gavelv1.Assignments{}
+	b.farm.await(t, "the registration", func() bool { return len(b.farm.of(build.TypeRegister)) == 1 })
+	m := b.farm.of(build.TypeRegister)[0].(*build.Register)
+	if m.Name != "w1" || m.Stake != 5 || m.Slots != 3 || build.AccountID(m.Key) != b.signer.ID || !slices.Equal(m.Platforms, []string{"host"}) {
+		t.Errorf("registered %+v", m)
+	}
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1}
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 2, Absent: true}
+	b.farm.await(t, "the hello", func() bool { return len(b.farm.of(build.TypeUpdate)) == 1 })
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 3}
+	b.runner.mu.Lock()
+	b.runner.roots = []string{"sha256:bb", "host"}
+	b.runner.mu.Unlock()
+	if err := b.w.readRoots(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	b.farm.await(t, "the new offer", func() bool { return len(b.farm.of(build.TypeUpdate)) == 2 })
+	if u := b.farm.of(build.TypeUpdate)[1].(*build.Update); !slices.Equal(u.Platforms, []string{"host", "sha256:bb"}) || !b.w.offers("sha256:bb") || b.w.offers("sha256:aa") {
+		t.Errorf("offers %v", u.Platforms)
+	}
+	b.restart()
+	b.loop()
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 4}
+	b.farm.await(t, "the registration of the next life", func() bool { return len(b.farm.of(build.TypeRegister)) == 2 })
+}
+
+// A worker that was told to take no new work keeps to that when it says hello, and puts up no
+// stake that its owner has taken back.
+func TestStaysDrained(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Stake = 5 })
+	b.farm.answer = func(_ build.Type, m wire.Record) error {
+		if r, registers := m.(*build.Register); registers && r.Stake > 0 {
+			return refusal(build.CodeFunds) // so that it owes its stake
+		}
+		return nil
+	}
+	b.loop()
+	b.farm.feed <- &gavelv1.Assignments{}
+	b.farm.await(t, "the registration", func() bool { return len(b.farm.of(build.TypeRegister)) == 1 })
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 1, Draining: true, Absent: true}
+	b.farm.await(t, "the hello", func() bool { return len(b.farm.of(build.TypeUpdate)) == 1 })
+	if u := b.farm.of(build.TypeUpdate)[0].(*build.Update); !u.Draining || len(b.farm.of(build.TypeStake)) != 0 {
+		t.Errorf("it says %+v and deposits %d times", u, len(b.farm.of(build.TypeStake)))
+	}
+	b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: 2}
+	b.farm.await(t, "the stake, once it works again", func() bool { return len(b.farm.of(build.TypeStake)) == 1 })
+}
 
 func TestStatesItsProfilesOnceTheRulesAsk(t *testing.T) {
 	b := newBench(t, nil)

@@ -1,7 +1,9 @@
 package worker
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -337,4 +339,78 @@ func (c Config) log() daemon.Log {
 
 func (c Config) watch() daemon.Watch {
 	return daemon.Watch{Listen: c.MetricsListen, Remote: c.MetricsRemote}
+}
+
+// settle makes the configuration's relative paths absolute. They are relative to dir, the
+// directory of the configuration file, so the working directory does not matter.
+//
+// Earlier releases resolved them against the working directory. If a worker's files exist only in
+// the working directory, the worker keeps using them and logs a note.
+func (c *Config) settle(dir string) error {
+	for _, p := range []struct {
+		key     string
+		path    *string
+		witness string // a file below path that exists if the path is in use
+	}{{"dir", &c.Dir, stateDBName}, {"key_file", &c.KeyFile, ""}, {"log_file", &c.LogFile, ""}} {
+		path := *p.path
+		if path == "" || path == daemon.Stderr || filepath.IsAbs(path) || strings.Contains(path, "://") {
+			continue // the path is unset, absolute, standard error or a KMS key
+		}
+		beside, err := filepath.Abs(filepath.Join(dir, path))
+		if err != nil {
+			return fmt.Errorf("resolving path %s: %w", path, err)
+		}
+		here, err := filepath.Abs(path)
+		if err != nil {
+			return fmt.Errorf("resolving path %s: %w", path, err)
+		}
+		*p.path = beside
+		if !exists(filepath.Join(beside, p.witness)) && exists(filepath.Join(here, p.witness)) {
+			*p.path = here
+			c.notes = append(c.notes, fmt.Sprintf("%q is %s in the configuration, and was found in the directory where the worker was started: write %s, so that it is found from everywhere", p.key, path, here))
+		}
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// Amount is an amount of credits, written as a decimal string such as "1.25". A
+// JSON number in plain digits is accepted too.
+type Amount escrow.Credits
+
+// MarshalText writes the amount as decimal credits.
+func (a Amount) MarshalText() ([]byte, error) { return []byte(escrow.Credits(a).String()), nil }
+
+// UnmarshalText reads decimal credits.
+func (a *Amount) UnmarshalText(text []byte) error {
+	c, err := escrow.Parse(string(bytes.TrimSpace(text)))
+	if err != nil {
+		return err
+	}
+	*a = Amount(c)
+	return nil
+}
+
+// UnmarshalJSON reads decimal credits, with quotes or without. A number is parsed as text, never as
+// a float.
+func (a *Amount) UnmarshalJSON(raw []byte) error {
+	if string(raw) == "null" {
+		return nil
+	}
+	text := string(raw)
+	if raw[0] == '"' {
+		if err := json.Unmarshal(raw, &text); err != nil {
+			return err
+		}
+	}
+	return a.UnmarshalText([]byte(text))
+}
+
+// Wants describes the accepted format, for error messages.
+func (*Amount) Wants() string {
+	return fmt.Sprintf(`an amount of credits in plain digits, with a point and at most six decimals, such as "1.25", up to %s`, escrow.MaxCredits)
 }

@@ -2,9 +2,11 @@ package worker
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -128,28 +130,6 @@ func TestConfigErrorsSayWhatBelongsThere(t *testing.T) {
 	}
 }
 
-// A second worker in the same directory once failed with an error about a lock on images,
-// which did not name the first worker.
-func TestSecondWorkerLearnsWhereTheFirstRuns(t *testing.T) {
-	dir := t.TempDir()
-	first, err := lockDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = lockDir(dir)
-	if want := fmt.Sprintf("is already running as process %d in %s", os.Getpid(), dir); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("%v, want %q in it", err, want)
-	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	again, err := lockDir(dir)
-	if err != nil {
-		t.Fatalf("after the first has ended: %v", err)
-	}
-	_ = again.Close()
-}
-
 // A capacity above the limit was once sealed all the same, because the commitment hides it.
 // Its opening was then refused, and every epoch cost the bond.
 func TestAskCapacityIsOneThatCanBeOpened(t *testing.T) {
@@ -176,6 +156,84 @@ func TestSpareContainerIsTheDefault(t *testing.T) {
 		c, err := parseConfig([]byte(strings.Replace(releasedConfig, `"spare_container": true,`, key, 1)))
 		if err != nil || c.keepsSpare() != want {
 			t.Errorf("with %q: %v, %v", key, c.keepsSpare(), err)
+		}
+	}
+}
+
+// Relative paths mean the same wherever the worker is started. A worker of an earlier release,
+// whose files lie where it was started, finds them still.
+func TestRelativePaths(t *testing.T) {
+	write := func(path, text string) {
+		t.Helper()
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setUp := func(log string) (etc, elsewhere string) {
+		t.Helper()
+		etc, elsewhere = t.TempDir(), t.TempDir()
+		text := strings.NewReplacer(`"/d"`, `"data"`, `"/k"`, `"keys/w1"`).Replace(goodConfig)
+		write(filepath.Join(etc, "w1.json"), strings.Replace(text, `{`, `{`+log, 1))
+		t.Chdir(elsewhere)
+		return etc, elsewhere
+	}
+	read := func(etc, dir, key, log string, notes int) {
+		t.Helper()
+		c, err := ReadConfig(filepath.Join(etc, "w1.json"))
+		if err != nil || c.Dir != dir || c.KeyFile != key || c.LogFile != log || len(c.notes) != notes {
+			t.Errorf("dir %s, key %s, log %s, notes %q, %v; want %s, %s, %s and %d notes", c.Dir, c.KeyFile, c.LogFile, c.notes, err, dir, key, log, notes)
+		}
+	}
+
+	etc, elsewhere := setUp("") // a new worker
+	read(etc, filepath.Join(etc, "data"), filepath.Join(etc, "keys/w1"), filepath.Join(etc, "data/worker.log"), 0)
+
+	write(filepath.Join(elsewhere, "data", stateDBName), "") // one that has worked
+	write(filepath.Join(elsewhere, "keys/w1"), "")
+	read(etc, filepath.Join(elsewhere, "data"), filepath.Join(elsewhere, "keys/w1"), filepath.Join(elsewhere, "data/worker.log"), 2)
+
+	write(filepath.Join(etc, "data", stateDBName), "") // two with the same names in two directories
+	write(filepath.Join(etc, "keys/w1"), "")
+	read(etc, filepath.Join(etc, "data"), filepath.Join(etc, "keys/w1"), filepath.Join(etc, "data/worker.log"), 0)
+
+	etc, _ = setUp(`"log_file":"-",`)
+	read(etc, filepath.Join(etc, "data"), filepath.Join(etc, "keys/w1"), "-", 0)
+}
+
+// releasedConfig has every key that a worker's configuration could have at commit 4ff4668,
+// but price_per_second, which excludes price.
+const releasedConfig = `{
+	"name": "w", "dir": "/w", "endpoints": ["127.0.0.1:7300"], "key_file": "/w.key",
+	"pool": "default", "operator": "o", "machine": "m",
+	"sandbox": "docker", "runtime": "runsc", "spare_container": true, "image_bytes": 3000000,
+	"price": "1.5", "ask": "2", "ask_per_second": "3", "ask_capacity": 4, "finished_price": "0.5",
+	"stake": "1000", "min_fee": "0.25",
+	"slots": 2, "cache_bytes": 2000000, "log_file": "/w.log", "misbehave": "forge"
+}`
+
+// A configuration of commit 4ff4668 is still read in full: when it is written again, it has
+// every key with its value.
+func TestPromisedConfig(t *testing.T) {
+	for _, text := range []string{releasedConfig, strings.Replace(releasedConfig, `"price"`, `"price_per_second"`, 1)} {
+		c, err := parseConfig([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		again, err := json.Marshal(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var released, today map[string]any
+		if err := json.Unmarshal([]byte(text), &released); err != nil {
+			t.Fatal(err)
+		}
+		if err := json.Unmarshal(again, &today); err != nil {
+			t.Fatal(err)
+		}
+		for key, value := range released {
+			if !reflect.DeepEqual(today[key], value) {
+				t.Errorf("%s was %v, and is read as %v", key, value, today[key])
+			}
 		}
 	}
 }

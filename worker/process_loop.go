@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -282,122 +281,6 @@ func (w *worker) askedUploads(ds []duty, a *gavelv1.Assignments) []duty {
 		evidence = slices.DeleteFunc(evidence, func(d duty) bool { return !w.duties.did(d.key) })
 	}
 	return append(ds, evidence...)
-}
-
-// takesBuilds is the status text of a registered worker.
-const takesBuilds = "it takes builds"
-
-// EventRegistered is the message that the worker logs after it has registered.
-const EventRegistered = "registered"
-
-// register registers the worker with its stake.
-func (w *worker) register(ctx context.Context) error {
-	platforms, offer := w.offered()
-	c := &w.config
-	w.declaring.Lock()
-	err := w.declarePresent(ctx)
-	w.declaring.Unlock()
-	if err != nil {
-		return err
-	}
-	if c.rate() != nil || c.MaxStake > 0 { // in a private pool there is no stake
-		if err := w.limitRisk(ctx); err != nil {
-			return err
-		}
-	}
-	w.mu.Lock()
-	w.told = offer
-	w.mu.Unlock()
-	w.showReady()
-	w.log.Info(EventRegistered, "name", c.Name, "pool", c.Pool, "operator", c.Operator, "class", w.class(), "platforms", platforms)
-	return nil
-}
-
-// hasTold returns the number of the last offer sent to the farm, and the number
-// of the current offer.
-func (w *worker) hasTold() (told, offer uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.told, w.offer
-}
-
-// hello tells the farm that the worker is online and which platforms it offers.
-func (w *worker) hello(ctx context.Context) error {
-	if err := w.disk.Hung(diskHungLimit); err != nil {
-		return fmt.Errorf("%w for its disk to respond: %w", errWaits, err)
-	}
-	platforms, offer := w.offered()
-	if err := w.update(ctx, platforms); err != nil {
-		return fmt.Errorf("sending this worker's offer to the farm: %w", err)
-	}
-	w.mu.Lock()
-	w.told = offer
-	w.mu.Unlock()
-	w.log.Info("said hello", "platforms", platforms)
-	return nil
-}
-
-func (w *worker) offered() ([]string, uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.platforms, w.offer
-}
-
-// offers reports whether the worker can take a build of this platform now.
-func (w *worker) offers(platform string) bool {
-	platforms, _ := w.offered()
-	as := build.Worker{Platforms: platforms}
-	return as.Offers(platform) && w.health().sickness == build.Healthy
-}
-
-// readRoots asks the sandbox which root file systems it has, and offers them as platforms.
-func (w *worker) readRoots(ctx context.Context) error {
-	roots, err := w.runner.Roots(ctx)
-	if err != nil {
-		return fmt.Errorf("listing the sandbox's root file systems: %w", err)
-	}
-	roots = slices.Clone(roots)
-	if w.images != nil {
-		roots = append(roots, build.PlatformImages)
-	}
-	slices.Sort(roots)
-	if len(roots) > build.MaxPlatforms {
-		w.log.Warn("more roots than a worker can offer; the first are offered", "roots", len(roots), "offered", build.MaxPlatforms)
-		roots = roots[:build.MaxPlatforms]
-	}
-	w.mu.Lock()
-	w.roots = roots
-	w.mu.Unlock()
-	w.updateOffer()
-	return nil
-}
-
-// updateOffer offers the sandbox's platforms. Under rules that know no sickness, a sick worker offers none.
-func (w *worker) updateOffer() {
-	withdraws := !w.rules().Has(build.RuleHealth) && w.health().sickness != build.Healthy
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	platforms := w.roots
-	if withdraws {
-		platforms = nil
-	}
-	if w.offer == 0 || !slices.Equal(platforms, w.platforms) {
-		w.platforms = platforms
-		w.offer++
-		w.nudge()
-	}
-}
-
-func (w *worker) watchRoots(ctx context.Context) {
-	for retry.Pause(ctx, rootsEvery) {
-		w.measureRoom()
-		if w.health().sickness == build.SickEngine {
-			continue
-		}
-		if err := w.readRoots(ctx); err != nil && ctx.Err() == nil {
-			w.log.Warn("roots are not refreshed", "why", err)
-		}
-	}
 }
 
 // housekeep deletes outputs and logs that nobody can ask for any more: regularly, and when the kept results exceed their limit.

@@ -1,9 +1,15 @@
 package worker
 
 import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/format"
 	"gavel/internal/protocol/trial"
 )
 
@@ -16,5 +22,29 @@ func TestTheWeakSandboxServesNoFarmThatWasNotFoundedForIt(t *testing.T) {
 				t.Errorf("%s in pool %s: %v", kind, pool.Name, err)
 			}
 		}
+	}
+}
+
+// Run must refuse a configuration that asks for dishonest behaviour.
+func TestRunRefusesWhatItDoesNotObey(t *testing.T) {
+	c := newBench(t, nil).config
+	c.Endpoints, c.Misbehave = []string{"127.0.0.1:1"}, MisbehaveLazy
+	if err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), `"misbehave" is set`) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// Run refuses a directory of a newer data format before it makes anything there.
+func TestRunRefusesANewerDataFormat(t *testing.T) {
+	c := newBench(t, nil).config
+	c.Endpoints, c.Dir = []string{"127.0.0.1:1"}, t.TempDir()
+	if err := os.WriteFile(filepath.Join(c.Dir, format.Name), fmt.Appendln(nil, format.Current+1), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := Run(t.Context(), c); !errors.Is(err, format.ErrRefused) {
+		t.Errorf("got %v", err)
+	}
+	if entries, err := os.ReadDir(c.Dir); err != nil || len(entries) != 1 {
+		t.Errorf("the directory has %v (%v)", entries, err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
 )
 
@@ -59,41 +58,6 @@ func TestRunKeepsToItsSizeAndSaysItsTime(t *testing.T) {
 			}
 			if text := b.printed(l); strings.Contains(text, "size that the build declares") != stopped {
 				t.Errorf("the log says %q", text)
-			}
-		})
-	}
-}
-
-func TestRateFollowsTheConfiguration(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(*Config)
-		want   escrow.Credits // 0: no ask
-		warns  int
-	}{
-		"flat price":       {func(*Config) {}, 15_000, 0},
-		"price per second": {func(c *Config) { c.Price, c.PricePerSecond = nil, new(Amount(11_000)) }, 11_000, 0},
-		"ask per second":   {func(c *Config) { c.AskPerSecond = new(Amount(12_000)) }, 12_000, 0},
-		"rate":             {func(c *Config) { c.AskPerSecond, c.Rate = new(Amount(12_000)), new(Amount(13_000)) }, 13_000, 0},
-		"cost":             {func(c *Config) { c.MachineCost = &Machine{CostPerHour: Amount(100 * escrow.One), Cores: 8} }, 6945, 0},
-		"too dear":         {func(c *Config) { c.Rate = new(Amount(20_001)) }, 20_001, 1},
-		"no price":         {func(c *Config) { c.Price = nil }, 0, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			b := newBench(t, c.change)
-			for epoch := range uint64(2) {
-				if err := b.w.bidder.seal(t.Context(), &gavelv1.AskDuty{Pool: "rate", Epoch: epoch + 1, Reserve: 20_000, Metered: true, Rate: true}, 0); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if n := strings.Count(b.log.String(), "gets no work in this pool"); n != c.warns {
-				t.Errorf("%d warnings, want %d", n, c.warns)
-			}
-			if c.want == 0 {
-				if len(b.farm.of(build.TypeAsk)) > 0 {
-					t.Error("it asks")
-				}
-			} else if got := b.checkAsks("rate", 1, 2)[1].Price; got != c.want {
-				t.Errorf("it asks %v, want %v", got, c.want)
 			}
 		})
 	}
@@ -154,33 +118,6 @@ func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
 		res, err := r.Run(t.Context(), sandbox.Spec{Limits: sandbox.Limits{TimeMillis: 60_000, CPUMillis: own}})
 		if err != nil || strings.Contains(res.Detail, "limit of CPUs in this rate pool was 1:") != says {
 			t.Errorf("with its own limit of %d: %q, %v", own, res.Detail, err)
-		}
-	}
-}
-
-// A rate stands until the worker replaces it, so the worker asks again only if its configuration has changed.
-func TestStandingRateIsReplacedWhenItDiffers(t *testing.T) {
-	b := newBench(t, nil)
-	for standing, want := range map[int64]int{15_000: 0, 14_000: 1} {
-		d := &gavelv1.AskDuty{Pool: "rate", Epoch: 2, Reserve: 20_000, Metered: true, Rate: true, Sealed: true, Standing: &standing}
-		if got := len(b.w.askedAsks(nil, &gavelv1.Assignments{Asks: []*gavelv1.AskDuty{d}})); got != want {
-			t.Errorf("with a standing rate of %d: %d duties, want %d", standing, got, want)
-		}
-	}
-}
-
-// The admin lowers the validators' rate below the rate of a worker that has been in the pool for a while.
-func TestAWorkerWarnsWhenThePoolBecomesTooCheapForIt(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.Rate = new(Amount(13_000)) })
-	for epoch, c := range []struct {
-		reserve int64
-		warns   int
-	}{{20_000, 0}, {12_000, 1}, {12_000, 1}, {20_000, 1}, {12_000, 2}} {
-		if err := b.w.bidder.seal(t.Context(), &gavelv1.AskDuty{Pool: "rate", Epoch: uint64(epoch + 1), Reserve: c.reserve, Metered: true, Rate: true}, 0); err != nil {
-			t.Fatal(err)
-		}
-		if n := strings.Count(b.log.String(), "gets no work in this pool"); n != c.warns {
-			t.Errorf("epoch %d: %d warnings, want %d", epoch+1, n, c.warns)
 		}
 	}
 }

@@ -34,7 +34,7 @@ const (
 // answerer gives direct answers: it runs a short action at once when a coordinator asks and a slot is free.
 // The farm state has no record of the action yet, so the worker can read the inputs only from the coordinator
 // that asked. The worker keeps the result until the farm assigns the action as part of a shift; see
-// answers.go.
+// run_directcache.go.
 type answerer struct {
 	farm     *api.Client
 	workshop *workshop

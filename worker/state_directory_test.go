@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -30,4 +31,26 @@ func TestTheSandboxOwnerOutlivesTheKey(t *testing.T) {
 	}
 	want("with a damaged file", dir, 4, "04")
 	want("without a place for the file", filepath.Join(dir, ownerName, "below"), 5, "05")
+}
+
+// A second worker in the same directory once failed with an error about a lock on images,
+// which did not name the first worker.
+func TestSecondWorkerLearnsWhereTheFirstRuns(t *testing.T) {
+	dir := t.TempDir()
+	first, err := lockDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = lockDir(dir)
+	if want := fmt.Sprintf("is already running as process %d in %s", os.Getpid(), dir); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%v, want %q in it", err, want)
+	}
+	if err := first.Close(); err != nil {
+		t.Fatal(err)
+	}
+	again, err := lockDir(dir)
+	if err != nil {
+		t.Fatalf("after the first has ended: %v", err)
+	}
+	_ = again.Close()
 }

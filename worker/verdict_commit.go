@@ -4,12 +4,68 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/protocol/salted"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
+
+// conclude prepares the commitment to the result p. It creates and signs the opening (the data to reveal later) with the
+// given nonce, and encrypts a copy for the coordinators. All of this is on disk when conclude returns.
+func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
+	o := build.Opening{
+		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
+		Findings: p.Findings, Warm: p.Warm, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
+	}
+	if l.salts {
+		o.Work.Salted = p.Salted
+	}
+	leftOut, err := describe(l, j, p, &o)
+	if err != nil {
+		return err
+	}
+	if o.Signature, err = w.attester.sign(j, p, &o); err != nil {
+		return err
+	}
+	commitment := o.Commitment(w.farm, w.id, j.Build)
+	lodged, err := w.lodge(l, commitment, &o)
+	if err != nil {
+		return err
+	}
+	*r = attemptRecord{
+		Build: j.Build, Action: l.resoldAs(), Builder: j.Builder, Class: j.class, Commitment: commitment, Lodged: lodged,
+		LeftOut: leftOut, Opening: o, LeaseMillis: l.timeoutMillis, WallMillis: time.Now().UnixMilli(),
+	}
+	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
+		r.Action = build.ID{} // never sell this result again: it may lack rows, have one requester's side outputs, or come from a warm build
+	}
+	return w.kept.keep(j.Lease, p.parcel(j), r)
+}
+
+// commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command, so the farm may refuse the
+// commitment because Start is late or was lost in a crash. In that case commit sends Start and then the commitment again.
+func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
+	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
+	err := w.classes.asClass(ctx, r.Class, func() error {
+		err := w.send(ctx, build.TypeCommit, m, l)
+		if no := (*api.RefusedError)(nil); !errors.As(err, &no) || no.Code != build.CodeWrongState {
+			return w.passRefusal(err, build.TypeCommit, l)
+		}
+		if err := w.sendStart(ctx, l); err != nil {
+			return err
+		}
+		return w.insist(ctx, build.TypeCommit, m, l)
+	})
+	if err != nil {
+		return err
+	}
+	w.log.Info("committed", "build", full(l.build), "lease", short(l.id), "commitment", short(r.Commitment))
+	return nil
+}
 
 // A lodger encrypts an opening (the data behind a commitment) for the coordinators. The recipients are the
 // coordinators that the farm had when the build began. See seal.Lodgement.
@@ -48,4 +104,35 @@ func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinat
 		}
 		return seal.Lodgement(members, cluster, l.build, l.id, commitment, o)
 	}
+}
+
+// salted returns the salted digest of a result. It fails if a file does not match the manifest,
+// because the farm fines a wrong digest.
+func (p parcel) salted(ctx context.Context, salt build.ID) (build.ID, error) {
+	sums, err := salted.Sums(ctx, p.manifest, p.open, salt)
+	if err != nil {
+		return build.ID{}, err
+	}
+	return sums[0], nil
+}
+
+// salt sets the salted digest of a product, if the assignment needs that digest and the executor has not
+// set it.
+func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
+	if l.salts && p.Salted == (build.ID{}) {
+		p.Salted, err = p.parcel(j).salted(ctx, build.Salt(w.farm, l.build, w.id))
+	}
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w: %w", errUnfit, err)
+	}
+	return err
+}
+
+// saltedDigest returns the salted digest of an assignment's stored result.
+func (k *keptResults) saltedDigest(assignment, salt build.ID) (build.ID, error) {
+	p, err := k.readParcel(assignment)
+	if err != nil {
+		return build.ID{}, err
+	}
+	return p.salted(context.Background(), salt)
 }

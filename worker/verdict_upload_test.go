@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/raftfsm/build"
@@ -178,5 +181,46 @@ func TestKeptOutputsAreTidied(t *testing.T) {
 	b.restart()
 	if _, err := os.Stat(orphan); !os.IsNotExist(err) {
 		t.Errorf("an orphan survived the restart: %v", err)
+	}
+}
+
+// inlineFarm answers a delivery with contents as the test says.
+type inlineFarm struct {
+	Farm
+	stored bool
+	err    error
+	got    *gavelv1.DeliverRequest
+}
+
+func (f *inlineFarm) DeliverInline(_ context.Context, in *gavelv1.DeliverRequest) (bool, error) {
+	f.got = in
+	return f.stored, f.err
+}
+
+func TestDeliveryUploadsOnlyWhatOneCallLeaves(t *testing.T) {
+	for name, c := range map[string]struct {
+		farm           *inlineFarm
+		uploads, calls int
+	}{
+		"all fits":               {&inlineFarm{stored: true}, 0, 0},
+		"outputs are missing":    {&inlineFarm{}, 2, 1},
+		"a released coordinator": {&inlineFarm{err: status.Error(codes.FailedPrecondition, "no manifest")}, 3, 1},
+	} {
+		b := newBench(t, nil)
+		l := b.parsed(b.assignment("l", false))
+		if err := b.w.workshop.serve(t.Context(), l); err != nil {
+			t.Fatal(err)
+		}
+		c.farm.Farm, b.w.uploader.(*deliverer).cluster = b.farm, c.farm
+		summary := b.opening(b.commits()[0]).Summary
+		if err := b.w.uploader.Upload(t.Context(), upload{assignment: l.id, build: l.build, result: summary.Digest()}); err != nil {
+			t.Fatal(err)
+		}
+		if in := c.farm.got; len(in.Files) != 2 || uint64(len(in.Manifest)) != uint64(summary.ManifestBytes) {
+			t.Errorf("%s: the call has %d files and a manifest of %d bytes", name, len(in.Files), len(in.Manifest))
+		}
+		if b.uploads() != c.uploads || len(b.farm.delivered) != c.calls {
+			t.Errorf("%s: %d uploads and %d more calls, want %d and %d", name, b.uploads(), len(b.farm.delivered), c.uploads, c.calls)
+		}
 	}
 }

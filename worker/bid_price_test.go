@@ -1,0 +1,109 @@
+package worker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// A worker once bid 0.043 credits for a build of 20 s, because its last build had been short.
+func TestPricePerSecondFollowsTheTerms(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Price, c.PricePerSecond = nil, new(Amount(10_000)) })
+	if err := b.w.bidder.estimates.learn(id("action"), "host", 40); err != nil {
+		t.Fatal(err)
+	}
+	check := func(name, account string, declared int64, price escrow.Credits, finish int64) {
+		t.Helper()
+		a := auction(name)
+		a.Account, a.Size = []byte(account), &gavelv1.Size{Millis: declared}
+		if name != "an action that it has run" && declared > 0 {
+			a.ActionDigest = a.Auction
+		}
+		if r := b.bidOn(a); r.Price != price || r.FinishMillis != 100+auctionMillis+finish {
+			t.Errorf("%s: %v credits and a finish of %d ms, want %v and %d after the award", name, r.Price, r.FinishMillis, price, finish)
+		}
+	}
+	check("by the time limit", "ann", 0, 6*escrow.One, 40)
+	check("by the declared time", "ann", 5000, 50_000, 5000)
+	check("an action that it has run", "ann", 5000, 50_000, 40)
+	for account, ran := range map[string]time.Duration{"ann": 19 * time.Second, "bob": 20 * time.Second} {
+		b.runner.run = taking(ran)
+		m := b.assignment(account, true)
+		m.Account, m.DeclaredMillis = []byte(account), 5000
+		if err := b.w.workshop.serve(t.Context(), b.parsed(m)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.restart()
+	check("after a longer build", "ann", 5000, 50_000, 5000)
+	check("after an overrun", "bob", 5000, 6*escrow.One, 5000)
+	if err := b.stateDB.Put(bucketOverruns, accountKey("bob"), &overrunRecord{time.Now().Add(-overrunAge).UnixMilli()}); err != nil {
+		t.Fatal(err)
+	}
+	check("a day later", "bob", 5000, 50_000, 5000)
+}
+
+// Older rules refuse a promise, and the worker would forfeit its bid.
+func TestOnlyTheOwnerPromisesSpeed(t *testing.T) {
+	for _, asked := range []bool{false, true} {
+		b := newBench(t, func(c *Config) { c.PromiseSpeed = asked })
+		for _, rules := range []build.Rules{build.RulesAssured, build.NewestRules} {
+			a := auction(fmt.Sprint(rules))
+			a.Rules = uint32(rules)
+			if r := b.bidOn(a); r.FinishMillis < 0 != (asked && rules == build.NewestRules) {
+				t.Errorf("promise_speed %v under rules %d: a finish of %d ms", asked, rules, r.FinishMillis)
+			}
+		}
+	}
+}
+
+func TestNegativePriceNeedsItsRule(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Price = new(Amount(-escrow.One)) })
+	for rules, want := range map[build.Rules]escrow.Credits{build.NewestRules: -escrow.One, build.RuleNegativePrices.Since() - 1: 0} {
+		a := auction(fmt.Sprint(rules))
+		a.Rules = uint32(rules)
+		if b.bidOn(a).Price != want {
+			t.Errorf("under rules %d it bids %v, want %v", rules, b.bidOn(a).Price, want)
+		}
+	}
+}
+
+func TestRateFollowsTheConfiguration(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Config)
+		want   escrow.Credits // 0: no ask
+		warns  int
+	}{
+		"flat price":       {func(*Config) {}, 15_000, 0},
+		"price per second": {func(c *Config) { c.Price, c.PricePerSecond = nil, new(Amount(11_000)) }, 11_000, 0},
+		"ask per second":   {func(c *Config) { c.AskPerSecond = new(Amount(12_000)) }, 12_000, 0},
+		"rate":             {func(c *Config) { c.AskPerSecond, c.Rate = new(Amount(12_000)), new(Amount(13_000)) }, 13_000, 0},
+		"cost":             {func(c *Config) { c.MachineCost = &Machine{CostPerHour: Amount(100 * escrow.One), Cores: 8} }, 6945, 0},
+		"too dear":         {func(c *Config) { c.Rate = new(Amount(20_001)) }, 20_001, 1},
+		"no price":         {func(c *Config) { c.Price = nil }, 0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, c.change)
+			for epoch := range uint64(2) {
+				if err := b.w.bidder.seal(t.Context(), &gavelv1.AskDuty{Pool: "rate", Epoch: epoch + 1, Reserve: 20_000, Metered: true, Rate: true}, 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if n := strings.Count(b.log.String(), "gets no work in this pool"); n != c.warns {
+				t.Errorf("%d warnings, want %d", n, c.warns)
+			}
+			if c.want == 0 {
+				if len(b.farm.of(build.TypeAsk)) > 0 {
+					t.Error("it asks")
+				}
+			} else if got := b.checkAsks("rate", 1, 2)[1].Price; got != c.want {
+				t.Errorf("it asks %v, want %v", got, c.want)
+			}
+		})
+	}
+}
