@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 	"gavel/internal/base/retry"
 )
@@ -90,18 +91,18 @@ func (m *Mirror) Outage() error {
 	now, why := m.roster(), m.Trouble()
 	working := 0
 	if why == nil {
-		working = now.own
+		working = now.Own
 	}
-	for _, of := range now.others {
+	for _, of := range now.Others {
 		m.peer(of.ID, func(p *peerState) {
 			if p.answers && p.trouble == "" {
-				working += weight(of.Member)
-			} else if why == nil && p.trouble != "" && weight(of.Member) > 0 {
+				working += majority.Vote(of.Member)
+			} else if why == nil && p.trouble != "" && majority.Vote(of.Member) > 0 {
 				why = errors.New(p.trouble)
 			}
 		})
 	}
-	if working >= now.majority {
+	if working >= now.Majority {
 		return nil
 	}
 	return why

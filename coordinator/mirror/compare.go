@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 	"gavel/internal/base/retry"
 	"gavel/internal/store/lastuse"
@@ -106,22 +107,22 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	if refills {
 		copies = everything
 	}
-	r := ask(ctx, m.roster(), m.check)
-	for len(r.open) > 0 {
-		a := <-r.answers // check sets its own timeout
-		wasWhole := refills && a.err == nil && m.isWhole(ctx, a.from)
+	r := majority.Ask(ctx, m.roster(), m.check)
+	for len(r.Open) > 0 {
+		a := <-r.Answers // check sets its own timeout
+		wasWhole := refills && a.Err == nil && m.isWhole(ctx, a.From)
 		for _, s := range m.allShelves() {
-			if a.err == nil {
-				a.err = s.compare(ctx, a.from, copies)
-				failed = failed || a.err != nil
+			if a.Err == nil {
+				a.Err = s.compare(ctx, a.From, copies)
+				failed = failed || a.Err != nil
 			}
 		}
-		r.take(a)
-		if wasWhole && a.err == nil {
-			wholes += weight(a.from.Member)
+		r.Take(a)
+		if wasWhole && a.Err == nil {
+			wholes += majority.Vote(a.From.Member)
 		}
 	}
-	if err = errors.Join(ctx.Err(), r.await(context.WithoutCancel(ctx))); err == nil && refills {
+	if err = errors.Join(ctx.Err(), await(context.WithoutCancel(ctx), r)); err == nil && refills {
 		m.loss.Store(lossAfter(r, wholes))
 	}
 	return failed, err

@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/health"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 	"gavel/raftfsm/build"
 )
@@ -126,8 +127,8 @@ type Shelf struct {
 	uses   *uses  // nil unless ShareUses was called
 
 	confirmed *confirmed
-	takes     merger[*gavelv1.MirrorItem, roster]
-	haves     merger[string, *round[[]uint64]]
+	takes     merger[*gavelv1.MirrorItem, majority.Roster]
+	haves     merger[string, *majority.Round[[]uint64]]
 }
 
 // Add starts to mirror a shelf. retain is how long its unused items are kept; 0 means forever.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 )
 
@@ -50,7 +51,7 @@ func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 		return false, errors.New("another coordinator's store could not be copied. That store may hold the only copy of a blob: start that coordinator, or remove it from the farm")
 	}
 	for _, of := range m.config.Members.Others() {
-		m.peer(of.ID, func(p *peerState) { failed = failed || weight(of.Member) > 0 && !p.answers })
+		m.peer(of.ID, func(p *peerState) { failed = failed || majority.Vote(of.Member) > 0 && !p.answers })
 	}
 	return !failed, nil
 }
@@ -68,12 +69,12 @@ func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 }
 
 // lossAfter returns the new value of Mirror.loss after a refill from a majority. `wholes` counts the undamaged stores copied.
-func lossAfter(r *round[any], wholes int) int32 {
-	all := r.own
-	for _, p := range r.others {
-		all += weight(p.Member)
+func lossAfter(r *majority.Round[any], wholes int) int32 {
+	all := r.Own
+	for _, p := range r.Others {
+		all += majority.Vote(p.Member)
 	}
-	if r.count == all || wholes+r.majority > all {
+	if r.Votes() == all || wholes+r.Majority > all {
 		return whole
 	}
 	return partial
@@ -90,13 +91,13 @@ func asksCertain(ctx context.Context) bool {
 }
 
 // witnesses returns the context and the roster for asking peers about items. This node has no vote if its answer "absent" cannot be trusted.
-func (m *Mirror) witnesses(ctx context.Context) (context.Context, roster) {
+func (m *Mirror) witnesses(ctx context.Context) (context.Context, majority.Roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {
 		ctx = metadata.AppendToOutgoingContext(ctx, certainHeader, "1")
 	}
 	if !m.testifies(certain) {
-		r.own = 0
+		r.Own = 0
 	}
 	return ctx, r
 }

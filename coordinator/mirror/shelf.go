@@ -9,6 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/scope"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 )
 
@@ -18,7 +19,7 @@ func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spr
 
 // spread is like Spread. If `enough` is not 0, a peer skips a large item that it already has in at least that version.
 func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
-	for len(keys) > 0 && !s.mirror.roster().alone() {
+	for len(keys) > 0 && !s.mirror.roster().Alone() {
 		batch, err := s.pack(ctx, keys)
 		if err != nil {
 			return err
@@ -37,7 +38,7 @@ func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error 
 // send sends a batch to all peers. Meanwhile it calls `here`, which must store the batch on this machine. send returns
 // nil when `here` has succeeded and a majority has the batch.
 func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func() error) error {
-	if s.mirror.roster().alone() {
+	if s.mirror.roster().Alone() {
 		return s.named(here())
 	}
 	keys, bytes := make([]string, len(batch.Items)), 0
@@ -45,9 +46,9 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 		keys[i], bytes = item.Key, bytes+len(item.Content)
 	}
 	// Calls with a large item are not merged with others, because a large item may take minutes.
-	wait := func(ctx context.Context) (roster, error) { return s.offer(ctx, batch) }
+	wait := func(ctx context.Context) (majority.Roster, error) { return s.offer(ctx, batch) }
 	if !slices.ContainsFunc(batch.Items, (*gavelv1.MirrorItem).GetLarge) {
-		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (roster, error) {
+		call, _ := s.takes.join(batch.Items, bytes, func(items []*gavelv1.MirrorItem) (majority.Roster, error) {
 			return s.offer(s.mirror.life, &gavelv1.MirrorItems{Shelf: s.name, Items: items})
 		})
 		wait = call.wait
@@ -60,15 +61,15 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	}
 	of, err := wait(ctx)
 	if err == nil {
-		s.confirmed.add(of.changed, keys...)
+		s.confirmed.add(of.Changed, keys...)
 	}
 	return err
 }
 
 // offer sends a batch to all peers, and waits until a majority has accepted it. This node counts as having accepted it.
-func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, error) {
+func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority.Roster, error) {
 	m := s.mirror
-	r := ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
+	r := majority.Ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if m.shares(err) {
 			return nil, nil // Shelf.level writes the batch to the shared directory
@@ -78,13 +79,13 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (roster, 
 		}
 		return nil, err
 	})
-	defer r.leave(m)
-	return r.roster, r.await(ctx)
+	defer leave(m, r)
+	return r.Roster, await(ctx, r)
 }
 
 // survey holds the versions of some items: this node's in `here`, and the answering peers' in the round.
 type survey struct {
-	*round[[]uint64]
+	*majority.Round[[]uint64]
 	keys []string
 	here []uint64
 }
@@ -103,13 +104,13 @@ func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*surv
 		return &survey{r, keys, here}, err
 	}
 	v := &survey{s.have(ctx, keys), keys, here}
-	defer v.stop()
-	if err := v.await(ctx); err != nil {
+	defer v.Stop()
+	if err := await(ctx, v.Round); err != nil {
 		return nil, err
 	}
 	for i := range keys {
 		if v.holders(i) == 0 {
-			v.linger(ctx, s.mirror)
+			linger(ctx, s.mirror, v.Round)
 			break
 		}
 	}
@@ -117,9 +118,9 @@ func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*surv
 }
 
 // have asks all peers for their versions of items.
-func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
+func (s *Shelf) have(ctx context.Context, keys []string) *majority.Round[[]uint64] {
 	ctx, of := s.mirror.witnesses(ctx)
-	return ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
+	return majority.Ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
 			return make([]uint64, len(keys)), nil // Shelf.level has already copied the shared directory's items
@@ -133,19 +134,19 @@ func (s *Shelf) have(ctx context.Context, keys []string) *round[[]uint64] {
 
 // haveMerged is like have, but shares the call with other callers. It returns the round when a majority has answered.
 // The caller must not change the round.
-func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*round[[]uint64], error) {
-	call, at := s.haves.join(keys, 0, func(all []string) (*round[[]uint64], error) {
+func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*majority.Round[[]uint64], error) {
+	call, at := s.haves.join(keys, 0, func(all []string) (*majority.Round[[]uint64], error) {
 		r := s.have(s.mirror.life, all)
-		defer r.stop()
-		return r, r.await(s.mirror.life)
+		defer r.Stop()
+		return r, await(s.mirror.life, r)
 	})
 	all, err := call.wait(ctx)
 	if err != nil {
 		return nil, err
 	}
-	own := &round[[]uint64]{roster: all.roster, open: all.open}
-	for _, a := range all.good {
-		own.good = append(own.good, answer[[]uint64]{from: a.from, value: a.value[at : at+len(keys)]})
+	own := &majority.Round[[]uint64]{Roster: all.Roster, Open: all.Open}
+	for _, a := range all.Good {
+		own.Good = append(own.Good, majority.Answer[[]uint64]{From: a.From, Value: a.Value[at : at+len(keys)]})
 	}
 	return own, nil
 }
@@ -153,11 +154,11 @@ func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*round[[]uint64]
 // holders counts the members that have the item v.keys[i].
 func (v *survey) holders(i int) (n int) {
 	if v.here[i] > 0 {
-		n = v.own
+		n = v.Own
 	}
-	for _, a := range v.good {
-		if a.value[i] > 0 {
-			n += weight(a.from.Member)
+	for _, a := range v.Good {
+		if a.Value[i] > 0 {
+			n += majority.Vote(a.From.Member)
 		}
 	}
 	return n
@@ -188,17 +189,17 @@ func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err erro
 		}
 		here, err = s.versions(v.keys)
 	}
-	for _, a := range v.good {
+	for _, a := range v.Good {
 		for i := range newest {
-			newest[i] = max(newest[i], a.value[i])
+			newest[i] = max(newest[i], a.Value[i])
 		}
-		from(a.from, a.value)
+		from(a.From, a.Value)
 		if err != nil {
 			return nil, err
 		}
 	}
-	for _, p := range v.others {
-		if v.open[p.ID] == nil {
+	for _, p := range v.Others {
+		if v.Open[p.ID] == nil {
 			continue
 		}
 		from(p, newest)
@@ -255,10 +256,10 @@ func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 		for i, d := range part {
 			if here[i] == 0 {
 				missing = append(missing, d)
-			} else if v.holders(i) < v.majority {
+			} else if v.holders(i) < v.Majority {
 				rare = append(rare, v.keys[i])
 			} else {
-				s.confirmed.add(v.changed, v.keys[i])
+				s.confirmed.add(v.Changed, v.keys[i])
 			}
 		}
 		if err := s.spread(ctx, rare, 1); err != nil {
@@ -301,13 +302,13 @@ func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {
 
 // FetchAll is like Fetch, but fetches every item. Use it only for a small shelf.
 func (s *Shelf) FetchAll(ctx context.Context) error {
-	r := ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
+	r := majority.Ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		return nil, s.compare(ctx, p, everything)
 	})
-	defer r.stop()
-	err := r.await(ctx)
+	defer r.Stop()
+	err := await(ctx, r)
 	if !s.mirror.Compared() {
-		r.linger(ctx, s.mirror)
+		linger(ctx, s.mirror, r)
 	}
 	return err
 }

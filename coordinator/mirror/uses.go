@@ -52,14 +52,14 @@ func (s *Shelf) used(ds ...cas.Digest) {
 		return
 	}
 	of, every, now := s.mirror.roster(), u.every(), time.Now()
-	if every == 0 || of.alone() {
+	if every == 0 || of.Alone() {
 		return
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, d := range ds {
 		told, _ := u.told.Get(d)
-		if now.Sub(told) >= every && len(u.untold) < maxUses && (every < confirmedFor || !s.confirmed.has(of.changed, d.String())) {
+		if now.Sub(told) >= every && len(u.untold) < maxUses && (every < confirmedFor || !s.confirmed.has(of.Changed, d.String())) {
 			u.told.Add(d, now)
 			u.untold[d] = struct{}{}
 			retry.Wake(u.wake)
@@ -69,7 +69,7 @@ func (s *Shelf) used(ds ...cas.Digest) {
 
 // copyUnused copies an item from the first peer that has it, without marking the item as used there. It reports success.
 func (s *Shelf) copyUnused(ctx context.Context, key string) bool {
-	for _, p := range s.mirror.roster().others {
+	for _, p := range s.mirror.roster().Others {
 		var away bool
 		s.mirror.peer(p.ID, func(p *peerState) { away = p.away })
 		if away || s.pull(ctx, p, []string{key}, 1) != nil {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm/build"
@@ -70,7 +71,8 @@ func (s *Server) Invocation(in *gavelv1.InvocationRequest, out grpc.ServerStream
 func (s *Server) gather(ctx context.Context, account build.ID, invocation string) (*gavelv1.InvocationRecord, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	counts, others, majority := s.quorum()
+	roster := majority.RosterOf(s.Farm.Members)
+	others := roster.Voters()
 	arrived := make(chan report, len(others))
 	for _, p := range others {
 		go func() {
@@ -78,14 +80,14 @@ func (s *Server) gather(ctx context.Context, account build.ID, invocation string
 		}()
 	}
 	own, err := s.recordHere(account, invocation)
-	reports := []report{{s.Farm.Name, counts, own, time.Now(), err}}
+	reports := []report{{s.Farm.Name, roster.Own > 0, own, time.Now(), err}}
 	for range others {
-		if _, err := merge(reports, majority); err == nil {
+		if _, err := merge(reports, roster.Majority); err == nil {
 			defer time.AfterFunc(restPatience, cancel).Stop()
 		}
 		reports = append(reports, <-arrived)
 	}
-	return merge(reports, majority)
+	return merge(reports, roster.Majority)
 }
 
 func askRecord(ctx context.Context, p members.Peer, in *gavelv1.InvocationRequest) report {
@@ -102,8 +104,8 @@ func askRecord(ctx context.Context, p members.Peer, in *gavelv1.InvocationReques
 }
 
 // merge returns all answers of the reports. It fails unless a majority of them is whole: each answer is on a
-// majority, so one of those then has it.
-func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
+// majority, so one of those then has it. lacking is the size of a majority.
+func merge(reports []report, lacking int) (*gavelv1.InvocationRecord, error) {
 	all, began := new(gavelv1.InvocationRecord), time.Now()
 	for _, r := range reports {
 		if r.err != nil {
@@ -126,7 +128,7 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 		case r.ago(r.record.CoversMillis).After(began):
 			faults = append(faults, r.name+" began its record later")
 		case r.counts:
-			majority--
+			lacking--
 		}
 	}
 	const again = "Run bazel clean, and build again with a new id"
@@ -136,7 +138,7 @@ func merge(reports []report, majority int) (*gavelv1.InvocationRecord, error) {
 			"and for a --build_request_id since rules %d. Its admin switches with gavel cluster rules newest. %s", build.RuleAnswersRecorded.Since(), build.RuleRequestsRecorded.Since(), again)
 	case time.Since(began) > invocationsFor:
 		return nil, status.Errorf(codes.FailedPrecondition, "the invocation began more than %.0f hours ago, so its record is not kept. %s", invocationsFor.Hours(), again)
-	case majority > 0:
+	case lacking > 0:
 		slices.Sort(faults)
 		return nil, status.Errorf(codes.FailedPrecondition, "no majority of the coordinators has the whole record of the invocation: %s. If none is away: %s", strings.Join(faults, "; "), strings.ToLower(again[:1])+again[1:])
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/majority"
 	"gavel/coordinator/members"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
@@ -123,49 +124,34 @@ func withRequest(part *gavelv1.InvocationRecord, account build.ID, request strin
 // copyOnce sends parts of records to all coordinators, and waits for a majority. If hurried is set, it does not wait for
 // a coordinator whose last call has failed.
 func (s *Server) copyOnce(ctx context.Context, parts []*gavelv1.InvocationRecord, hurried bool) error {
-	counts, others, lacking := s.quorum()
-	results, awaited := make(chan error, len(others)), 0
-	for _, p := range others {
-		if s.outboxOf(p).put(p, parts, results, hurried) {
-			awaited++
+	round := majority.NewRound[struct{}](majority.RosterOf(s.Farm.Members))
+	for _, p := range round.Voters() {
+		if s.outboxOf(p).put(p, parts, round.Answers, hurried) {
+			round.Expect(p)
 		}
 	}
 	if err := s.Book.invocations.add(parts...); err != nil {
 		s.Farm.Log.Warn("the answers of an invocation cannot be recorded", "error", err)
-	} else if counts {
-		lacking--
+		round.Own = 0
 	}
-	for ; lacking > 0 && lacking <= awaited; awaited-- {
-		select {
-		case err := <-results:
-			if err == nil {
-				lacking--
-			}
-		case <-ctx.Done():
-			return status.FromContextError(ctx.Err()).Err()
-		}
+	undecided := func() bool { return round.Lacking() > 0 && round.Lacking() <= len(round.Open) }
+	if err := round.While(ctx, undecided); err != nil {
+		return status.FromContextError(err).Err()
 	}
-	if lacking > 0 {
+	if round.Lacking() > 0 {
 		return status.Errorf(codes.Unavailable, "%s cannot record the answer on a majority of the coordinators", s.Farm.Name)
 	}
 	return nil
 }
 
-// quorum reports whether this coordinator counts towards a majority. It also returns the peers that count, and the size of a majority.
-func (s *Server) quorum() (counts bool, others []members.Peer, majority int) {
-	self, others := s.Farm.Members.Now()
-	others = slices.DeleteFunc(slices.Clone(others), func(p members.Peer) bool { return p.Standing != members.Counting })
-	if self.Standing == members.Counting {
-		return true, others, (len(others)+1)/2 + 1
-	}
-	return false, others, len(others)/2 + 1
-}
+// copied is the outcome of sending parts to one coordinator.
+type copied = majority.Answer[struct{}]
 
 // outbox sends parts of records to one coordinator. Parts that arrive during a call are sent together in the next call.
 type outbox struct {
 	mu      sync.Mutex // guards the fields below
 	parts   []*gavelv1.InvocationRecord
-	results []chan<- error // each receives the outcome of sending these parts; nil if nobody waits for it
+	results []chan<- copied // each receives the outcome of sending these parts; nil if nobody waits for it
 	sending bool
 	failing bool // the last call has failed
 }
@@ -179,7 +165,7 @@ func (s *Server) outboxOf(p members.Peer) *outbox {
 }
 
 // put queues some parts, and reports whether `result` will receive the outcome. It will not if hurried is set and the last call failed.
-func (o *outbox) put(to members.Peer, parts []*gavelv1.InvocationRecord, result chan<- error, hurried bool) bool {
+func (o *outbox) put(to members.Peer, parts []*gavelv1.InvocationRecord, result chan<- copied, hurried bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if hurried && o.failing {
@@ -213,7 +199,7 @@ func (o *outbox) send(to members.Peer) {
 		o.failing = err != nil
 		for _, result := range results {
 			if result != nil {
-				result <- err
+				result <- copied{From: to, Err: err}
 			}
 		}
 	}
