@@ -15,6 +15,7 @@ import (
 
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/internal/ability"
+	"gavel/internal/base/retry"
 	"gavel/internal/node/watch"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
@@ -115,10 +116,7 @@ func (m *metrics) queueSettled(a *raftfsm.Applied) {
 		m.ends = append(m.ends, a.Transcripts[i].Build)
 	}
 	m.mu.Unlock()
-	select {
-	case m.news <- struct{}{}:
-	default:
-	}
+	retry.Wake(m.news)
 }
 
 // countSettled counts builds by their verdicts until ctx ends.

@@ -84,12 +84,7 @@ func (l *logStream) keep(n int) {
 	l.pending = l.pending[:copy(l.pending, l.pending[n:])]
 }
 
-func (l *logStream) signal() {
-	select {
-	case l.ready <- struct{}{}:
-	default:
-	}
-}
+func (l *logStream) signal() { retry.Wake(l.ready) }
 
 // finish marks the end of the log. Sending continues in the background.
 func (l *logStream) finish() {

@@ -84,12 +84,7 @@ type worker struct {
 }
 
 // nudge makes loop check for work.
-func (w *worker) nudge() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *worker) nudge() { retry.Wake(w.wake) }
 
 // loop carries out the farm's requests until ctx ends. It then waits for all running
 // tasks to end.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"gavel/cas/disk"
+	"gavel/internal/base/retry"
 	"gavel/internal/store/du"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -114,10 +115,7 @@ func (k *keptResults) keep(assignment build.ID, p parcel, r *attemptRecord) erro
 		return err
 	}
 	if k.used.Add(r.DiskBytes) > k.limit {
-		select {
-		case k.full <- struct{}{}:
-		default:
-		}
+		retry.Wake(k.full)
 	}
 	return nil
 }

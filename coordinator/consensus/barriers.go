@@ -3,6 +3,8 @@ package consensus
 import (
 	"context"
 	"time"
+
+	"gavel/internal/base/retry"
 )
 
 // barriers limits the rate at which this node proposes barriers. A barrier is a Raft entry without
@@ -21,10 +23,7 @@ func (b *barriers) queued(c *call) {
 	if c.mayWait() {
 		return
 	}
-	select {
-	case b.hurry <- struct{}{}:
-	default:
-	}
+	retry.Wake(b.hurry)
 }
 
 // hold waits until the entry that starts with the call `first` may be proposed.

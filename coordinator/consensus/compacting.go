@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
 
@@ -39,10 +40,7 @@ func (c *countingFSM) Apply(l *raft.Log) any {
 	c.commits(position{l.Term, l.Index})
 	answer := c.FSM.Apply(l)
 	if outcomes, ok := answer.([]build.Outcome); ok && c.commands.Add(int64(len(outcomes))) >= c.enough.Load() {
-		select {
-		case c.due <- struct{}{}:
-		default:
-		}
+		retry.Wake(c.due)
 	}
 	return answer
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"gavel/internal/base/retry"
 )
 
 // watchedDisk tracks whether writes hang or fail, and whether raft has read a damaged entry.
@@ -65,10 +67,7 @@ func (d *watchedDisk) GetLog(index uint64, l *raft.Log) error {
 	if !errors.Is(err, errEntry) {
 		return err
 	}
-	select {
-	case d.rotten <- struct{}{}:
-	default:
-	}
+	retry.Wake(d.rotten)
 	return raft.ErrLogNotFound
 }
 

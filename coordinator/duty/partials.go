@@ -52,10 +52,7 @@ func (p *partials) add(d raftfsm.Demand, from ID, part beacon.Partial) {
 		p.early[from] = queue
 	}
 	s.parts[from] = part
-	select {
-	case s.arrived <- struct{}{}:
-	default:
-	}
+	retry.Wake(s.arrived)
 }
 
 func newPartialSet() *partialSet {

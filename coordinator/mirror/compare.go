@@ -146,12 +146,7 @@ func (m *Mirror) LearnUses(ctx context.Context) error {
 	return err
 }
 
-func (m *Mirror) compareSoon() {
-	select {
-	case m.missed <- struct{}{}:
-	default:
-	}
-}
+func (m *Mirror) compareSoon() { retry.Wake(m.missed) }
 
 // Compared reports whether the stores have been compared since the members last changed. Before that comparison, an item may
 // be on only a minority of the members, so removing another member could lose it.

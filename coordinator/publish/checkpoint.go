@@ -93,10 +93,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 		return fmt.Errorf("publishing the checkpoint: %w", err)
 	}
 	p.unsound.Store(false)
-	select {
-	case p.shown <- struct{}{}:
-	default:
-	}
+	retry.Wake(p.shown)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -278,12 +279,7 @@ func (o *outbox) writeQueue() error {
 	return nil
 }
 
-func (o *outbox) announce() {
-	select {
-	case o.news <- struct{}{}:
-	default:
-	}
-}
+func (o *outbox) announce() { retry.Wake(o.news) }
 
 // keep stores what one entry left. It skips items that the log already has from peers.
 // Epochs are stored always, because this node writes their entries itself if it has them

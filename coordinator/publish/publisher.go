@@ -207,12 +207,7 @@ func (p *Publisher) logItems(ctx context.Context) {
 func (p *Publisher) linger(ctx context.Context) { retry.PauseOr(ctx, briefPause, p.wanted) }
 
 // hurry ends linger, if the log lingers now. Whoever waits for the log calls it at each look.
-func (p *Publisher) hurry() {
-	select {
-	case p.wanted <- struct{}{}:
-	default:
-	}
-}
+func (p *Publisher) hurry() { retry.Wake(p.wanted) }
 
 // logBatch appends the leaves of the next items. It returns their number, and whether they were all
 // that waited and all brief. After a crash the same leaves are appended again, which changes nothing.

@@ -60,10 +60,7 @@ func (c *connections) open(worker build.ID) (end func(byWorker bool)) {
 		delete(c.streams, worker)
 		if byWorker && len(c.closed) < maxStreamsAll {
 			c.closed[worker] = true
-			select {
-			case c.news <- struct{}{}:
-			default:
-			}
+			retry.Wake(c.news)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/internal/base/retry"
 )
 
 // follower shows the events of a build, and of the builds that replace it.
@@ -121,8 +122,5 @@ func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefi
 // saw notes that something has happened to the build.
 func (r *reasons) saw(id [32]byte) {
 	r.id.Store(&id)
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+	retry.Wake(r.changed)
 }

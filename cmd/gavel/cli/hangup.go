@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"gavel/internal/base/retry"
 )
 
 // Hangups returns a channel that gets a value for each SIGHUP, with which an operator asks a
@@ -26,10 +28,7 @@ func Hangups(ctx context.Context, tethered bool) (context.Context, <-chan struct
 				if closes && !inTerminal() {
 					return
 				}
-				select {
-				case asked <- struct{}{}:
-				default: // the one before is not done yet
-				}
+				retry.Wake(asked) // dropped if the one before is not done yet
 			case <-ctx.Done():
 				return
 			}

@@ -132,12 +132,7 @@ func (s *Server) Run(ctx context.Context) {
 }
 
 // wake ends the pause of Run.
-func (s *Server) wake() {
-	select {
-	case s.wanted <- struct{}{}:
-	default:
-	}
-}
+func (s *Server) wake() { retry.Wake(s.wanted) }
 
 // current waits until this coordinator has applied all Raft entries that were committed before the call.
 func (q *question) current() error {

@@ -81,10 +81,7 @@ func (h *Hits) keep(run build.ID, hits ...string) {
 	if h.count < maxPending {
 		h.pending[run], h.count = append(h.pending[run], hits...), h.count+len(hits)
 	}
-	select {
-	case h.noted <- struct{}{}:
-	default:
-	}
+	retry.Wake(h.noted)
 }
 
 // Run writes hits until ctx ends, and then the last ones.

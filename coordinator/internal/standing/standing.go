@@ -20,6 +20,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/ability"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -133,10 +134,7 @@ func (b *Book) Observe(st *raftfsm.State, a *raftfsm.Applied) {
 		own := b.account(st, worker)
 		own.Losses = append(own.Losses, lost...)
 		own.Losses = own.Losses[max(0, len(own.Losses)-maxLosses):]
-		select {
-		case b.lost <- struct{}{}:
-		default:
-		}
+		retry.Wake(b.lost)
 	}
 }
 

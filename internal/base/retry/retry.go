@@ -22,7 +22,7 @@ func PauseOr(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// Wake ends the present or the next PauseOr on a channel with room for one token. It never waits.
+// Wake ends the present or the next wait, such as a PauseOr, on a channel with room for one token. It never waits.
 func Wake(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:

@@ -104,7 +104,7 @@ func (b *batcher) change(do func()) {
 	b.mu.Lock()
 	do()
 	b.mu.Unlock()
-	wake(b.changed)
+	retry.Wake(b.changed)
 }
 
 // Execute implements Executor.

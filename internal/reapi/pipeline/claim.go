@@ -95,14 +95,7 @@ func (c *claim) ask(ctx context.Context, a Action, o assurance.Order) (known *re
 // enter moves a claim to a stage, and schedules the claim to be sent within delay. The caller holds c.mu.
 func (c *claim) enter(stage gavelv1.Claim_Stage, delay time.Duration) {
 	c.says.Stage, c.due, c.open[c] = stage, time.Now().Add(delay), true
-	wake(c.opened)
-}
-
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	retry.Wake(c.opened)
 }
 
 // translated records whether the action is a test. It does nothing if c is nil.
@@ -194,7 +187,7 @@ func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answ
 	cause, wanted := context.Cause(ctx), make(chan struct{}, 1)
 	decided := func(goesOn bool) {
 		if goesOn {
-			wake(wanted)
+			retry.Wake(wanted)
 		} else {
 			stop(cause)
 		}
@@ -219,7 +212,7 @@ func (c *claim) leave(decided func(wanted bool)) bool {
 	}
 	c.decided = decided
 	c.enter(gavelv1.Claim_STAGE_LEAVES, 0)
-	wake(c.left)
+	retry.Wake(c.left)
 	return true
 }
 
@@ -278,7 +271,7 @@ func (all *claimer) send(due []*claim) {
 		if id := said[i].Build; c.early && c.state.GetWanted() && len(id) > 0 && build.ID(id) != c.hurried { // followers need the verdict, so start the validators now
 			c.hurried, hurried[build.ID(id)] = build.ID(id), true
 		}
-		wake(c.heard)
+		retry.Wake(c.heard)
 	}
 	for id := range hurried {
 		all.tasks.run(func() { all.farm.insist(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })

@@ -18,7 +18,7 @@ func (b *batcher) count(r *row, waits bool) {
 	switch {
 	case waits && r.builder == [32]byte{}:
 		b.waiting[r] = true
-		wake(b.crowded)
+		retry.Wake(b.crowded)
 	case !waits:
 		delete(b.waiting, r)
 	}

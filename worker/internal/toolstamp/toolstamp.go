@@ -121,12 +121,7 @@ func (w *Watcher) Wait(ctx context.Context) bool {
 	return retry.PauseOr(ctx, due, w.wake)
 }
 
-func (w *Watcher) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
+func (w *Watcher) signal() { retry.Wake(w.wake) }
 
 // untilScan returns when a quick scan is due without an event. w.mu is held.
 func (w *Watcher) untilScan() time.Duration {
