@@ -191,7 +191,8 @@ func (f *failover) known() int {
 // retryable. perTry is the timeout for each call; 0 means no timeout. A call that times out counts as unavailable.
 func (f *failover) each(ctx context.Context, method string, perTry time.Duration, try func(context.Context, *grpc.ClientConn, []grpc.CallOption) error) error {
 	deadline := time.Now().Add(f.patience)
-	pause := backoffFirst
+	pauses := retry.Backoff{First: backoffFirst, Most: backoffLast}
+	pause := pauses.Next()
 	tried := make(map[int]bool) // endpoints tried in this round
 	var last error              // the last retryable error
 	renewed := false
@@ -240,7 +241,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			return f.giveUp(last)
 		}
 		if roundEnds {
-			pause = min(2*pause, backoffLast)
+			pause = pauses.Next()
 			clear(tried)
 		}
 	}

@@ -67,13 +67,13 @@ func (b *toolbox) look() tools {
 // watch checks the tools for changes until ctx ends. The worker reports each change to the farm, which adds an
 // entry to the farm's log. So watch checks less often while the tools keep changing.
 func (b *toolbox) watch(ctx context.Context) {
-	gap := toolsSettle
+	pauses := retry.Backoff{First: toolsSettle, Most: toolsSettleMost}
+	pauses.Next() // the shortest pause follows only a quiet time
 	for quiet := time.Now(); b.wait(ctx); quiet = time.Now() {
-		gap = min(2*gap, toolsSettleMost)
 		if time.Since(quiet) >= toolsQuiet {
-			gap = toolsSettle
+			pauses.Reset()
 		}
-		if retry.Pause(ctx, gap) {
+		if pauses.Pause(ctx) {
 			b.look()
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"gavel/internal/base/retry"
 	"gavel/worker/engine"
 )
 
@@ -31,7 +32,8 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 		return nil, nil // the build fetches the action again in a normal slot, and reports the error then
 	}
 	limits, since := l.allowance.limits(a), time.Now()
-	for look := extraLook; ; look = min(2*look, extraLookMost) {
+	pauses := retry.Backoff{First: extraLook, Most: extraLookMost}
+	for {
 		if leave, most := w.neighbours.extraSlot(limits, time.Since(since), l.vary == 0 && l.runs <= 1); leave != nil {
 			defer leave()
 			j.beside = true
@@ -46,11 +48,9 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 			j.Begin = beginWith(l.start)
 			return w.repeat(ctx, l, j)
 		}
-		again := time.NewTimer(look)
 		select {
-		case <-again.C:
+		case <-time.After(pauses.Next()):
 		case <-place.granted:
-			again.Stop()
 			return nil, nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -166,9 +167,8 @@ func (f *follower) close() {
 
 func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogChunk) error) error {
 	f.quiet = f.server.now()
-	pause := logPollFirst
-	poll := time.NewTimer(pause)
-	defer poll.Stop()
+	pauses := retry.Backoff{First: logPollFirst, Most: logPoll}
+	pauses.Next() // the shortest pause follows only a chunk
 	for {
 		// Check the state before the log, so that everything written before the build ended
 		// is read.
@@ -181,17 +181,13 @@ func (f *follower) run(ctx context.Context, follow bool, send func(*gavelv1.LogC
 		if sent || running {
 			f.quiet = f.server.now()
 		}
-		pause = min(2*pause, logPoll)
 		if sent {
-			pause = logPollFirst
+			pauses.Reset()
 		}
 		if !running && f.logFinished(follow) || running && !follow {
 			return nil
 		}
-		poll.Reset(pause)
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
+		if !pauses.Pause(ctx) {
 			return status.FromContextError(ctx.Err()).Err()
 		}
 		if b, err := f.server.FindHere(ctx, f.build.ID); err == nil && b != nil {

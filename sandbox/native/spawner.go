@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/retry"
 	"gavel/sandbox"
 	"gavel/sandbox/native/box"
 	"gavel/sandbox/slack"
@@ -97,7 +98,7 @@ func executable(binary []byte) (*os.File, error) {
 func (s *spawner) keep() {
 	runtime.LockOSThread()
 	defer close(s.done)
-	pause := restartPause
+	pauses := retry.Backoff{First: restartPause, Most: maxRestartPause}
 	for {
 		p, err := s.start()
 		if !s.publish(p, err) {
@@ -109,14 +110,13 @@ func (s *spawner) keep() {
 			close(p.died)
 			p.socket.Close()
 			if time.Since(began) > steadyAfter {
-				pause = restartPause
+				pauses.Reset()
 			}
 			if !s.publish(nil, nil) {
 				return
 			}
 		}
-		time.Sleep(pause)
-		pause = min(2*pause, maxRestartPause)
+		time.Sleep(pauses.Next())
 	}
 }
 

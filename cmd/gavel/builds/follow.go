@@ -93,15 +93,15 @@ func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefi
 	r := &reasons{changed: make(chan struct{}, 1), stop: func() { cancel(); asking.Wait() }}
 	asking.Go(func() {
 		var told []string
-		for wait := reasonsFirst; ; {
+		pauses := retry.Backoff{First: reasonsFirst, Most: reasonsMost}
+		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-r.changed:
-				wait = reasonsFirst
+				pauses.Reset()
 				continue
-			case <-time.After(wait):
-				wait = min(2*wait, reasonsMost)
+			case <-time.After(pauses.Next()):
 			}
 			id := r.id.Load()
 			if id == nil {

@@ -136,19 +136,18 @@ func (m *Monitor) look(ctx context.Context) {
 // handOver hands the lead over whenever the verdict says so.
 func (m *Monitor) handOver(ctx context.Context) {
 	var last time.Time
-	rest := restFirst
+	rests := retry.Backoff{First: restFirst, Most: restMost}
 	for retry.Pause(ctx, lookEvery) {
 		v := m.now.Load()
 		if v.resign == nil || !m.config.Raft.HandOver(func(id string) bool { return slices.Contains(v.successors, id) }) {
 			continue
 		}
 		m.config.Log.Warn("another coordinator has taken the lead", "why", v.resign)
-		rest = min(2*rest, restMost)
 		if time.Since(last) > 2*restMost {
-			rest = restFirst
+			rests.Reset()
 		}
 		last = time.Now()
-		retry.Pause(ctx, rest)
+		rests.Pause(ctx)
 	}
 }
 

@@ -36,11 +36,14 @@ type Backoff struct {
 	last        time.Duration
 }
 
-// Pause makes the next pause. It returns false if ctx has ended.
-func (b *Backoff) Pause(ctx context.Context) bool {
+// Next returns the length of the next pause and counts it as made, for a caller that waits in its own way.
+func (b *Backoff) Next() time.Duration {
 	b.last = min(max(2*b.last, b.First), b.Most)
-	return Pause(ctx, b.last)
+	return b.last
 }
+
+// Pause makes the next pause. It returns false if ctx has ended.
+func (b *Backoff) Pause(ctx context.Context) bool { return Pause(ctx, b.Next()) }
 
 // Reset makes the next pause the first again.
 func (b *Backoff) Reset() { b.last = 0 }

@@ -53,3 +53,16 @@ func TestBackoffDoublesUpToItsMost(t *testing.T) {
 		}
 	})
 }
+
+func TestNextCountsAsAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := retry.Backoff{First: time.Second, Most: time.Minute}
+		began := time.Now()
+		first := b.Next()
+		b.Pause(t.Context())
+		third := b.Next()
+		if first != time.Second || time.Since(began) != 2*time.Second || third != 4*time.Second {
+			t.Errorf("the pauses are %v, %v and %v, want 1s, 2s and 4s", first, time.Since(began), third)
+		}
+	})
+}
