@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/retry"
 	"gavel/sandbox"
 	"gavel/sandbox/internal/descendants"
 	"gavel/sandbox/internal/procmem"
@@ -75,18 +76,14 @@ func (w *watch) start(ctx context.Context, supervisor *os.Process, leash *os.Fil
 
 // poll calls the function `look` repeatedly, and returns its first non-nil result. It returns nil when ctx ends.
 func poll(ctx context.Context, look func() *sandbox.Result) *sandbox.Result {
-	for pause := pollInterval; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+	for pause := pollInterval; retry.Pause(ctx, pause); {
 		began := time.Now()
 		if res := look(); res != nil {
 			return res
 		}
 		pause = min(time.Second, max(pollInterval, pollShare*time.Since(began)))
 	}
+	return nil
 }
 
 func (w *watch) note(res *sandbox.Result) {

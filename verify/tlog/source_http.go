@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
 )
 
@@ -43,10 +44,7 @@ func (h *httpSource) Read(ctx context.Context, path string, limit int64) ([]byte
 		if err == nil || !again || try == httpTries || ctx.Err() != nil {
 			return content, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Duration(try) * httpPause):
-		}
+		retry.Pause(ctx, time.Duration(try)*httpPause) // if ctx has ended, the next request says so
 	}
 }
 

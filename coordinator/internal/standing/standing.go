@@ -79,12 +79,7 @@ func Open(path string, log *slog.Logger) *Book {
 // Run saves the book until ctx ends, and then once more.
 func (b *Book) Run(ctx context.Context, log *slog.Logger) {
 	for last := false; !last; {
-		select {
-		case <-b.lost:
-		case <-time.After(saveEvery):
-		case <-ctx.Done():
-			last = true
-		}
+		last = !retry.PauseOr(ctx, saveEvery, b.lost)
 		if err := b.save(); err != nil {
 			log.Warn("the losses of workers are not saved", "file", b.path, "error", err)
 		}
