@@ -16,13 +16,11 @@ import (
 	"golang.org/x/term"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
 	"gavel/api/client/upload"
-	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/internal/cilog"
-	"gavel/internal/reapi/tokens"
+	"gavel/cmd/gavel/internal/redact"
 )
 
 // Terminal prints for a subcommand: results to out, everything else to err.
@@ -163,7 +161,7 @@ func harmless(args []any) []any {
 // Visible escapes characters that would control a terminal or be invisible, except line ends
 // and tabs. It hides keys.
 func Visible(s string) string {
-	s = tokens.Hide(invitation.Hide(access.Hide(s)))
+	s = redact.Secrets(s)
 	shown := func(r rune) bool { return strconv.IsPrint(r) || r == '\n' || r == '\t' }
 	if utf8.ValidString(s) && strings.IndexFunc(s, func(r rune) bool { return !shown(r) }) < 0 {
 		return s

@@ -9,11 +9,9 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
-	"gavel/internal/reapi/tokens"
+	"gavel/cmd/gavel/internal/redact"
 )
 
 // Log writes a build's log. A pipe gets the bytes as they are.
@@ -72,7 +70,7 @@ func (s *Stream) blockLog(unfinished func(line string)) *Log {
 	block := s.Term.Blocks().Add(Plain(strings.ReplaceAll(s.Title, "\n", " ")))
 	colour := os.Getenv("NO_COLOR") == "" && (s.Term.Live || cilog.ShowsColours())
 	return &Log{term: s.Term, prefix: s.Prefix, filter: &filter{colour: colour}, unfinished: unfinished, block: block, write: func(text string) error {
-		block.Write(tokens.Hide(invitation.Hide(access.Hide(text)))) // more people read a CI log than a terminal
+		block.Write(redact.Secrets(text)) // more people read a CI log than a terminal
 		return nil
 	}}
 }
