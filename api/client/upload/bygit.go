@@ -113,6 +113,9 @@ func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) e
 	if c == nil || c.Commit == "" {
 		return nil
 	}
+	if o.Action.Source == "" && !o.Git {
+		return nil
+	}
 	commit := cmp.Or(o.sourceCommit(), c.Commit) // HEAD may be another commit with the same files
 	if o.Git {
 		seconds, err := c.Time(ctx, commit)
@@ -120,9 +123,6 @@ func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) e
 			return err
 		}
 		o.setDefault("SOURCE_DATE_EPOCH", seconds)
-	}
-	if o.Action.Source == "" && !o.Git {
-		return nil
 	}
 	described, err := c.Describe(ctx, commit)
 	o.setDefault(describeVariable, described)
