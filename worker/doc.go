@@ -18,7 +18,7 @@
 //
 // # The stages of a build
 //
-// A file is named STAGE_TOPIC.go. The worker has no part in the stages submit and draw. A validator that
+// A file's name begins with the stage that it serves. The worker has no part in the stages submit and draw. A validator that
 // was drawn gets an assignment, as the winner of an auction does.
 //
 //	file                    decides
