@@ -104,8 +104,8 @@ func askRecord(ctx context.Context, p members.Peer, in *gavelv1.InvocationReques
 }
 
 // merge returns all answers of the reports. It fails unless a majority of them is whole: each answer is on a
-// majority, so one of those then has it. lacking is the size of a majority.
-func merge(reports []report, lacking int) (*gavelv1.InvocationRecord, error) {
+// majority, so one of those then has it. needed is the size of a majority.
+func merge(reports []report, needed int) (*gavelv1.InvocationRecord, error) {
 	all, began := new(gavelv1.InvocationRecord), time.Now()
 	for _, r := range reports {
 		if r.err != nil {
@@ -128,7 +128,7 @@ func merge(reports []report, lacking int) (*gavelv1.InvocationRecord, error) {
 		case r.ago(r.record.CoversMillis).After(began):
 			faults = append(faults, r.name+" began its record later")
 		case r.counts:
-			lacking--
+			needed--
 		}
 	}
 	const again = "Run bazel clean, and build again with a new id"
@@ -138,7 +138,7 @@ func merge(reports []report, lacking int) (*gavelv1.InvocationRecord, error) {
 			"and for a --build_request_id since rules %d. Its admin switches with gavel cluster rules newest. %s", build.RuleAnswersRecorded.Since(), build.RuleRequestsRecorded.Since(), again)
 	case time.Since(began) > invocationsFor:
 		return nil, status.Errorf(codes.FailedPrecondition, "the invocation began more than %.0f hours ago, so its record is not kept. %s", invocationsFor.Hours(), again)
-	case lacking > 0:
+	case needed > 0:
 		slices.Sort(faults)
 		return nil, status.Errorf(codes.FailedPrecondition, "no majority of the coordinators has the whole record of the invocation: %s. If none is away: %s", strings.Join(faults, "; "), strings.ToLower(again[:1])+again[1:])
 	}
