@@ -6,7 +6,7 @@
 // on the records that the entry changed.
 //
 // Package build has the rules for one build, and this package keeps what builds share. The four central rules are in
-// the subpackages: auction/vickrey.go, draw/uniform.go, build/verdict.go and build/settle.go.
+// the subpackages: auction/vickrey.go, draw/validators.go, build/verdict.go and build/settle.go.
 //
 // A file's name begins with the stage that it serves. These are the stages, in the order of a build's life:
 //

@@ -9,7 +9,7 @@ import (
 )
 
 // mapEntry is a file, or a pattern of files, in the map of a doc.go.
-var mapEntry = regexp.MustCompile(`[a-z_./*]+\.go\b`)
+var mapEntry = regexp.MustCompile(`[a-z0-9_./*]+\.go\b`)
 
 // The doc.go of each package of the core maps its files. A file that the map lacks has no stage or group,
 // and an entry without a file misleads a reader.
@@ -36,11 +36,12 @@ func TestTheMapsOfTheCoreHaveEveryFile(t *testing.T) {
 
 // The file of each central rule shows a worked example. Its lines must be those that the Example function prints.
 func TestCentralRulesShowWhatTheirExamplesPrint(t *testing.T) {
-	for _, rule := range []string{"raftfsm/auction/vickrey", "raftfsm/draw/uniform", "raftfsm/build/verdict", "raftfsm/build/settle"} {
+	for _, rule := range []string{"raftfsm/auction/vickrey", "raftfsm/draw/validators", "raftfsm/build/verdict", "raftfsm/build/settle"} {
 		_, output, _ := strings.Cut(textOf(t, rule+"_example_test.go"), "\t// Output:\n")
 		output, _, _ = strings.Cut(output, "}\n")
 		shown := strings.ReplaceAll(output, "\t// ", "//\t")
-		if shown == "" || !strings.Contains(textOf(t, rule+".go"), "//\n"+shown) {
+		_, after, found := strings.Cut(textOf(t, rule+".go"), "//\n"+shown)
+		if shown == "" || !found || strings.HasPrefix(after, "//\t") {
 			t.Errorf("%s.go does not show what its example prints:\n%s", rule, shown)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 //	score     = the build's value at the bid's finish time − the bid's price
 //	winner    = the bid with the highest score, if that score is at least 0
 //	reference = the best score among the bids of other domains, or 0 if there is none
-//	payment   = the build's value at the actual finish time − reference
+//	payment   = the build's value − reference
 //
 // A domain is the owner of a worker. That is its operator, or its machine if the admin has set the pool to count machines.
 // Only another domain sets the price, so that an operator's second worker does not lower the pay of its first.
@@ -32,9 +32,11 @@ import (
 //	ann wins, and the reference is 4
 //	ann is paid 10 - 4 = 6
 //
-// The rule has two steps, because the actual finish time is known only after the build. [Clear] finds the winner and the
-// reference at the award, and [Payment] computes the price at the settlement. A pool that is set to share its work among
-// several cheap workers draws the winner from the best bids instead; chance.go has that variant.
+// The rule has two steps. [Clear] finds the winner and the reference at the award. [Payment] computes the price at the
+// settlement, because a winner that has promised a finish time is paid by the value at its actual finish.
+//
+// Two variants are elsewhere. If few workers are free, the price has a ceiling (../build/award_ranking.go). A pool that is
+// set to share its work among several cheap workers draws the winner from the best bids (chance.go).
 
 // Ranked is a bid with its score and tie-breaker.
 type Ranked struct {
@@ -118,9 +120,9 @@ func secondScore(ranking []Ranked) escrow.Credits {
 	return 0
 }
 
-// Payment returns the second price: value minus reference, within [−reserve, reserve]. value is what the build is worth to
-// the requester at the time when it actually finished, and reference is Outcome.Reference. If the winner was so late that
-// the result is negative, the winner pays the requester.
+// Payment returns the second price: value minus reference, within [−reserve, reserve]. value is what the winner's work is
+// worth to the requester, and reference is Outcome.Reference. If the result is negative, the winner pays the requester.
+// That happens if rivals have offered to pay for the work.
 func Payment(value, reference, reserve escrow.Credits) (escrow.Credits, error) {
 	if reserve < 0 || !reserve.Valid() {
 		return 0, fmt.Errorf("computing payment: %w: a reserve price of %v, want 0 to %v", ErrRefused, reserve, escrow.MaxCredits)

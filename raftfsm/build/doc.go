@@ -35,7 +35,7 @@
 //	  run_warm.go               runs that reuse a cache directory
 //	  run_backlog.go            a rebuild waits until its validator is idle
 //	  run_silence.go            workers that fall silent or leave
-//	draw: validators are chosen; ../draw/uniform.go has THE UNIFORM DRAW
+//	draw: validators are chosen; ../draw/validators.go has THE UNIFORM DRAW
 //	  draw_seats.go             the drawn names take the seats
 //	  draw_beacon.go            the signatures from which the seeds come
 //	  draw_odds.go              a draw from only a part of the pool gets more validators

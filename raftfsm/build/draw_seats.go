@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// The validators are drawn after the builder has committed to its result. ../draw/uniform.go has the uniform draw itself,
+// The validators are drawn after the builder has committed to its result. ../draw/validators.go has the uniform draw itself,
 // which gives a list of names. The functions here fill the build's seats from that list.
 
 // sample decides whether the build gets validators. The seed comes from a beacon signature made after the builder's

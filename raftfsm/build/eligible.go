@@ -9,7 +9,8 @@ import (
 )
 
 // The eligible workers of a build, its field, are those that may bid for it or be drawn to validate it. The field is fixed
-// before the bidding opens. The files eligible_*.go each add one condition.
+// before the bidding opens. Only a private pool adds validators later, if the drawn names run out.
+// The files eligible_*.go each add one condition.
 
 // Field is the set of workers that could serve a build, and the stake that each needs.
 type Field struct {

@@ -27,7 +27,7 @@ func exampleBuild(annsOutput string) *exampleFarm {
 	f := newExampleFarm("ann", "bob", "cid", "dee", "eve", "fay")
 	f.submit()
 	f.auction(3*escrow.One, 5*escrow.One)
-	for f.build.Verdict == 0 {
+	for range 4 { // the builder, the validators, the recheck and the panel; a round without assignments does nothing
 		f.runRound(annsOutput)
 		f.advance()
 	}

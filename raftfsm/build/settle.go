@@ -8,16 +8,18 @@ import (
 )
 
 // The release of escrow pays for a build, and only after its verdict. At the submission the requester's whole budget moves into
-// the build's own escrow account. Each worker that takes part has some of its stake held. settle empties the account and ends
-// the holds, in six phases:
+// the build's own escrow account. Some stake of each worker that takes part is held, if the worker has it free. A private
+// pool has neither budget nor stake. settle empties the account and ends the holds, in six phases:
 //
-//	phase             who pays       who is paid             what
-//	1 assess                                                 computes the price, the fees and the losses
-//	2 payFromSlashes  losers' stake  recheck and panel       the fees of a dispute; the treasury gets the rest
-//	3 payFees         escrow         auctioneer, validators  their fees, and what phase 2 has left unpaid
-//	4 payPrice        escrow         builder                 the second price; the treasury gets it if the builder has forged
-//	5 payExtras       escrow         workers, treasury       supplements and charges, which most builds lack
-//	6 closeBooks      escrow         requester               all that is left; held stake returns to its workers
+//	phase             who pays         who is paid             what
+//	1 assess          silent workers   treasury                fines that were put off; this phase computes all other amounts
+//	2 payFromSlashes  losers' stake    recheck and panel       the fees of a dispute; the treasury gets the rest
+//	3 payFees         escrow           auctioneer, validators  their fees, and what phase 2 has left unpaid
+//	4 payPrice        escrow           builder                 the second price; the treasury gets it if the builder has forged
+//	                  builder's stake  requester, others       the builder's debts, which are rare
+//	5 payExtras       escrow           workers, treasury       supplements and charges, which most builds lack
+//	6 closeBooks      earlier winners  requester               penalties for abandoning the build
+//	                  escrow           requester               all that is left; held stake returns to its workers
 //
 // No credit is made or lost, and the escrow of a settled build is zero. In settle_example_test.go the requester's budget is 25
 // credits. The builder ann bids 3 against a rival's 5. The default fees are 0.1 for the auctioneer, and 1 for each further
@@ -45,8 +47,8 @@ import (
 //	  escrow    pays treasury           5  price
 //	  escrow    pays requester       17.9  refund
 //
-// settle_fees.go computes the fees, and settle_fines.go the losses. b.Rules.Has is always true for a new build, so the other
-// branches serve only old logs. docs/spec/PROTOCOL.md, section 9, has all amounts.
+// settle_fees.go computes the fees, and settle_fines.go the losses. b.Rules.Has is always true under the newest rules. The other
+// branches serve old logs, and farms that have not switched yet. docs/spec/PROTOCOL.md, section 9, has all amounts.
 
 // settle makes all payments of the build and ends it. It is called once for each verdict: when the coordinators have stored
 // the delivered outputs, or at once if the verdict delivers nothing. In a batch pool it is called again when the price is known.
@@ -155,6 +157,31 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	paid, err := auction.Payment(b.PaidWorth(a), b.Reference, b.Terms.Reserve)
 	must(err)
 	return paid
+}
+
+// PaidWorth returns the build's value from which the second price subtracts the reference. A winner that has promised a
+// finish time is paid by its actual finish. Any other winner is paid by the time that the requester has declared.
+func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
+	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
+	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
+		return worth
+	}
+	bid, reference := &b.Bids[b.Winner], b.Reference
+	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
+	if len(b.Penalties) > 0 { // a default raises the price only as far as the successor's bid demands
+		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
+	}
+	if !b.promises(bid) {
+		worth = offered
+	}
+	// The requester can make a run slow, so lateness lowers the price to 0 at most.
+	return max(worth, min(offered, reference)) - reference + b.Reference
+}
+
+// FinishMillis is the actual finish of an auction's winner. The time that earlier winners lost before they
+// defaulted does not count for a successor.
+func (b *Build) FinishMillis(a *Attempt) int64 {
+	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
 }
 
 // payFromSlashes is phase 2. It pays the fees of a dispute, in order, from the stake that workers lose. The rest of that

@@ -8,7 +8,7 @@ import (
 )
 
 // settle.go pays the builder's price. The functions here compute it in the less usual cases: a drawn builder, a metered pool,
-// a flaky build, a late finish, and rules 1.
+// a flaky build, a run that hit a limit, and the first version of the rules.
 
 // drawnPrice is what a lottery's builder earns, and 0 in other lanes. An unpaid builder would gain by
 // claiming a timeout. The price is at most the upload fee, which every budget has and escrow no longer pays.
@@ -125,30 +125,6 @@ func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
 		return 0
 	}
 	return min(0, b.lanePrice(e, a))
-}
-
-// FinishMillis is the actual finish of an auction's winner. The time that earlier winners lost before they
-// defaulted does not count for a successor.
-func (b *Build) FinishMillis(a *Attempt) int64 {
-	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
-}
-
-// PaidWorth is the amount of which an auction's winner is paid what exceeds the reference.
-func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
-	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
-	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
-		return worth
-	}
-	bid, reference := &b.Bids[b.Winner], b.Reference
-	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
-	if len(b.Penalties) > 0 { // a default raises the price only as far as the successor's bid demands
-		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
-	}
-	if !b.promises(bid) {
-		worth = offered
-	}
-	// The requester can make a run slow, so lateness lowers the price to 0 at most.
-	return max(worth, min(offered, reference)) - reference + b.Reference
 }
 
 // wagesOfRules1 is wages under rules 1.

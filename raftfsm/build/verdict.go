@@ -23,8 +23,9 @@ import (
 //	                                         anything else                              EnvironmentDependent
 //	                                         fewer than three have answered             Unverified
 //
-// A worker is slashed, and so loses its stake, only if it repeats a wrong result and the whole panel contradicts it. An honest
-// worker with a flaky command hardly ever does that. In verdict_example_test.go the builder is honest once, and forges once:
+// A worker is slashed, and so loses its stake, if it repeats a wrong result and the whole panel contradicts it. An honest
+// worker with a flaky command hardly ever does that. The only other cause is a sealed result that does not match its
+// commitment. In verdict_example_test.go the builder is honest once, and forges once:
 //
 //	ann's output is "hello"
 //	  first: ann 0641, cid 0641, bob 0641
@@ -35,12 +36,15 @@ import (
 //	  panel: eve 0641, dee 0641, fay 0641
 //	  verdict: judged, 0641 is delivered; ann is slashed: true
 //
-// The table leaves out runs that hit a time or memory limit. Such a run may only have had a slow machine, so it does not count
-// against a run that finished. But if all first runs hit a limit, or two thirds of the panel do, then exceeding the limit is
-// the build's result. After any verdict, a build becomes Failed if no worker uploads its result (verdict_upload.go).
+// The table leaves out three things:
 //
-// The farm's rules have versions, and a build keeps the version of its submission. b.Rules.Has is always true for a new build,
-// so the other branches serve only old logs. docs/spec/PROTOCOL.md, section 8, has all cases.
+//   - A run that hit a time or memory limit may only have had a slow machine, so it does not count against a run that finished.
+//     Exceeding the limit is the build's result if all first runs did so, or one of them and two thirds of the panel.
+//   - A private pool may be too small for a panel of three. A majority of all runs then decides (verdict_majority.go).
+//   - A build whose verdict delivers a result becomes Failed if no worker uploads that result (verdict_upload.go).
+//
+// The farm's rules have versions, and a build keeps the version of its submission. b.Rules.Has is always true under the newest
+// rules. The other branches serve old logs, and farms that have not switched yet. docs/spec/PROTOCOL.md, section 8, has all cases.
 
 // decideFirst compares the results of the builder and the validators. If all are equal, the verdict is Agreed.
 func (b *Build) decideFirst(e *Env) {

@@ -4,5 +4,5 @@
 // seed and the same candidates, in any order, give the same result. Every domain is equally likely to get
 // each seat.
 //
-// uniform.go has the whole rule, with an example.
+// validators.go has the whole rule, with an example.
 package draw

@@ -15,7 +15,7 @@ import (
 // The admin can set a pool to count machines as domains. That suits only a pool whose operators are trusted, because an
 // operator with more machines then gets more seats.
 //
-// The seed is the hash of a signature that the coordinators make together, after the builder has committed to its result.
+// A seed is the hash of a signature that the coordinators make together, after the builder has committed to its result.
 // So the builder cannot know who will check it, and an auditor can repeat the draw. The caller leaves out the builder's domain.
 //
 //  1. [Sampled] decides whether the build gets validators at all. A requester may order them for only a share of its builds.
@@ -24,7 +24,7 @@ import (
 //     that decides a dispute takes the names after those. The list is not shuffled again, so a forger gains no new draw if
 //     it keeps a validator away. Workers that are suspended or gave the build up move to the end (../build/draw_seats.go).
 //
-// Steps 1 and 2 take their numbers from a [Stream]. In uniform_example_test.go the operator acme has four of six workers,
+// Steps 1 and 2 take their numbers from a [Stream]. In validators_example_test.go the operator acme has four of six workers,
 // and still gets the first seat in only a third of the draws:
 //
 //	name 1 of one draw: worker 3 of acme
@@ -88,8 +88,8 @@ func groupByDomain(candidates []Candidate) [][]Candidate {
 const PPM = 1_000_000
 
 // Sampled decides whether a build is validated at all, with probability ratePPM / PPM. At a rate of PPM or
-// more, every build is validated. The same seed is also used to draw the validators. To keep the two draws
-// independent, Sampled uses a hash of the word "sample" and the seed.
+// more, every build is validated. Sampled hashes the seed with the word "sample", so its result is independent
+// of any other draw from the same seed.
 func Sampled(seed [32]byte, ratePPM uint64) bool {
 	stream := NewStream(wire.NewHasher("sample").Fixed(seed).Sum())
 	return stream.Below(PPM) < ratePPM
