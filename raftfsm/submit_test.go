@@ -56,7 +56,7 @@ func TestNoConstantCapsTheFarm(t *testing.T) {
 		rate         = 2000
 		perEntry     = 500
 		validSeconds = 300 // of a client's command
-		buildSeconds = 5   // as in docs/guides/operating/MACHINES.md
+		buildSeconds = 5   // as in docs/reference/PERFORMANCE.md
 	)
 	for rules, want := range map[build.Rules]int{build.RulesGuarded: 0, build.NewestRules: (buildSeconds + 1) * rate} {
 		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 3, replicas: 1, under: rules})

@@ -10,7 +10,7 @@ import (
 // leastRate is how many actions a second every constant must allow, for the farm and for one account.
 const leastRate = 2000
 
-// What the rates assume, in seconds and bytes. docs/guides/operating/MACHINES.md has the same.
+// What the rates assume, in seconds and bytes. docs/reference/PERFORMANCE.md has the same.
 const (
 	entryTakes  = 0.005 // from proposing an entry to applying it; a command first waits for the entry before its own
 	storeTakes  = 0.002 // a read of the store, or a write with its sync
