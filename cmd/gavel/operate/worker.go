@@ -102,7 +102,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 				return err
 			}
 			if !tethered && cfg.LogFile != daemon.Stderr {
-				cli.NewTerminal(c).Say("%s is running. What it does stands in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
+				cli.NewTerminal(c).Say("%s is running. Its log is in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
 			}
 			err := hostUntil(context.WithoutCancel(ctx), ctx, tethered, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
