@@ -1,7 +1,7 @@
 # The set-up of make-a-release.md, which testdata/machines/journey.sh runs.
 for tool in busybox git; do command -v $tool >/dev/null || fail "$page needs $tool"; done
 
-# project MACHINE: gives it a repository in app, and the root directory of an image in tools.
+# project MACHINE: gives it a repository in app with a remote origin, and the root directory of an image in tools.
 project() {
 	mkdir -p "$WORK/app" "$WORK/tools/bin"
 	cp "$(command -v busybox)" "$WORK/tools/bin/" # of busybox-static
@@ -11,5 +11,6 @@ project() {
 	echo 'echo "echo $(cat greeting), from $GAVEL_GIT_DESCRIBE" >hello' >"$WORK/app/build.sh"
 	give "$1" . "$WORK/app" "$WORK/tools"
 	as_user on "$1" "git config --global user.name $1 && git config --global user.email $1@example.org &&
-		cd app && git init -qb main && git add . && git commit -qm 'Greet the world'"
+		cd app && git init -qb main && git add . && git commit -qm 'Greet the world' &&
+		git init -q --bare ../origin.git && git remote add origin ../origin.git"
 }
