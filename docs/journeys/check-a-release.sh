@@ -8,7 +8,7 @@ cosign=${GAVEL_TOOLS:-$HOME/.cache/gavel-tools}/cosign
 published() {
 	install_machine ann
 	project ann
-	as_user start ann.farm 'exec gavel up --dir farm --private --coordinators 1 --workers 3'
+	as_user start ann.farm 'exec gavel up --farm farm --private --coordinators 1 --workers 3'
 	await "Ann's farm is ready" grep -qs ^ready "$WORK/logs/ann.farm"
 	as_user on ann 'set -e; export GAVEL_FARM=~/farm; gavel image add tools:1 dir:tools; cd app; gavel init --write --image tools:1
 		git add gavel.toml; git commit -qm release; git tag v1.0.0; gavel release --with-inputs; git clone -q --bare . ../app.git; gavel down' \
