@@ -27,7 +27,7 @@ clone() {
 	chmod +x "$app"/*.sh
 	printf 'pears 3\napples 2\n' >"$app/prices.in"
 	for name in report notes; do echo $name >"$app/$name.in"; done
-	cat >"$app/gate" <<-'END'
+	cat >"$app/check.sh" <<-'END'
 		id=$(cat /proc/sys/kernel/random/uuid)
 		bazel clean && bazel $1 $FLAGS --build_request_id=$id $2 &&
 		  bazel aquery $FLAGS --output=jsonproto "deps($2)" | gavel confirm --strict --invocation $id --graph - $3
