@@ -62,7 +62,7 @@ func (b *Build) noPanel(e *Env) {
 		return
 	}
 	if e.house() {
-		b.deliverUnverified(e, EnvironmentDependent, "results differ between machines, and too few other machines are left to decide")
+		b.deliverUnconfirmed(e, EnvironmentDependent, "results differ between machines, and too few other machines are left to decide")
 		return
 	}
 	b.conclude(e, Unverified, "results differ, and fewer than three other workers could decide")

@@ -119,7 +119,7 @@ func (b *Build) decideRecheck(e *Env) {
 		changed = changed && r != nil && a.State == AttemptOpened && r.Result() != a.Result()
 	}
 	if changed {
-		b.deliverUnverified(e, NonDeterministic, b.flaky("building it again gave every machine another result than its own first"))
+		b.deliverUnconfirmed(e, NonDeterministic, b.flaky("building it again gave every machine another result than its own first"))
 		return
 	}
 	b.callPanel(e)
@@ -143,9 +143,9 @@ func (b *Build) decidePanel(e *Env) {
 	case b.votedAcross(e): // the panel's machines have different compilers
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 	case j.Verdict == NonDeterministic:
-		b.deliverUnverified(e, NonDeterministic, b.flaky("the panel's results differ from all first ones or from each other"))
+		b.deliverUnconfirmed(e, NonDeterministic, b.flaky("the panel's results differ from all first ones or from each other"))
 	default:
-		b.deliverUnverified(e, EnvironmentDependent, b.flaky("the result depends on the machine: the panel found no result that two thirds share"))
+		b.deliverUnconfirmed(e, EnvironmentDependent, b.flaky("the result depends on the machine: the panel found no result that two thirds share"))
 	}
 }
 

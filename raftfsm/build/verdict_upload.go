@@ -15,9 +15,9 @@ func (b *Build) conclude(e *Env, verdict State, reason string) {
 	b.settle(e)
 }
 
-// deliverUnverified delivers the builder's own first result, if it opened one, under a
+// deliverUnconfirmed delivers the builder's own first result, if it opened one, under a
 // verdict that confirms none.
-func (b *Build) deliverUnverified(e *Env, verdict State, reason string) {
+func (b *Build) deliverUnconfirmed(e *Env, verdict State, reason string) {
 	a := b.parties()[0]
 	if a.State != AttemptOpened || a.Slashed {
 		b.conclude(e, verdict, reason)
