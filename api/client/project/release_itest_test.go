@@ -122,7 +122,12 @@ func shell(t *testing.T, dir, script string, env []string, args ...string) strin
 	if program, err := exec.LookPath("go"); err == nil {
 		goDir = filepath.Dir(program) + ":"
 	}
-	c.Dir, c.Env = dir, slices.Concat(os.Environ(), env, []string{"PATH=" + goDir + "/usr/bin:/bin"})
+	// A build is no child of make. Under make long these variables would make each inner make print its directory.
+	inherited := slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return name == "MAKEFLAGS" || name == "MFLAGS" || name == "MAKELEVEL"
+	})
+	c.Dir, c.Env = dir, slices.Concat(inherited, env, []string{"PATH=" + goDir + "/usr/bin:/bin"})
 	out, err := c.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v of\n%s\n%s", err, script, out)
