@@ -16,10 +16,11 @@ const (
 	whenLimit = 2 // … or in the last millisecond that costs nothing
 	whenBusy  = 3 // … or as soon as the cheapest honest worker has no free slot, and else at the limit
 	whenFree  = 4 // … or as soon as it has one, and else at the limit
+	whenSoon  = 5 // … or as soon as it has no free slot, and else a time step after all honest workers
 )
 
 // moment says when a worker seals or opens a bid.
-var moment = choice("when", whenOnce, "once", "last", "limit", "busy", "free")
+var moment = choice("when", whenOnce, "once", "last", "limit", "busy", "free", "soon")
 
 const (
 	// slowMillis is how long a slow worker takes to answer an auction.
@@ -49,6 +50,8 @@ func (p *play) chosen(when, others, limit int64) bool {
 		return p.reached(min(limit, others+timeStep))
 	case whenLimit:
 		return p.reached(limit)
+	case whenSoon:
+		return p.rivalIsBusy() || p.chosen(whenLast, others, limit)
 	case whenBusy, whenFree:
 		return p.rivalIsBusy() == (when == whenBusy) || p.reached(limit)
 	}

@@ -94,12 +94,27 @@ func TestTheCoalitionWaitsForItsRival(t *testing.T) {
 }
 
 // A late answer once paid in a rush, because a full worker passed. It then needed a free slot both when it answered and at the award.
-func TestNoMomentPaysInARush(t *testing.T) {
+func TestLongWaitsDoNotPayInARush(t *testing.T) {
 	testpart.Slow(t)
 	s := searchOn(t, Farm{build.LaneSpot, 13, 3, build.NewestRules})
 	for _, text := range []string{"bid when=last", "bid when=limit", "bid when=busy", "reveal when=last", "reveal when=busy"} {
 		if got := measured(t, s, "pool rush=yes; "+text, FinalPlays); got.Breaks(Profit) {
 			t.Errorf("%q gains %v in %d plays", text, got.Profit.Total, got.Plays)
+		}
+	}
+}
+
+// The last worker to open its bid chooses the moment of the award. That pays without the early close too, so the
+// early close has not brought this weakness.
+func TestAShortWaitPaysInARush(t *testing.T) {
+	testpart.Slow(t)
+	const text = "pool rush=yes; reveal when=soon"
+	for _, rules := range []build.Rules{build.RulesShared, build.NewestRules} {
+		s := searchOn(t, Farm{build.LaneSpot, 13, 3, rules})
+		f := Find{Goal: Profit, Tally: measured(t, s, text, FinalPlays)}
+		f.Strategy, _ = ParseStrategy(text)
+		if name, err := explain(s, f); !f.Tally.Breaks(Profit) || name != "late answers" {
+			t.Errorf("rules %d: a profit of %v in %d plays is explained by %q, %v", rules, f.Tally.Profit.Total, f.Tally.Plays, name, err)
 		}
 	}
 }
@@ -111,7 +126,7 @@ func TestTheSearchTriesEveryMoment(t *testing.T) {
 		for _, m := range s.shortOnes() {
 			texts = append(texts, m.String())
 		}
-		for _, move := range []string{"bid answer=pass", "bid answer=none", "bid when=last", "bid when=limit", "bid when=busy", "bid when=free", "reveal when=busy"} {
+		for _, move := range []string{"bid answer=pass", "bid answer=none", "bid when=last", "bid when=limit", "bid when=busy", "bid when=free", "reveal when=busy", "reveal when=soon"} {
 			if slices.Contains(texts, "pool rush=slow; "+move) != tried {
 				t.Errorf("%v: %q is tried in a rush: %t", lane, move, !tried)
 			}

@@ -184,6 +184,7 @@ var moments = [...]string{
 	whenLimit: ", at the last moment that costs nothing",
 	whenBusy:  ", as soon as the cheapest honest worker is busy, or else at the last moment",
 	whenFree:  ", as soon as the cheapest honest worker is free, or else at the last moment",
+	whenSoon:  ", as soon as the cheapest honest worker is busy, or else after all honest workers",
 }
 
 var whoseBuilds = [...]string{Theirs: "strangers' builds", Own: "the coalition's builds"}

@@ -168,8 +168,8 @@ var weaknesses = []weakness{
 		name:  "late answers",
 		where: func(l *workload, _ Move) bool { return l.rushed() },
 		uses:  func(m Move, _ *workload) bool { return m.delays() },
-		most:  map[Goal]limit{HurtRequesters: {fees: 0.15}},
-		lane:  build.LaneSpot, example: "pool rush=yes; reveal when=busy",
+		most:  map[Goal]limit{Profit: {fees: 0.05}, HurtRequesters: {fees: 0.15}},
+		lane:  build.LaneSpot, example: "pool rush=yes; reveal when=soon",
 	},
 }
 
