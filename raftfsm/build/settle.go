@@ -89,6 +89,7 @@ func (b *Build) assess(e *Env) bill {
 		price = 0
 	}
 	losses, uploadFee := b.losses(e), b.owedUploadFee(e)
+	// The next three calls do nothing for a build of the usual lane whose workers all have their stake held.
 	b.fineLimits(e, losses)  // in a rate pool, a run that claimed a limit is fined if others finished
 	b.stakeLosers(e, losses) // a loser that sat without held stake gets it held now, so that phase 2 can take it
 	b.fineLeasedLimit(e)     // a leased builder that claimed a limit is fined if others finished
@@ -161,6 +162,10 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 
 // PaidWorth returns the build's value from which the second price subtracts the reference. A winner that has promised a
 // finish time is paid by its actual finish. Any other winner is paid by the time that the requester has declared.
+//
+// The result makes the price max(worth − reference, min(0, offered − reference)), where offered is the value at the time
+// that the auction counted. Say that offered is 10 and the reference is 6. A punctual winner is then paid 4. A late one
+// is paid 1 if its result is still worth 7, and 0 if it is worth 6 or less.
 func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
 	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
@@ -168,13 +173,16 @@ func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	}
 	bid, reference := &b.Bids[b.Winner], b.Reference
 	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
-	if len(b.Penalties) > 0 { // a default raises the price only as far as the successor's bid demands
+	// If an earlier winner has abandoned the build, this one has fewer rivals and so a lower reference. It is paid by
+	// the first award's reference instead, as far as that still gives it its own bid.
+	if len(b.Penalties) > 0 {
 		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
 	}
 	if !b.promises(bid) {
 		worth = offered
 	}
-	// The requester can make a run slow, so lateness lowers the price to 0 at most.
+	// The requester can make a run slow, so lateness lowers the price to 0 at most. b.Reference is added because
+	// auction.Payment subtracts it.
 	return max(worth, min(offered, reference)) - reference + b.Reference
 }
 
@@ -191,7 +199,7 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 		a := &b.Attempts[i]
 		left, loses := losses[i]
 		if !loses || a.Hold == noHold {
-			b.owes(e, i, due{amount: left})
+			b.owes(e, i, due{amount: left}) // a worker that took part without stake pays its loss, if any, from its next free stake
 			continue
 		}
 		var parts []due
@@ -210,7 +218,7 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 			purpose = "slash"
 		}
 		parts = append(parts, due{to: e.Treasury, amount: left, purpose: purpose, round: a.Round})
-		b.post(e, &a.Hold, a.Worker, parts)
+		b.post(e, &a.Hold, a.Worker, parts) // pays the parts from the held stake, and returns the rest to the worker
 	}
 	return dues
 }
@@ -253,7 +261,7 @@ func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
 	}
 	var parts []due
-	if price < 0 {
+	if price < 0 { // the builder has offered to pay for the work; the ledger calls this payment "failure", whatever the verdict
 		b.Payment = -min(-price, b.Stake-uploadFee)
 		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
 	}

@@ -36,10 +36,15 @@ import (
 //	  panel: eve 0641, dee 0641, fay 0641
 //	  verdict: judged, 0641 is delivered; ann is slashed: true
 //
-// The table leaves out three things:
+// The table leaves out these cases:
 //
+//   - A farm that samples draws no validator for some builds. Their verdict is Unsampled.
 //   - A run that hit a time or memory limit may only have had a slow machine, so it does not count against a run that finished.
 //     Exceeding the limit is the build's result if all first runs did so, or one of them and two thirds of the panel.
+//   - If too few workers have the same tools, such as the compiler, workers with different tools are drawn together. A difference
+//     that the tools may explain then ends the build as Unverified (eligible_tools.go). A forger could claim other tools, so
+//     that verdict pays nobody, and a build that declares a value at risk is never drawn in this way.
+//   - Other hardware may explain a result that has lost. Machines of that kind then build it too (verdict_hardware.go).
 //   - A private pool may be too small for a panel of three. A majority of all runs then decides (verdict_majority.go).
 //   - A build whose verdict delivers a result becomes Failed if no worker uploads that result (verdict_upload.go).
 //
@@ -57,14 +62,16 @@ func (b *Build) decideFirst(e *Env) {
 		b.deliver(e, Agreed, parties[0].Result(), "")
 		return
 	}
-	if b.onlyToolsDiffer() { // machines with other compilers may honestly differ
+	if b.onlyToolsDiffer() { // no two workers with the same tools differ
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
-	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) { // other workers replace the runs that hit a limit
+	// If some runs hit a limit and all others are equal, other workers replace those runs, and the first round goes on. If only
+	// the builder's run hit one and its replacement agrees with the validators, firstLimits delivers their result.
+	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
-	builderReplaced := len(parties) > int(b.seats())+1 // an extra validator has run because the builder hit a limit
+	builderReplaced := len(parties) > int(b.seats())+1 // firstLimits has added a seat, because the builder hit a limit
 	if builderReplaced {                               // a recheck would say nothing about that
 		b.callPanel(e)
 		return
@@ -181,8 +188,10 @@ func (b *Build) judgement() Judgement {
 //
 // Each panel result is a vote, unless it hit a limit. A result wins if it has at least two thirds of the votes, and more
 // than half of the whole panel got it. The winner must also be in first, unless exactly one entry of first stayed within
-// the limits. If at least two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result
-// is then the earliest entry of first that hit a limit.
+// the limits. That entry had no other result to be compared with, so the panel may overrule it.
+//
+// If at least two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result is then the
+// earliest entry of first that hit a limit.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	if len(panel) < leastPanel {
 		return Judgement{Verdict: Unverified}
@@ -230,7 +239,7 @@ func twoThirds(part, whole int) bool { return 3*part >= 2*whole }
 // decideFor slashes the forgers, and delivers the result that the panel has judged right.
 func (b *Build) decideFor(e *Env, judged ID) {
 	answers := b.panelAnswers()
-	if b.toolsMayExplain(e, judged) {
+	if b.toolsMayExplain(e, judged) { // too few workers with the loser's tools have the judged result
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
@@ -260,7 +269,9 @@ func (b *Build) convict(judged ID) {
 	if b.random() {
 		return
 	}
-	if b.rowsBelied(judged) { // the winners contradict each other about single actions of the build, so one of them lies
+	// A build of many actions has a digest for each, which is called a row. If two winners claim different rows, one of them
+	// lies, and may have kept a flaky action out of the rechecks. A repeated result then proves no guilt.
+	if b.rowsBelied(judged) {
 		return
 	}
 	for _, a := range b.firstPanel() {
