@@ -115,6 +115,7 @@ var changing = regexp.MustCompile(`[0-9a-f]{12,}|\b[0-9]+\b`)
 
 // holdings lists what a worker has on the machine: processes, mounts, cgroups, containers,
 // volumes, and files of running builds. Parts of names that change at each start are replaced.
+// One spare box and its cgroups are left out, because a worker keeps one after its first command.
 func (k *killFarm) holdings() map[string][]string {
 	k.learnNames()
 	all := make(map[string][]string)
@@ -129,7 +130,11 @@ func (k *killFarm) holdings() map[string][]string {
 		var held []string
 		add := func(kind, what string) { held = append(held, kind+" "+changing.ReplaceAllString(what, "*")) }
 		names := k.namesOf(name)
+		spare := k.spareOf(name, procs, parents)
 		for _, p := range procs {
+			if p.pid == spare.pid {
+				continue
+			}
 			program, _, _ := strings.Cut(p.command, "\x00")
 			if descends(parents, p.pid, k.pids[name]) {
 				add("process", filepath.Base(program))
@@ -143,7 +148,9 @@ func (k *killFarm) holdings() map[string][]string {
 			}
 		}
 		for _, g := range cgroupsOf(names) {
-			add("cgroup", g)
+			if !spare.isIn(g, names) {
+				add("cgroup", g)
+			}
 		}
 		for _, f := range k.files(name) {
 			add("file", f)
@@ -169,6 +176,31 @@ func (k *killFarm) holdings() map[string][]string {
 		slices.Sort(held)
 	}
 	return all
+}
+
+// spareOf returns a box of the worker that waits for its first command, or the zero value. Such a box
+// still has the machine's root directory.
+func (k *killFarm) spareOf(name string, procs []osProcess, parents map[int]int) osProcess {
+	for _, p := range procs {
+		if !strings.HasPrefix(p.command, "gavel-box\x00") || !descends(parents, p.pid, k.pids[name]) {
+			continue
+		}
+		if _, err := os.Stat(fmt.Sprintf("/proc/%d/root%s", p.pid, k.Dir)); err == nil {
+			return p
+		}
+	}
+	return osProcess{}
+}
+
+// isIn reports whether the process is in the cgroup with that directory. Only cgroups whose path holds one of the names count.
+func (p *osProcess) isIn(dir string, names []string) bool {
+	for line := range strings.Lines(p.group) {
+		path := strings.TrimSpace(line[strings.LastIndexByte(line, ':')+1:])
+		if strings.HasSuffix(dir, path) && slices.ContainsFunc(names, func(n string) bool { return strings.Contains(path, n) }) {
+			return true
+		}
+	}
+	return false
 }
 
 func descends(parents map[int]int, pid, from int) bool {
