@@ -378,7 +378,8 @@ func (c *killCell) confirmed() bool {
 	case c.victim == theFirst:
 		return log.Says("the build failed, trying again", "from outside")
 	case c.victim == theEngine && (c.phase == commandRuns || c.phase == validatorsRuns):
-		return log.Says("the build failed, trying again", c.build)
+		gaveUp := c.kind == "docker" && log.Says("giving up the assignment", "the container engine does not answer")
+		return gaveUp || log.Says("the build failed, trying again", c.build)
 	case c.victim == theEngine && c.kind == "oci":
 		return log.Says("the build failed, trying again", "starting a container")
 	}
@@ -390,7 +391,8 @@ func (c *killCell) confirmed() bool {
 // A worker that dies before its commitment is succeeded, or as a validator
 // replaced, and only waited for as long as its assignment. One that dies after it has
 // done its part: another uploads. An engine or a first process that is killed is
-// no fault of the command, which runs again in the same assignment. A killed command
+// no fault of the command, which runs again in the same assignment. If Docker's engine
+// is still down then, the worker gives the assignment up, and another runs it. A killed command
 // is another matter: to the sandbox it ended by a signal, as a command may kill
 // itself, so its worker commits to a result that nobody shares. When that is
 // found out it builds once more, now rightly, which does not take back what it
