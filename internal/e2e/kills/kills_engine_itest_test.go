@@ -129,10 +129,13 @@ func (e *ownEngine) processes() (pids []int) {
 // group is the cgroup in which it makes those of its containers.
 func (e *ownEngine) group() string { return filepath.Base(e.dir) }
 
-// kill kills the daemon, its containerd and all shims, as a power cut would.
+// kill kills the daemon, its containerd and all shims, as a power cut would. It looks again until none
+// is left, because containerd may start a shim between the look and the kill.
 func (e *ownEngine) kill() {
-	for _, pid := range e.processes() {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // one that has ended meanwhile needs none
+	for pids := e.processes(); len(pids) > 0; pids = e.processes() {
+		for _, pid := range pids {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // one that has ended meanwhile needs none
+		}
 	}
 	_ = e.daemon.Wait() // killed
 }
