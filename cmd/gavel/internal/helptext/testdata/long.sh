@@ -5,4 +5,5 @@ examples 'gavel demo'
 extra='--for 1s' # the shortest search still plays each lane, for about a minute
 examples 'gavel lab' attack
 examples 'gavel lab attack' 'all lanes' --rules
+extra= # --deviations does not search, and refuses --for
 examples 'gavel lab attack' --deviations
