@@ -89,7 +89,7 @@ func (b *Build) assess(e *Env) bill {
 		price = 0
 	}
 	losses, uploadFee := b.losses(e), b.owedUploadFee(e)
-	// The next three calls do nothing for a build of the usual lane whose workers all have their stake held.
+	// The next three calls matter only in rate pools, in lease pools, and for workers whose stake the build does not hold.
 	b.fineLimits(e, losses)  // in a rate pool, a run that claimed a limit is fined if others finished
 	b.stakeLosers(e, losses) // a loser that sat without held stake gets it held now, so that phase 2 can take it
 	b.fineLeasedLimit(e)     // a leased builder that claimed a limit is fined if others finished
@@ -163,9 +163,10 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 // PaidWorth returns the build's value from which the second price subtracts the reference. A winner that has promised a
 // finish time is paid by its actual finish. Any other winner is paid by the time that the requester has declared.
 //
-// The result makes the price max(worth − reference, min(0, offered − reference)), where offered is the value at the time
-// that the auction counted. Say that offered is 10 and the reference is 6. A punctual winner is then paid 4. A late one
-// is paid 1 if its result is still worth 7, and 0 if it is worth 6 or less.
+// Since RuleSpeedPromised, the price is max(worth − reference, min(0, offered − reference)), before the reserve and the ceiling
+// limit it. For a winner with a promise, offered is the build's value at the promised finish, and worth is its value at the
+// actual finish. Say that offered is 10 and the reference is 6. A winner that finishes as promised is paid 4. It is paid 1 if
+// lateness lowers worth to 7, and 0 if worth is 6 or less.
 func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
 	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
@@ -173,8 +174,8 @@ func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	}
 	bid, reference := &b.Bids[b.Winner], b.Reference
 	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
-	// If an earlier winner has abandoned the build, this one has fewer rivals and so a lower reference. It is paid by
-	// the first award's reference instead, as far as that still gives it its own bid.
+	// If an earlier winner has abandoned the build, this one has fewer rivals, which could raise the price. So the first award's
+	// reference still counts, as far as the price stays at or above this winner's bid.
 	if len(b.Penalties) > 0 {
 		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
 	}
@@ -199,7 +200,7 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 		a := &b.Attempts[i]
 		left, loses := losses[i]
 		if !loses || a.Hold == noHold {
-			b.owes(e, i, due{amount: left}) // a worker that took part without stake pays its loss, if any, from its next free stake
+			b.owes(e, i, due{amount: left}) // the build holds no stake for this loss, if any: the worker pays when it has free stake
 			continue
 		}
 		var parts []due
@@ -261,7 +262,9 @@ func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
 	}
 	var parts []due
-	if price < 0 { // the builder has offered to pay for the work; the ledger calls this payment "failure", whatever the verdict
+	// The price is below 0 if the builder has offered to pay for the work, or if the outputs that it kept back cost more than it
+	// earned. Under old rules lateness can cause it too. The ledger calls this payment "failure", whatever the verdict.
+	if price < 0 {
 		b.Payment = -min(-price, b.Stake-uploadFee)
 		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})
 	}

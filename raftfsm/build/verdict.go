@@ -38,13 +38,15 @@ import (
 //
 // The table leaves out these cases:
 //
-//   - A farm that samples draws no validator for some builds. Their verdict is Unsampled.
+//   - A build's terms may ask for validators only by chance. A build that gets none is Unsampled.
 //   - A run that hit a time or memory limit may only have had a slow machine, so it does not count against a run that finished.
 //     Exceeding the limit is the build's result if all first runs did so, or one of them and two thirds of the panel.
-//   - If too few workers have the same tools, such as the compiler, workers with different tools are drawn together. A difference
-//     that the tools may explain then ends the build as Unverified (eligible_tools.go). A forger could claim other tools, so
-//     that verdict pays nobody, and a build that declares a value at risk is never drawn in this way.
-//   - Other hardware may explain a result that has lost. Machines of that kind then build it too (verdict_hardware.go).
+//   - A build without an image uses the worker's own tools, such as its compiler. If too few workers have the same tools, workers
+//     with different tools are drawn together. A difference that the tools may explain then ends the build as Unverified
+//     (eligible_tools.go). A forger could claim other tools, so that verdict pays nobody. A build that declares a value at risk
+//     does not run with mixed tools.
+//   - A worker that the panel contradicts may only have other hardware. More machines with that hardware then run the build. If
+//     they confirm its result, the verdict is EnvironmentDependent (verdict_hardware.go).
 //   - A private pool may be too small for a panel of three. A majority of all runs then decides (verdict_majority.go).
 //   - A build whose verdict delivers a result becomes Failed if no worker uploads that result (verdict_upload.go).
 //
@@ -62,12 +64,12 @@ func (b *Build) decideFirst(e *Env) {
 		b.deliver(e, Agreed, parties[0].Result(), "")
 		return
 	}
-	if b.onlyToolsDiffer() { // no two workers with the same tools differ
+	if b.onlyToolsDiffer() { // the workers have different tools, and those with the same tools agree
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
-	// If some runs hit a limit and all others are equal, other workers replace those runs, and the first round goes on. If only
-	// the builder's run hit one and its replacement agrees with the validators, firstLimits delivers their result.
+	// If some runs hit a limit and all others are equal, firstLimits tries to draw one more validator for each such run. The first
+	// round then goes on. If the builder's run hit a limit and all validators agree, the added one too, it delivers their result.
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
@@ -190,8 +192,8 @@ func (b *Build) judgement() Judgement {
 // than half of the whole panel got it. The winner must also be in first, unless exactly one entry of first stayed within
 // the limits. That entry had no other result to be compared with, so the panel may overrule it.
 //
-// If at least two thirds of the panel hit a limit, the build is judged to exceed its limits. The judged result is then the
-// earliest entry of first that hit a limit.
+// If at least two thirds of the panel hit a limit, the earliest entry of first that hit one is judged right. If first has no
+// such entry, the verdict is Unverified.
 func JudgeRepeat(first, panel []ID, limited map[ID]bool) Judgement {
 	if len(panel) < leastPanel {
 		return Judgement{Verdict: Unverified}
@@ -239,7 +241,7 @@ func twoThirds(part, whole int) bool { return 3*part >= 2*whole }
 // decideFor slashes the forgers, and delivers the result that the panel has judged right.
 func (b *Build) decideFor(e *Env, judged ID) {
 	answers := b.panelAnswers()
-	if b.toolsMayExplain(e, judged) { // too few workers with the loser's tools have the judged result
+	if b.toolsMayExplain(e, judged) { // a worker has another result, and too few workers with its tools contradict it
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
@@ -248,11 +250,11 @@ func (b *Build) decideFor(e *Env, judged ID) {
 		b.deliver(e, Judged, judged, fmt.Sprintf("results differed; a panel of %d decided against %d", answers, wrong))
 		return
 	}
-	if b.askKinds(e, judged) { // machines of the loser's kind build first, in case its result is right for that hardware
+	if b.askKinds(e, judged) { // a contradicted worker may be right for its hardware, so more such machines build first
 		return
 	}
 	b.convict(judged)
-	if confirmed := b.confirmedOdd(judged); len(confirmed) > 0 { // such machines have got the loser's result too
+	if confirmed := b.confirmedOdd(judged); len(confirmed) > 0 { // those machines have got that worker's result too
 		b.deliverByKind(e, judged, confirmed)
 		return
 	}
@@ -269,8 +271,9 @@ func (b *Build) convict(judged ID) {
 	if b.random() {
 		return
 	}
-	// A build of many actions has a digest for each, which is called a row. If two winners claim different rows, one of them
-	// lies, and may have kept a flaky action out of the rechecks. A repeated result then proves no guilt.
+	// A build may run many actions, its rows, and a worker reports a digest for each. If two workers have the judged result but
+	// report different digests, one of them lies. The lie may have kept a flaky action out of the rechecks, so a repeated result
+	// proves no guilt.
 	if b.rowsBelied(judged) {
 		return
 	}
