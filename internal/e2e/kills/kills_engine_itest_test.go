@@ -136,6 +136,7 @@ func (e *ownEngine) kill() {
 		for _, pid := range pids {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // one that has ended meanwhile needs none
 		}
+		time.Sleep(time.Millisecond)
 	}
 	_ = e.daemon.Wait() // killed
 }

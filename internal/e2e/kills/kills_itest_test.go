@@ -378,12 +378,18 @@ func (c *killCell) confirmed() bool {
 	case c.victim == theFirst:
 		return log.Says("the build failed, trying again", "from outside")
 	case c.victim == theEngine && (c.phase == commandRuns || c.phase == validatorsRuns):
-		gaveUp := c.kind == "docker" && log.Says("giving up the assignment", "the container engine does not answer")
-		return gaveUp || log.Says("the build failed, trying again", c.build)
+		return c.gaveUp() || log.Says("the build failed, trying again", c.build)
 	case c.victim == theEngine && c.kind == "oci":
 		return log.Says("the build failed, trying again", "starting a container")
 	}
 	return true
+}
+
+// gaveUp reports whether the culprit has given up its assignment in this build because Docker's engine was down.
+func (c *killCell) gaveUp() bool {
+	const event = "giving up the assignment"
+	log := c.Log(c.culprit, c.from[c.culprit])
+	return c.kind == "docker" && log.Says(event, c.build) && log.Says(event, "the container engine does not answer")
 }
 
 // check says what must have come of the build.
@@ -408,13 +414,13 @@ func (c *killCell) check(r *client.Report, before *market.LedgerReport, hit bool
 	if r.State != "settled" || r.Verdict != verdict || r.ExitCode != 0 || r.Status != "exited" {
 		c.T.Fatalf("the build came to %+v, want it settled and %s", r, verdict)
 	}
-	if hit && c.victim == theWorker {
+	if hit && (c.victim == theWorker || c.gaveUp()) {
 		seats := r.Winner == c.culprit
 		for _, v := range r.Validators {
 			seats = seats || v.Worker == c.culprit
 		}
 		if keeps := c.phase == othersBuild || c.phase == uploadingOutputs; seats != keeps {
-			c.T.Errorf("%s was killed; it has a part in the build: %v, want %v: %+v", c.culprit, seats, keeps, r)
+			c.T.Errorf("%s was hit; it has a part in the build: %v, want %v: %+v", c.culprit, seats, keeps, r)
 		}
 	}
 	to := c.T.TempDir()

@@ -115,7 +115,7 @@ var changing = regexp.MustCompile(`[0-9a-f]{12,}|\b[0-9]+\b`)
 
 // holdings lists what a worker has on the machine: processes, mounts, cgroups, containers,
 // volumes, and files of running builds. Parts of names that change at each start are replaced.
-// One spare box and its cgroups are left out, because a worker keeps one after its first command.
+// One spare box and its cgroups are left out, because a native worker keeps one after its first command.
 func (k *killFarm) holdings() map[string][]string {
 	k.learnNames()
 	all := make(map[string][]string)
