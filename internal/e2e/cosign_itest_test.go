@@ -115,6 +115,13 @@ func replaceClusterKey(t *testing.T, f *farmtest.Farm, before []publictool.Signe
 	f.Start()
 	do("keys", "rotate", "cluster", next, "--key", filepath.Join(f.Dir, "keys", "cluster"), "--farm", f.Dir)
 	r := f.Submit(farmtest.Honest).Report(client.ExitDone)
+	// Both builds may be over before the first epoch is. A stopped farm without one has nothing to export.
+	// The audit waits until a checkpoint covers that epoch. The export may read any coordinator's copy of its entries.
+	do("audit", "--fresh", "--farm", f.Dir)
+	farmtest.Eventually(t, func() bool {
+		published, err := filepath.Glob(filepath.Join(f.Dir, "coordinator-*", "tlog", evidence.EpochPath(1)))
+		return err == nil && len(published) == len(f.File().Endpoints)
+	}, "a coordinator has not published the first epoch")
 	f.Stop()
 	dir := farmdir.Dir(f.Dir).Attestations(r.Build)
 	newRoot := filepath.Join(f.Dir, "coordinator-1", "tlog", evidence.TrustedRootPath)
