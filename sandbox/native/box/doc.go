@@ -44,7 +44,15 @@ func IsRole() bool {
 	return len(os.Args) > 0 && (os.Args[0] == SpawnerName || os.Args[0] == boxName) || clock.IsRole()
 }
 
-// Main carries out the role and exits. Call it only if IsRole returns true.
+// init keeps a role on the first thread, because commands see that thread's name and capabilities in /proc/1.
+// The lock in Main is too late for that, because Go may move main to another thread before it.
+func init() {
+	if IsRole() {
+		runtime.LockOSThread()
+	}
+}
+
+// Main carries out the role and exits. Call it from the main goroutine, and only if IsRole returns true.
 func Main() {
 	if clock.IsRole() {
 		clock.Main() // this process is the launcher of a command with its own clock
