@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/testkit/threadtest"
 )
 
 // The tests run PID 1 in another process: this binary, started with its duty in this
@@ -44,6 +46,7 @@ type outcome struct {
 }
 
 func TestMain(m *testing.M) {
+	threadtest.MaybeReport()
 	if IsRole() {
 		Main()
 	}

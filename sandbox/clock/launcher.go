@@ -41,8 +41,16 @@ const messageBytes = 5
 // IsRole returns whether this process was started as the launcher.
 func IsRole() bool { return len(os.Args) > 0 && os.Args[0] == launcherName }
 
+// init keeps the launcher on its first thread, because PID 1 traces only that one.
+// The lock in Main is too late for that, because Go may move main to another thread before it.
+func init() {
+	if IsRole() {
+		runtime.LockOSThread()
+	}
+}
+
 // Main runs the launcher, which becomes the command, and does not return. Call it only if
-// IsRole returns true, before the program does anything else.
+// IsRole returns true, from the main goroutine, before the program does anything else.
 func Main() {
 	// Filters and tracing belong to a thread, and exec keeps those of the thread that calls
 	// it.
