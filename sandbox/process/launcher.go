@@ -18,6 +18,14 @@ import (
 	"gavel/sandbox/signals"
 )
 
+// init keeps the launcher on its first thread. Only that thread has the parent death signal, and the command must inherit it.
+// The lock in launch is too late for that, because Go may move main to another thread before it.
+func init() {
+	if len(os.Args) > 0 && os.Args[0] == launcherName {
+		runtime.LockOSThread()
+	}
+}
+
 // launch drops this process's privileges and execs the command. It returns only if that fails.
 func launch() report {
 	runtime.LockOSThread() // the restrictions apply only to this thread, so the same thread must call execve, which ends all other threads

@@ -14,11 +14,13 @@ import (
 
 	"gavel/internal/testkit/needs"
 	"gavel/internal/testkit/sandboxtest"
+	"gavel/internal/testkit/threadtest"
 	"gavel/sandbox"
 	"gavel/sandbox/internal/descendants"
 )
 
 func TestMain(m *testing.M) {
+	threadtest.MaybeReport()
 	MaybeInit()
 	os.Exit(m.Run())
 }
