@@ -175,7 +175,7 @@ func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	bid, reference := &b.Bids[b.Winner], b.Reference
 	offered := b.Terms.Value.At(uint64(b.CountedFinish(bid)))
 	// If an earlier winner has abandoned the build, this one has fewer rivals, which could raise the price. So the first award's
-	// reference still counts, as far as the price stays at or above this winner's bid.
+	// reference still counts, but it never lowers a punctual winner's price below its bid.
 	if len(b.Penalties) > 0 {
 		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
 	}
@@ -262,8 +262,9 @@ func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 		b.pay(e, due{to: a.Worker, amount: price, purpose: "price"})
 	}
 	var parts []due
-	// The price is below 0 if the builder has offered to pay for the work, or if the outputs that it kept back cost more than it
-	// earned. Under old rules lateness can cause it too. The ledger calls this payment "failure", whatever the verdict.
+	// The price can be below 0 if the builder has offered to pay for the work. A builder that kept its outputs back pays the
+	// validators' fees, which can also take the price below 0. So can lateness under old rules.
+	// The ledger calls this payment "failure", whatever the verdict.
 	if price < 0 {
 		b.Payment = -min(-price, b.Stake-uploadFee)
 		parts = append(parts, due{to: b.Requester, amount: -b.Payment, purpose: "failure"})

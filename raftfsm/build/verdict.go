@@ -45,8 +45,9 @@ import (
 //     with different tools are drawn together. A difference that the tools may explain then ends the build as Unverified
 //     (eligible_tools.go). A forger could claim other tools, so that verdict pays nobody. A build that declares a value at risk
 //     does not run with mixed tools.
-//   - A worker that the panel contradicts may only have other hardware. More machines with that hardware then run the build. If
-//     they confirm its result, the verdict is EnvironmentDependent (verdict_hardware.go).
+//   - The admin may group workers into kinds by their hardware. If the panel of a build with stake contradicts such a worker,
+//     more machines of its kind may run the build. If enough of them confirm its result, the verdict is
+//     EnvironmentDependent (verdict_hardware.go).
 //   - A private pool may be too small for a panel of three. A majority of all runs then decides (verdict_majority.go).
 //   - A build whose verdict delivers a result becomes Failed if no worker uploads that result (verdict_upload.go).
 //
@@ -68,8 +69,9 @@ func (b *Build) decideFirst(e *Env) {
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
-	// If some runs hit a limit and all others are equal, firstLimits tries to draw one more validator for each such run. The first
-	// round then goes on. If the builder's run hit a limit and all validators agree, the added one too, it delivers their result.
+	// If some runs hit a limit and all others are equal, firstLimits tries to replace each such run with a new validator. If it
+	// draws one, the first round goes on. In a rate pool it draws nobody if a validator hit a limit. If the builder hit a limit
+	// and all validators agree, the added one too, firstLimits delivers their result.
 	if b.Rules.Has(RuleLimitedRunsSetAside) && b.firstLimits(e, parties) {
 		return
 	}
@@ -241,7 +243,7 @@ func twoThirds(part, whole int) bool { return 3*part >= 2*whole }
 // decideFor slashes the forgers, and delivers the result that the panel has judged right.
 func (b *Build) decideFor(e *Env, judged ID) {
 	answers := b.panelAnswers()
-	if b.toolsMayExplain(e, judged) { // a worker has another result, and too few workers with its tools contradict it
+	if b.toolsMayExplain(e, judged) { // tools are mixed, and too few workers with a dissenting worker's tools have the judged result
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return
 	}
@@ -250,7 +252,7 @@ func (b *Build) decideFor(e *Env, judged ID) {
 		b.deliver(e, Judged, judged, fmt.Sprintf("results differed; a panel of %d decided against %d", answers, wrong))
 		return
 	}
-	if b.askKinds(e, judged) { // a contradicted worker may be right for its hardware, so more such machines build first
+	if b.askKinds(e, judged) { // a contradicted worker has a kind, so more machines of that kind build first
 		return
 	}
 	b.convict(judged)
