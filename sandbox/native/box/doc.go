@@ -45,7 +45,8 @@ func IsRole() bool {
 }
 
 // init keeps a role on the first thread, because commands see that thread's name and capabilities in /proc/1.
-// The lock in Main is too late for that, because Go may move main to another thread before it.
+// Only that thread has the parent death signal, so asUser must never get it.
+// The lock in Main is too late for both, because Go may move main to another thread before it.
 func init() {
 	if IsRole() {
 		runtime.LockOSThread()
