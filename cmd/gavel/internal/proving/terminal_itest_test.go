@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/ports"
 	"gavel/verify/dossier"
 )
 
@@ -20,7 +21,8 @@ func TestShortIDsAndScreens(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	t.Setenv("NO_COLOR", "")
 	t.Chdir(t.TempDir())
-	f := farmtest.New(t, "--coordinators", "1", "--private", "--workers", "4")
+	// Nothing may answer at this address after gavel down. On 127.0.0.1, the farm of another test could take the port.
+	f := farmtest.New(t, "--coordinators", "1", "--private", "--workers", "4", "--listen", ports.Apart(t, 1)[0])
 	t.Setenv("GAVEL_FARM", f.Dir)
 	good := f.Submit("echo good >out").Report(client.ExitDone).Build[:8]
 	failed := f.Submit("echo left >out; exit 3").Report(client.ExitFailed).Build[:8]
