@@ -64,6 +64,18 @@ func (ps *participants) keyName(account ID) string {
 
 // open creates an account. Opening the same account again changes nothing.
 func (ps *participants) open(id ID, key []byte, name, operator string, role escrow.Role) build.Outcome {
+	out := ps.checkOpen(id, key, name, role)
+	if out.Code != build.Done || ps.accounts[id] != nil {
+		return out
+	}
+	ps.accounts[id] = &Account{ID: id, Key: slices.Clone(key), Name: name, Operator: operator, Role: role}
+	ps.touch(kindAccount, id)
+	must(ps.ledger.Open(id, role, name))
+	return out
+}
+
+// checkOpen returns the outcome of open, and changes nothing.
+func (ps *participants) checkOpen(id ID, key []byte, name string, role escrow.Role) build.Outcome {
 	if a, ok := ps.accounts[id]; ok {
 		if a.Name == name && a.Role == role {
 			return build.Outcome{Subject: id}
@@ -73,9 +85,6 @@ func (ps *participants) open(id ID, key []byte, name, operator string, role escr
 	if out := ps.mayOpen(id, key, name, ID{}); out.Code != build.Done {
 		return out
 	}
-	ps.accounts[id] = &Account{ID: id, Key: slices.Clone(key), Name: name, Operator: operator, Role: role}
-	ps.touch(kindAccount, id)
-	must(ps.ledger.Open(id, role, name))
 	return build.Outcome{Subject: id}
 }
 

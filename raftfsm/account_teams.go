@@ -120,29 +120,61 @@ type Teammate struct {
 	Uploads  bool   // see Team.Uploads
 	Logs     bool   // see Team.Logs
 	Outsider bool   // the account may use only the priced pools of a farm that also has private ones; it gets cached results only from itself and its team
+	Customer bool   // the account is no member of a farm that has a private pool, so the members' work is closed to it
 }
 
-// Teammate returns an account's current team. For a CI job's account, pass the Teammate.Rule from an
-// earlier call as `rule`, so that the team can still be found after the job's record is deleted. Otherwise
-// pass "".
+// Reads reports whether m may read what the team sees of other's work, such as commands and lists of builds. A customer
+// does not read a member's work, because a dropped member may stay in a team as a customer.
+func (m Teammate) Reads(other Teammate) bool {
+	return m.Team != "" && m.Team == other.Team && (!m.Customer || other.Customer)
+}
+
+// SharesUploads reports whether what one of the two has uploaded may answer the other. Nobody has checked an upload, so it
+// never passes between a customer and a member.
+func (m Teammate) SharesUploads(other Teammate) bool { return m.Reads(other) && other.Reads(m) }
+
+// Teammate returns an account's current team. A stranger has none, even while a team lists the account. For a CI
+// job's account, pass the Teammate.Rule from an earlier call as `rule`, so that the team can still be found after the
+// job's record is deleted. Otherwise pass "".
 func (s *State) Teammate(account ID, rule string) Teammate {
 	m := Teammate{Name: s.Name(account), Rule: rule, Outsider: !s.insider(account) && s.trades()}
-	var r *build.CIRule
-	var t *Team
-	if j, ok := s.jobs.job(account); ok {
-		r, m.Isolated = s.jobs.rule(j.Rule), j.Isolated
-	} else if rule == "" {
-		t = s.teams.teamOf(account)
-	} else if id, ok := s.jobs.ruleNamed(rule); ok {
-		r = s.jobs.rule(id)
-	}
+	job, _ := s.jobs.job(account)
+	m.Isolated = job.Isolated
+	t, r := s.teams.listing(account, rule)
 	if r != nil {
-		m.Rule, t = r.Name, s.teams.ofJobs(r)
+		m.Rule, account = r.Name, r.Payer
 	}
-	if t != nil {
-		m.Team, m.Uploads, m.Logs = t.Name, t.Uploads, t.Logs
+	admission := s.Admission(account)
+	m.Customer = admission != AdmissionMember && s.markets.hasPool(isPrivate)
+	if t != nil && admission != AdmissionStranger {
+		m.Team, m.Uploads, m.Logs = t.Name, t.Uploads, t.Logs && !m.Customer
 	}
 	return m
+}
+
+// ListedTeam returns the name of the team that the admin has put an account into, or "". Unlike Teammate it also
+// answers for a stranger, so it gives no access. `rule` is as for Teammate.
+func (s *State) ListedTeam(account ID, rule string) string {
+	if t, _ := s.teams.listing(account, rule); t != nil {
+		return t.Name
+	}
+	return ""
+}
+
+// listing returns the team that includes an account, and the CI rule that admitted the account. Each may be nil.
+func (ts *teams) listing(account ID, rule string) (*Team, *build.CIRule) {
+	var r *build.CIRule
+	if j, ok := ts.jobs.job(account); ok {
+		r = ts.jobs.rule(j.Rule)
+	} else if rule == "" {
+		return ts.teamOf(account), nil
+	} else if id, ok := ts.jobs.ruleNamed(rule); ok {
+		r = ts.jobs.rule(id)
+	}
+	if r == nil {
+		return nil, nil
+	}
+	return ts.ofJobs(r), r
 }
 
 // Teams returns all teams, sorted by name. Readers may keep them.

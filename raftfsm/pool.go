@@ -50,6 +50,16 @@ func (ms *markets) all() []*build.Pool {
 	return out
 }
 
+// hasPool reports whether some pool matches. The pools have the prices with which they were made.
+func (ms *markets) hasPool(matches func(*build.Pool) bool) bool {
+	for name := range ms.byPool { // any match is enough, so the order does not matter
+		if p, _ := ms.made(name); matches(p) {
+			return true
+		}
+	}
+	return false
+}
+
 // inOrder returns all markets, sorted by pool.
 func (ms *markets) inOrder() []*build.Market {
 	var out []*build.Market

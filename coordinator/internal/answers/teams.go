@@ -35,12 +35,13 @@ func (s *Server) Teams(ctx context.Context, _ *gavelv1.TeamsRequest) (*gavelv1.T
 			}
 		}
 		for _, a := range st.Accounts() {
-			if m := st.Teammate(a.ID, ""); byName[m.Team] != nil && m.Rule == "" {
-				byName[m.Team].Accounts = append(byName[m.Team].Accounts, a.Name)
+			_, isJob := st.Job(a.ID)
+			if t := byName[st.ListedTeam(a.ID, "")]; t != nil && !isJob {
+				t.Accounts = append(t.Accounts, a.Name)
 			}
 		}
 		for _, r := range st.CIRules() {
-			if t := byName[st.Teammate(build.ID{}, r.Name).Team]; t != nil {
+			if t := byName[st.ListedTeam(build.ID{}, r.Name)]; t != nil {
 				t.Rules = append(t.Rules, r.Name)
 			}
 		}
