@@ -62,9 +62,9 @@ func (g *gate) enter(account [32]byte) (leave func(), err error) {
 }
 
 // enter registers a call at g. Anyone can make new keys, so all callers without an account share one
-// limit. Such callers can block each other, but cannot block requesters or workers.
+// limit, as do the strangers of a private farm. Such callers can block each other, but cannot block requesters or workers.
 func (s *Server) enter(g *gate, caller [32]byte) (leave func(), err error) {
-	if !s.Known(caller) {
+	if !s.Known(caller) || s.shutsOut(caller) {
 		caller = [32]byte{}
 	}
 	return g.enter(caller)

@@ -15,6 +15,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/issuers"
+	"gavel/internal/proof/cirun"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -54,7 +55,7 @@ func (j *jobs) Rules(ctx context.Context, _ *gavelv1.JobRulesRequest) (*gavelv1.
 // ciRules returns the CI rules, after this node has applied all entries
 // committed before the call.
 func (s *Server) ciRules(ctx context.Context) (rules []*build.CIRule, err error) {
-	if _, _, err = s.propose(ctx, nil); err == nil {
+	if err = s.CatchUp(ctx); err == nil {
 		s.FSM.Read(func(st *raftfsm.State) { rules = st.CIRules() })
 	}
 	return rules, err
@@ -100,7 +101,7 @@ func (j *jobs) Reserved(ctx context.Context, in *gavelv1.ReservedRequest) (*gave
 // checkReserved checks that the farm state has a token reservation, and returns the message that this
 // node signs to confirm the reservation.
 func (s *Server) checkReserved(ctx context.Context, use *build.TokenUse) (msg []byte, err error) {
-	if _, _, err := s.propose(ctx, nil); err != nil {
+	if err := s.followLeader(ctx); err != nil { // a stranger may have made the reservation, and can ask again and again
 		return nil, err
 	}
 	var reserved bool
@@ -117,7 +118,7 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	if err != nil {
 		return nil, err
 	}
-	job, rule, run, err := s.issuers.CheckRun(ctx, s.cluster, rules, token, key, s.now())
+	job, rule, run, err := s.matchRule(ctx, rules, token, key)
 	switch {
 	case ctx.Err() != nil: // the call was cancelled, usually because enough other coordinators have answered
 		return nil, status.FromContextError(ctx.Err()).Err()
@@ -141,6 +142,22 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 		return nil, status.Errorf(codes.Aborted, "%s cannot store the job's claims: try again", s.Name)
 	}
 	return job, nil
+}
+
+// matchRule verifies a token, and finds a rule that accepts it and whose payer is admitted.
+func (s *Server) matchRule(ctx context.Context, rules []*build.CIRule, token string, key []byte) (*build.StartJob, *build.CIRule, *cirun.Run, error) {
+	job, rule, run, err := s.issuers.CheckRun(ctx, s.cluster, rules, token, key, s.now())
+	if err != nil || !s.shutsOut(rule.Payer) {
+		return job, rule, run, err
+	}
+	var refusal error
+	s.FSM.Read(func(st *raftfsm.State) { refusal = errors.New(payerNotAdmitted(st, rule.Payer)) })
+	others := slices.DeleteFunc(slices.Clone(rules), func(r *build.CIRule) bool { return s.shutsOut(r.Payer) })
+	job, rule, run, err = s.issuers.CheckRun(ctx, s.cluster, others, token, key, s.now())
+	if err != nil {
+		return nil, nil, nil, refusal
+	}
+	return job, rule, run, nil
 }
 
 // NoteHit records that a CI job received a result from the action cache. It ignores other accounts and isolated jobs. row is

@@ -71,7 +71,7 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 		return nil, err
 	}
 	defer leave()
-	if _, _, err := s.propose(ctx, nil); err != nil {
+	if err := s.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	if account, err = s.Caller(ctx); err != nil {
@@ -88,7 +88,16 @@ func (s *Server) hasAccount(id build.ID) (known bool) {
 // Keys returns the history of keys. Even a caller with a revoked key may call Keys, so that the key's owner can
 // learn of the revocation.
 func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.KeysResponse, error) {
-	if _, err := api.Authenticate(ctx, s.cluster, api.AudienceFarm, s.now()); err != nil {
+	caller, err := api.Authenticate(ctx, s.cluster, api.AudienceFarm, s.now())
+	if err != nil {
+		return nil, err
+	}
+	s.FSM.Read(func(st *raftfsm.State) {
+		if owner, _, known := st.KeyOwner(caller); known {
+			caller = owner
+		}
+	})
+	if err := s.admitToMethod(ctx, caller); err != nil {
 		return nil, err
 	}
 	out := &gavelv1.KeysResponse{}

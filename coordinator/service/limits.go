@@ -35,6 +35,15 @@ const (
 	greetingEvery   = 100 * time.Millisecond
 	greetingsInTurn = 64
 
+	// maxWaitingAccounts is how many accounts strangers can open on a private farm. Past it, a new user is admitted
+	// first and opens her account afterwards.
+	maxWaitingAccounts = 64
+	// A private farm's coordinator proposes at most maxStrangerCommands commands of strangers from one address within
+	// strangerPeriod, and maxStrangerCommandsAll from all addresses. The first limit has room for the CI jobs that
+	// log in at one moment. The second is higher, so that one stranger does not keep out the jobs of other machines.
+	maxStrangerCommands    = 2 * maxPending
+	maxStrangerCommandsAll = 4 * maxStrangerCommands
+	strangerPeriod         = 30 * time.Minute
 	// proposeTimeout limits how long a proposal may take, including elections. After that
 	// the client tries another coordinator.
 	proposeTimeout = 8 * time.Second

@@ -39,28 +39,36 @@ func (s *Server) Send(ctx context.Context, in *gavelv1.SendRequest) (*gavelv1.Re
 		return nil, err
 	}
 	defer leave()
-	outcome, index := s.precheck(&m), uint64(0)
-	if outcome.Code == build.Done {
-		switch m.Type {
-		case build.TypeSubmit, build.TypeSubmitFor:
-			outcome, err = s.checkSubmission(ctx, &m)
-		case build.TypeChallenge:
-			outcome, err = s.checkChallenge(ctx, &m)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	if outcome.Code == build.Done {
-		if outcome, index, err = s.propose(ctx, &m); err != nil {
-			return nil, err
-		}
+	outcome, index, err := s.checkAndPropose(ctx, &m)
+	if err != nil {
+		return nil, err
 	}
 	receipt, err := api.NewReceipt(s.cluster, s.Signer, in.Command, index, outcome)
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	return receipt, nil
+}
+
+// checkAndPropose returns a command's outcome and its Raft index. The index is 0 if the command was not proposed.
+func (s *Server) checkAndPropose(ctx context.Context, m *build.Command) (build.Outcome, uint64, error) {
+	if out := s.precheck(m); out.Code != build.Done {
+		return out, 0, nil
+	}
+	out, admitted, err := s.checkAdmission(ctx, m)
+	if err != nil || !admitted {
+		return out, 0, err
+	}
+	switch m.Type {
+	case build.TypeSubmit, build.TypeSubmitFor:
+		out, err = s.checkSubmission(ctx, m)
+	case build.TypeChallenge:
+		out, err = s.checkChallenge(ctx, m)
+	}
+	if err != nil || out.Code != build.Done {
+		return out, 0, err
+	}
+	return s.propose(ctx, m)
 }
 
 // enterFor counts a command against its sender's limit of concurrent calls. There is one exception: a submission or cancellation that

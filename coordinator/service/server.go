@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -104,6 +105,7 @@ type Config struct {
 	Evidence  Evidence
 	States    *monthstate.Keeper // may be nil
 	LogURL    string             // where the log is published; empty if the log is not published
+	PublicLog bool               // whoever reaches this coordinator can read its log
 	Logs      *Logs
 	Stores    StoreHealth // nil if the stores are not monitored
 	Early     bool        // whether private pools give results before the verdict
@@ -136,6 +138,9 @@ type Server struct {
 	finding   sync.Once // creates finder
 	finder    *farmimages.Finder
 	now       func() time.Time
+
+	newcomers    newcomers
+	caughtUpTerm atomic.Uint64 // the last Raft term in which followLeader has proposed an entry
 }
 
 // New makes a server.
@@ -175,16 +180,21 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 }
 
 // Caller returns the account that is calling the Farm service or the blob store. The call's token
-// identifies the account.
+// identifies the account. A private farm refuses a stranger, unless the method is open to strangers.
 func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
 	key, err := s.CallerKey(ctx)
 	if err != nil {
 		return key, err
 	}
-	return s.AccountOf(key)
+	account, err := s.AccountOf(key)
+	if err != nil {
+		return account, err
+	}
+	return account, s.admitToMethod(ctx, account)
 }
 
-// AccountOf returns the account to which a key belongs. key is the key's AccountID.
+// AccountOf returns the account to which a key belongs. key is the key's AccountID. It does not check
+// whether the account is admitted.
 func (s *Server) AccountOf(key [32]byte) ([32]byte, error) { return accountOf(s.FSM, key) }
 
 // Known reports whether the given account exists in the farm.
@@ -246,12 +256,6 @@ func (s *Server) askArchives(ctx context.Context, id build.ID) *build.Build {
 		}
 	}
 	return nil
-}
-
-// CatchUp waits until this coordinator has applied all entries committed before the call.
-func (s *Server) CatchUp(ctx context.Context) error {
-	_, _, err := s.propose(ctx, nil)
-	return err
 }
 
 // FindHere is like Find, but does not wait and does not ask other coordinators.

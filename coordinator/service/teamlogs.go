@@ -60,7 +60,7 @@ func (s invocations) Sharing(ctx context.Context, in *gavelv1.SharingRequest) (*
 // colleagues reports whether a reader may see what the team sees of an account. rule admitted that account, if it is
 // or was a CI job's. An isolated job runs a stranger's code, so it has no colleagues.
 func colleagues(st *raftfsm.State, reader raftfsm.Teammate, account build.ID, rule string) bool {
-	return reader.Team != "" && !reader.Isolated && st.Teammate(account, rule).Team == reader.Team
+	return !reader.Isolated && reader.Reads(st.Teammate(account, rule))
 }
 
 // LogAccess says what a reader may see of another account's logs. The zero value is a stranger's.
@@ -75,7 +75,7 @@ type LogAccess struct {
 func (s *Server) AccessTo(reader, account build.ID, rule string) (a LogAccess) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		m := st.Teammate(reader, "")
-		if !colleagues(st, m, account, rule) {
+		if m.Customer || !colleagues(st, m, account, rule) {
 			return
 		}
 		if a.Shared = m.Logs; a.Shared {

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"context"
 	"net/http"
 	"slices"
 
@@ -14,9 +15,9 @@ import (
 // without a proxy. A page about a build or an invocation of the second account is read as that account.
 
 // readersOf returns the accounts of a login whose keys still count, the first account first.
-func (w *Window) readersOf(l *login) (all []reader) {
+func (w *Window) readersOf(ctx context.Context, l *login) (all []reader) {
 	for each := l; each != nil; each = each.second {
-		if who, err := w.readerOf(each); err == nil {
+		if who, err := w.readerOf(ctx, each); err == nil {
 			who.login = l
 			all = append(all, who)
 		}
@@ -27,7 +28,7 @@ func (w *Window) readersOf(l *login) (all []reader) {
 // readerFor returns the account of a login as which a request is answered.
 func (w *Window) readerFor(r *http.Request, l *login, first reader) reader {
 	if l.second != nil {
-		for _, who := range w.readersOf(l) {
+		for _, who := range w.readersOf(r.Context(), l) {
 			if w.isAbout(r, who.Account) {
 				return who
 			}
@@ -56,7 +57,7 @@ func (w *Window) visits(v *visit) (all []*visit) {
 	if v.Reader.login == nil || v.Reader.login.second == nil {
 		return []*visit{v}
 	}
-	for _, who := range w.readersOf(v.Reader.login) {
+	for _, who := range w.readersOf(v.Context(), v.Reader.login) {
 		all = append(all, newVisit(v.Request, who))
 	}
 	return all

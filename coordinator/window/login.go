@@ -36,7 +36,7 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 		return nil, err
 	}
 	l := login{key: key, link: true}
-	who, err := s.w.readerOf(&l)
+	who, err := s.w.readerOf(ctx, &l)
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +106,10 @@ func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
 			http.Redirect(out, v.Request, page, http.StatusSeeOther)
 			return nil
 		}
-		if data["As"], err = w.readerOf(l); err != nil {
+		if data["As"], err = w.readerOf(v.Context(), l); err != nil {
 			return err
 		}
-		if all := w.readersOf(l); len(all) > 1 {
+		if all := w.readersOf(v.Context(), l); len(all) > 1 {
 			data["Second"] = all[1].Name
 		}
 		data["Logs"] = l.logKey != nil

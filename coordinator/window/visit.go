@@ -1,6 +1,7 @@
 package window
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
+	"gavel/coordinator/service"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -60,11 +62,11 @@ func (w *Window) handleAnybody(pattern string, serve func(http.ResponseWriter, *
 	})))
 }
 
-// private reports whether the farm was founded with a private pool as its default.
+// private reports whether the farm was founded with a private pool as its default, or serves no customers now.
 func (w *Window) private() (private bool) {
 	w.Farm.FSM.Read(func(st *raftfsm.State) {
 		pools := st.Genesis().Pools
-		private = len(pools) > 0 && pools[0].Lane == build.LaneHouse
+		private = len(pools) > 0 && pools[0].Lane == build.LaneHouse || !st.ServesCustomers()
 	})
 	return private
 }
@@ -94,7 +96,7 @@ func (w *Window) identify(r *http.Request) reader {
 	if l == nil {
 		return reader{}
 	}
-	who, err := w.readerOf(l)
+	who, err := w.readerOf(r.Context(), l)
 	if err != nil || !confidential(r) {
 		w.logins.end(cookie.Value)
 		return reader{}
@@ -102,9 +104,9 @@ func (w *Window) identify(r *http.Request) reader {
 	return w.readerFor(r, l, who)
 }
 
-// readerOf returns the account for which a login's key speaks now.
-func (w *Window) readerOf(l *login) (who reader, err error) {
-	account, err := w.Farm.AccountOf(l.key)
+// readerOf returns the account for which a login's key speaks now. A private farm refuses a stranger.
+func (w *Window) readerOf(ctx context.Context, l *login) (who reader, err error) {
+	account, err := w.Farm.Caller(service.As(ctx, l.key))
 	if err != nil {
 		return who, err
 	}

@@ -70,6 +70,8 @@ type Config struct {
 	Platforms func(account build.ID) platform.Farm
 	// Teammate is raftfsm.State.Teammate. With nil no account has a team.
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
+	// Priced reports whether a pool has prices. With nil no pool has.
+	Priced func(pool string) bool
 	// Client returns the token of a call, or the zero value, and reports whether the call comes straight from a client
 	// of REAPI. With nil no call has a token, and only the call's headers say where it comes from.
 	Client func(context.Context) (_ Token, straight bool)

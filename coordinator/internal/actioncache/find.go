@@ -82,7 +82,7 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 		return nil, nil, err
 	}
 	blobs := slices.Concat(e.Blobs, k.Streams)
-	if k.Owner != to.id && !c.inTeam(to, k.author) {
+	if k.Owner != to.id && !c.sharesResult(to, k) {
 		if !e.Verified || to.Outsider || q.Action == (cas.Digest{}) {
 			return nil, nil, errors.New("the result is not shared with other accounts")
 		}

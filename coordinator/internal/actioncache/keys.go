@@ -91,9 +91,23 @@ func (a *author) Code(c *wire.Coder) {
 	c.String(&a.Rule, build.MaxCITextBytes)
 }
 
-// inTeam reports whether an author is in the reader's team now. The users of one account stay apart.
-func (c *Config) inTeam(r reader, a author) bool {
-	return r.Team != "" && a.Account != r.account && c.Teammate(a.Account, a.Rule).Team == r.Team
+// isColleague reports whether an author is in the reader's team now, and the reader may see the author's work.
+func (c *Config) isColleague(r reader, a author) bool {
+	return a.Account != r.account && r.Reads(c.Teammate(a.Account, a.Rule))
+}
+
+// sharesResult reports whether a reader gets a result as its author's teammate. A customer gets a member's result only
+// from a pool with prices. The users of one account stay apart.
+func (c *Config) sharesResult(r reader, k *kept) bool {
+	if r.Customer && c.Priced != nil && c.Priced(k.Pool) {
+		r.Customer = false
+	}
+	return c.isColleague(r, k.author)
+}
+
+// sharesUpload reports whether a reader gets an upload as its author's teammate.
+func (c *Config) sharesUpload(r reader, a author) bool {
+	return r.Uploads && a.Account != r.account && r.SharesUploads(c.Teammate(a.Account, a.Rule))
 }
 
 // slots are the rows that may have a result of the farm. A team has two, so that an unsampled result does not

@@ -211,7 +211,7 @@ func beginning(words []string) (out []string) {
 func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
 	lists := s.lists(n, q.Instance, who.reads()...)
 	for _, u := range s.listed(lists) {
-		if u.Owner != who.id && !(who.Uploads && s.config.inTeam(who, u.author)) || s.config.sameRoute(ctx, who, u.placed) != nil {
+		if u.Owner != who.id && !s.config.sharesUpload(who, u.author) || s.config.sameRoute(ctx, who, u.placed) != nil {
 			continue
 		}
 		if u.token != (build.ID{}) && (s.config.Valid == nil || !s.config.Valid(u.token)) {

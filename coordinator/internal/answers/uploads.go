@@ -114,14 +114,16 @@ func (s *Server) shareUpload(ctx context.Context, account build.ID, u *gavelv1.U
 // uploadsHere returns an account's uploads in this coordinator's book. withdrawn asks for all that it may see withdrawn.
 func (s *Server) uploadsHere(account build.ID, from time.Time, withdrawn bool) ([]*gavelv1.UploadedResult, error) {
 	team, admin := s.teamOf(account)
+	var customer bool
+	s.Farm.FSM.Read(func(st *raftfsm.State) { customer = st.Teammate(account, "").Customer })
 	all, err := s.Book.UploadsSince(from.UnixMilli(), func(of build.ID, u *gavelv1.UploadedResult) bool {
 		if !withdrawn {
 			return of == account
 		}
 		u.Wrong = nil
 		mine := of == account || team != "" && u.Team == team
-		if !mine {
-			u.Command = nil // it may have a secret, and the admin cannot read those of builds either
+		if !mine || customer && of != account {
+			u.Command = nil // it may have a secret, and the admin and customers cannot read those of builds either
 		}
 		return u.Differs != "" && (mine || admin)
 	})

@@ -121,7 +121,7 @@ func (s *Server) candidates(ctx context.Context, who caller, about subject) (all
 			continue
 		}
 		// The users of one account stay apart, and another account may have left the team.
-		if r.pusher == who.reader || r.account != who.account && s.config.Teammate(r.account, r.rule).Team == who.Team {
+		if r.pusher == who.reader || r.account != who.account && who.SharesUploads(s.config.Teammate(r.account, r.rule)) {
 			all = append(all, candidate{r, uris[i%len(names)]})
 		}
 	}

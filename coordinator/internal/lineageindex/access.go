@@ -19,6 +19,8 @@ type question struct {
 	caller build.ID
 	self   owner // the caller
 	mate   raftfsm.Teammate
+	// stranger is true if a private farm shuts the caller out. The caller then sees only the log's facts, even of its own steps.
+	stranger bool
 
 	rules  map[owner]string // caches the results of ruleOf
 	owners map[owner]right
@@ -35,6 +37,7 @@ func (s *Server) ask(ctx context.Context, caller build.ID) *question {
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
 		job, _ := st.Job(caller)
 		q.self, q.mate = owner{Account: caller, Job: job.Run, Isolated: job.Isolated}, st.Teammate(caller, "")
+		q.stranger = st.ShutsOut(caller)
 	})
 	return q
 }
@@ -62,6 +65,9 @@ func (q *question) towards(o owner) right {
 }
 
 func (q *question) relation(o owner) right {
+	if q.stranger {
+		return public
+	}
 	if o.Account == q.caller {
 		return own
 	}
@@ -71,10 +77,10 @@ func (q *question) relation(o owner) right {
 		return public
 	}
 	rule, payer := q.jobOf(o)
-	var team string
-	q.Farm.FSM.Read(func(st *raftfsm.State) { team = st.Teammate(o.Account, rule).Team })
+	var author raftfsm.Teammate
+	q.Farm.FSM.Read(func(st *raftfsm.State) { author = st.Teammate(o.Account, rule) })
 	switch {
-	case (team == "" || team != q.mate.Team) && payer != q.caller:
+	case !q.mate.Reads(author) && payer != q.caller:
 		return public
 	case o.Isolated: // the caller may read an isolated job's steps, but its own builds cannot have used their results
 		return readable
@@ -113,7 +119,7 @@ func (q *question) look(runs []*run) error {
 			q.steps[r.Step], steps, strange = public, append(steps, r.Step), append(strange, r)
 		}
 	}
-	if len(steps) == 0 || !q.Farm.Known(q.caller) {
+	if len(steps) == 0 || q.stranger || !q.Farm.Known(q.caller) {
 		return nil
 	}
 	given, err := q.filterGiven(q.caller, steps)

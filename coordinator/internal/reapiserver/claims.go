@@ -70,6 +70,9 @@ func (r *arbiter) Decide(ctx context.Context, q *gavelv1.DecideClaimsRequest) (*
 func (r *arbiter) decide(account build.ID, all []*gavelv1.Claim) *gavelv1.ClaimStates {
 	var mate raftfsm.Teammate
 	r.farm.FSM.Read(func(st *raftfsm.State) { mate = st.Teammate(account, "") })
+	if mate.Customer { // only private pools share builds
+		mate.Team = ""
+	}
 	out := &gavelv1.ClaimStates{States: r.table.State(claims.Asker{Account: account, Team: mate.Team, Isolated: mate.Isolated}, all, r, time.Now())}
 	out.Index, _ = r.farm.FSM.Applied()
 	return out

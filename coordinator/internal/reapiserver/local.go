@@ -79,6 +79,9 @@ func (d *Service) neighbour(ctx context.Context) (*caller, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := d.Farm.RequireAdmission(ctx, account); err != nil {
+		return nil, err
+	}
 	c := &caller{order: source{load: d.localOrder}, account: account, wants: func() assurance.Order {
 		pool, domains := d.Farm.PrivatePool(localValidators + 1)
 		o := d.Local.terms(pool, max(1, domains)).Order()

@@ -47,6 +47,9 @@ func (d *Service) bearer(ctx context.Context) (_ *caller, present bool, err erro
 	if err != nil {
 		return nil, true, err
 	}
+	if err := d.Farm.RequireAdmission(ctx, o.Owner); err != nil {
+		return nil, true, err
+	}
 	session := wire.NewHasher("session").Fixed(t.Order())
 	for _, user := range metadata.ValueFromIncomingContext(ctx, frontend.UserHeader) {
 		session = session.Text(user)
@@ -75,11 +78,11 @@ func (d *Service) client(ctx context.Context) (actioncache.Token, bool) {
 	return actioncache.Token{Limits: tokens.ReadOnly | tokens.IgnoreUploads}, true
 }
 
-// tokenValid reports whether a standing order is known and has not ended.
+// tokenValid reports whether a standing order is known, has not ended, and has an admitted owner.
 func (d *Service) tokenValid(id build.ID) (valid bool) {
 	d.Farm.FSM.Read(func(st *raftfsm.State) {
 		o, known := st.StandingOrder(id)
-		valid = known && !o.Ended(time.Now().UnixMilli())
+		valid = known && !o.Ended(time.Now().UnixMilli()) && !st.ShutsOut(o.Owner)
 	})
 	return valid
 }

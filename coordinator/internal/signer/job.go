@@ -39,7 +39,7 @@ func (s *Server) jobOf(ctx context.Context, caller build.ID, commit string, make
 func sees(st *raftfsm.State, account build.ID, r *cirun.Run) bool {
 	reader := st.Teammate(account, "")
 	return account == r.Account || account == r.Payer ||
-		!reader.Isolated && (reader.Rule == r.Rule || reader.Team != "" && reader.Team == st.Teammate(r.Account, r.Rule).Team)
+		!reader.Isolated && (reader.Rule == r.Rule || reader.Reads(st.Teammate(r.Account, r.Rule)))
 }
 
 // best chooses among the jobs that had a file, whatever their order. It returns nil if there is none.

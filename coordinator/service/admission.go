@@ -1,0 +1,94 @@
+package service
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// A private farm serves only its members and customers; raftfsm.State.Admission says who they are. Keys, tokens, web
+// logins and CI jobs are all checked by RequireAdmission. A method is closed to strangers unless a list here opens it.
+
+// entryMethods are open to a stranger, because a newcomer needs them to get in.
+var entryMethods = map[string]bool{
+	gavelv1.Farm_Self_FullMethodName:          true,
+	gavelv1.Farm_Send_FullMethodName:          true, // checkStranger says which commands
+	gavelv1.Farm_Work_FullMethodName:          true, // tells a key only its own tasks, and a removed worker that it is out
+	gavelv1.Jobs_Reserved_FullMethodName:      true,
+	gavelv1.Jobs_Exchange_FullMethodName:      true,
+	gavelv1.Membership_Welcome_FullMethodName: true,
+}
+
+// logMethods show a stranger only what the transparency log has. They are open while that log is public.
+var logMethods = map[string]bool{
+	gavelv1.Farm_Accounts_FullMethodName:     true,
+	gavelv1.Farm_GetBuild_FullMethodName:     true,
+	gavelv1.Farm_Keys_FullMethodName:         true,
+	gavelv1.Farm_ListBuilds_FullMethodName:   true,
+	gavelv1.Farm_Pools_FullMethodName:        true,
+	gavelv1.Farm_WatchBuild_FullMethodName:   true,
+	gavelv1.Farm_Workers_FullMethodName:      true,
+	gavelv1.History_Published_FullMethodName: true,
+	gavelv1.Lineage_Evidence_FullMethodName:  true,
+	gavelv1.Lineage_Producers_FullMethodName: true,
+}
+
+// admitToMethod refuses a stranger, unless the call's gRPC method is open to strangers.
+func (s *Server) admitToMethod(ctx context.Context, account build.ID) error {
+	method, _ := grpc.Method(ctx)
+	if entryMethods[method] || logMethods[method] && s.PublicLog {
+		return nil
+	}
+	return s.RequireAdmission(ctx, account)
+}
+
+// RequireAdmission returns PermissionDenied if the farm shuts an account out. The code is not Unauthenticated, because a
+// proxy takes that code for a revoked key. The admin may just have admitted the account at another coordinator, so this
+// coordinator catches up before it refuses.
+func (s *Server) RequireAdmission(ctx context.Context, account build.ID) error {
+	if !s.shutsOut(account) {
+		return nil
+	}
+	leave, err := s.enter(s.pending, account)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := s.followLeader(ctx); err != nil {
+		return err
+	}
+	s.FSM.Read(func(st *raftfsm.State) {
+		if st.ShutsOut(account) {
+			err = status.Error(codes.PermissionDenied, notAdmitted(st, account))
+		}
+	})
+	return err
+}
+
+func (s *Server) shutsOut(account build.ID) (out bool) {
+	s.FSM.Read(func(st *raftfsm.State) { out = st.ShutsOut(account) })
+	return out
+}
+
+// notAdmitted tells a stranger why the farm refuses, and whom to ask.
+func notAdmitted(st *raftfsm.State, account build.ID) string {
+	const askAdmin = "this farm is private, and %s is not admitted: ask the farm's admin to run gavel account admit OPERATOR --add %s"
+	if job, isJob := st.Job(account); isJob {
+		return payerNotAdmitted(st, job.Payer)
+	}
+	if a, opened := st.Account(account); opened {
+		return fmt.Sprintf(askAdmin, "the account "+a.Name, a.Name)
+	}
+	return fmt.Sprintf(askAdmin, "your key", "YOUR-KEY.pub")
+}
+
+func payerNotAdmitted(st *raftfsm.State, payer build.ID) string {
+	return fmt.Sprintf("this farm is private, and %s, who pays for this CI job, is not admitted: the farm's admin must admit that account, or give the rule another payer (gavel ci add)", st.Name(payer))
+}

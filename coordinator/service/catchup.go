@@ -1,0 +1,65 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+// CatchUp waits until this coordinator has applied all entries committed before the call. It usually proposes an empty
+// entry. It does not for a call of a stranger, who could otherwise fill the log with such entries.
+func (s *Server) CatchUp(ctx context.Context) error {
+	if s.calledByStranger(ctx) {
+		return s.followLeader(ctx)
+	}
+	_, _, err := s.propose(ctx, nil)
+	return err
+}
+
+// calledByStranger reports whether a call is made with a key that the farm shuts out. The coordinator's own work has no key.
+func (s *Server) calledByStranger(ctx context.Context) bool {
+	key, err := s.CallerKey(ctx)
+	if err != nil {
+		return false
+	}
+	account, err := s.AccountOf(key)
+	return err != nil || s.shutsOut(account)
+}
+
+// followLeader waits until this coordinator has applied every entry whose outcome a client has been told. It only asks
+// the leader for its applied index. A new leader may not have applied all older entries yet, so the first call in
+// each term proposes an empty entry. So does a call that the leader does not answer.
+func (s *Server) followLeader(ctx context.Context) error {
+	raft := s.Consensus.Status()
+	if raft.Term == s.caughtUpTerm.Load() && (raft.State == "leader" || s.awaitIndexOf(ctx, raft.Leader.Name) == nil) {
+		return nil
+	}
+	_, _, err := s.propose(ctx, nil)
+	if err == nil {
+		s.caughtUpTerm.Store(raft.Term)
+	}
+	return err
+}
+
+var errNotLeading = errors.New("the coordinator does not lead")
+
+// awaitIndexOf waits until this coordinator has applied as many entries as the leader with this name.
+func (s *Server) awaitIndexOf(ctx context.Context, leader string) error {
+	peers := s.peers()
+	at := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == leader })
+	if at < 0 {
+		return errNotLeading
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	there, err := peers[at].Node.Status(ctx, &gavelv1.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	if there.State != "leader" {
+		return errNotLeading
+	}
+	return s.FSM.WaitApplied(ctx, there.Index)
+}
