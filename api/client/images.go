@@ -18,6 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/base/shortid"
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
 )
 
@@ -115,6 +116,8 @@ func (f *Farm) resolveImage(ctx context.Context, ref string) (root string, bytes
 	return "", 0, err
 }
 
+// FindImage returns the image that a name, a digest or the first digits of a digest mean. It tells the user if the name
+// belongs to another account that is no member of the farm.
 func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error) {
 	r, err := f.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: ref})
 	if digits := strings.TrimPrefix(ref, "sha256:"); status.Code(err) == codes.NotFound && shortid.Valid(digits) && !sandbox.ValidRoot(ref) {
@@ -131,7 +134,11 @@ func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error
 	if len(r.Images) != 1 {
 		return nil, errors.New("the farm's answer is invalid: it must list exactly one image")
 	}
-	return r.Images[0], nil
+	found := r.Images[0]
+	if found.OtherOwner != "" {
+		f.Tell("%s", ociimage.OtherOwnerWarning(ref, found.OtherOwner, found.Digest))
+	}
+	return found, nil
 }
 
 // imageWithPrefix returns the image whose digest begins with `digits`, or nil if there is none.

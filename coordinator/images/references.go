@@ -34,7 +34,9 @@ func (r *Registry) keep(img *Image, by [32]byte, used time.Time) error {
 		if err := r.roomFor(by); err != nil {
 			return err
 		}
-		return r.setRecord(img, used)
+		first := *img // a pull may pass a record that other callers read
+		first.ByMember = r.isMember(img.AddedBy)
+		return r.setRecord(&first, used)
 	case err != nil:
 		return err
 	}
@@ -45,6 +47,9 @@ func (r *Registry) keep(img *Image, by [32]byte, used time.Time) error {
 		}
 		others := func(x Manifest) bool { return x.By != by }
 		if own := slices.DeleteFunc(slices.Clone(old.Manifests), others); len(own) >= maxAccountManifests {
+			if old.ByMember && !r.isMember(by) { // members may have pinned the digest that would make room
+				return fmt.Errorf("%w: this account has given image %s the maximum of %d manifest digests", ErrFull, old.Root(), maxAccountManifests)
+			}
 			old.Manifests = slices.DeleteFunc(old.Manifests, func(x Manifest) bool { return x == own[0] })
 		}
 		if len(old.Manifests) >= maxManifests {
@@ -116,19 +121,46 @@ func (r *Registry) ByDigest(digest string) (*Image, error) {
 	return nil, missing
 }
 
-// ByTag returns the image that has a spelling of ref as its name, if the name's owner is one that counts. Otherwise it
-// returns the image that was pulled for ref, and says so.
-func (r *Registry) ByTag(ref ociimage.Reference, counts func(owner [32]byte) bool) (img *Image, pulled bool, err error) {
+// Tagged is an image that has a spelling of a tag as its name.
+type Tagged struct {
+	*Image
+	Owner  [32]byte // of the name
+	Member bool     // Owner is a member of the farm, or was one while it had the name
+	Pulled bool     // the farm has pulled the image for this tag
+}
+
+// Tagged returns the images that have a spelling of ref as their name, in the order of ref.Spellings. The image that was
+// pulled for ref comes last.
+func (r *Registry) Tagged(ref ociimage.Reference) (all []Tagged, err error) {
 	for _, n := range append(ref.Spellings(), ref.Source()) {
 		var x name
+		var img *Image
 		err := r.read(r.nameFile(n), &x)
-		if pulled = n == ref.Source(); err == nil && (pulled || counts(x.Owner)) {
-			if img, err = r.Find("sha256:" + x.Hash); err == nil {
-				return img, pulled, nil
-			}
+		if err == nil {
+			img, err = r.Find("sha256:" + x.Hash)
 		}
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return nil, false, err
+		if errors.Is(err, ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Tagged{Image: img, Owner: x.Owner, Member: x.ByMember || r.isMember(x.Owner), Pulled: n == ref.Source()})
+	}
+	return all, nil
+}
+
+// ByTag returns the first of Tagged whose owner is one that counts, or else the image that was pulled for ref.
+//
+// Deprecated: use Tagged.
+func (r *Registry) ByTag(ref ociimage.Reference, counts func(owner [32]byte) bool) (img *Image, pulled bool, err error) {
+	all, err := r.Tagged(ref)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, t := range all {
+		if t.Pulled || counts(t.Owner) {
+			return t.Image, t.Pulled, nil
 		}
 	}
 	return nil, false, fmt.Errorf("%w: %q", ErrNotFound, ref)

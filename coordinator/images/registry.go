@@ -26,7 +26,7 @@ import (
 // ErrNotFound is wrapped if no image has the name or digest. gavel image list shows all images.
 var ErrNotFound = errors.New("the farm has no such image")
 
-// ErrTaken is wrapped if the name belongs to another account. Choose another name.
+// ErrTaken is wrapped if the name belongs to another account, or to a former member. Choose another name.
 var ErrTaken = errors.New("the name is taken")
 
 // ErrFull is wrapped if the account or the farm has as many images as it may have. Remove
@@ -58,7 +58,9 @@ type Image struct {
 	// AddedBy is the account that uploaded it, at its coordinator's wall time.
 	AddedBy         [32]byte `json:"added_by"`
 	AddedWallMillis int64    `json:"added_wall_millis"`
-	// Manifests are its other digests. They are the only part of a record that changes.
+	// ByMember is set if AddedBy has been a member of the farm since it added the image.
+	ByMember bool `json:"by_member,omitempty"`
+	// Manifests are its other digests. Only they and ByMember change in a record.
 	Manifests []Manifest `json:"manifests,omitempty"`
 }
 
@@ -88,6 +90,8 @@ type name struct {
 	Name  string   `json:"name"`
 	Hash  string   `json:"hash"` // of the config
 	Owner [32]byte `json:"owner"`
+	// ByMember is set if Owner has been a member of the farm since it took the name.
+	ByMember bool `json:"by_member,omitempty"`
 	// Earlier are the hashes that the name had before, the newest first. Their images may be gone.
 	Earlier []string `json:"earlier,omitempty"`
 }
@@ -108,6 +112,8 @@ type Registry struct {
 	// Collected, unless nil, is called when another coordinator has collected images. It removes this machine's
 	// blobs for which freed is true. Set it before Mirror.
 	Collected func(ctx context.Context, freed func(hash string, used time.Time) bool) error
+	// IsMember, unless nil, reports whether an account is a member of the farm now. Set it before the registry is used.
+	IsMember func(account [32]byte) bool
 
 	dir      string
 	mirrored *mirrored // nil in a shared directory
@@ -186,7 +192,7 @@ func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, a
 		if err != nil {
 			return err
 		}
-		if err := mayTake(all, n, by, admin); err != nil && n != "" {
+		if err := r.mayTake(all, n, by, admin); err != nil && n != "" {
 			return err
 		}
 		if err := stored(); err != nil {
@@ -197,7 +203,7 @@ func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, a
 		}
 		// A crash between the two writes leaves a record without a name, which is collected
 		// later.
-		next := name{Name: n, Hash: img.Config.Hash, Owner: by}
+		next := name{Name: n, Hash: img.Config.Hash, Owner: by, ByMember: r.isMember(by)}
 		if at := slices.IndexFunc(all, func(x name) bool { return x.Name == n }); at >= 0 {
 			next.Earlier = slices.DeleteFunc(append([]string{all[at].Hash}, all[at].Earlier...), func(hash string) bool { return hash == next.Hash })
 			next.Earlier = next.Earlier[:min(len(next.Earlier), ociimage.MaxEarlier)]
@@ -218,14 +224,16 @@ func printable(text string) string {
 	}, text)
 }
 
-func mayTake(all []name, n string, by [32]byte, admin bool) error {
-	if i := slices.IndexFunc(all, func(x name) bool { return x.Name == n }); i >= 0 && (all[i].Owner == by || admin) {
+func (r *Registry) mayTake(all []name, n string, by [32]byte, admin bool) error {
+	if i := slices.IndexFunc(all, func(x name) bool { return x.Name == n }); i >= 0 && (admin || r.mayChange(all[i], by) == nil) {
 		return nil
 	}
 	own, same := 0, spellings(n)
 	for _, x := range all {
-		if slices.Contains(same, x.Name) && x.Owner != by && !admin {
-			return fmt.Errorf("%w: %q is another account's image; choose another name", ErrTaken, x.Name)
+		if slices.Contains(same, x.Name) && !admin {
+			if err := r.mayChange(x, by); err != nil {
+				return fmt.Errorf("%w, or you can choose another name", err)
+			}
 		}
 		if x.Owner == by {
 			own++
@@ -271,8 +279,8 @@ func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool
 		if err != nil {
 			return fmt.Errorf("%w: %q", err, n)
 		}
-		if x.Owner != by && !admin {
-			return fmt.Errorf("%w: %q is another account's image", ErrTaken, n)
+		if err := r.mayChange(x, by); err != nil && !admin {
+			return err
 		}
 		root = "sha256:" + x.Hash
 		if err := r.remove(r.nameFile(x.Name)); err != nil {

@@ -229,10 +229,10 @@ func TestAccountsHaveTheirShare(t *testing.T) {
 	for i := range taken {
 		taken[i] = name{Name: fmt.Sprint(i), Owner: alice}
 	}
-	if err := mayTake(taken, "more", alice, false); !errors.Is(err, ErrFull) {
+	if err := new(Registry).mayTake(taken, "more", alice, false); !errors.Is(err, ErrFull) {
 		t.Errorf("one name more: %v", err)
 	}
-	if err := mayTake(taken, "more", bob, false); err != nil {
+	if err := new(Registry).mayTake(taken, "more", bob, false); err != nil {
 		t.Errorf("another account's first: %v", err)
 	}
 	if got := printable("a\x1b[31mb\n\xff" + strings.Repeat("x", 2*maxSourceBytes)); len(got) > maxSourceBytes || strings.ContainsAny(got, "\x1b\n") {

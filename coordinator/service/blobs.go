@@ -104,6 +104,9 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 		rights: derived, sets: sets, commands: commands, visited: visited,
 	}
 	b.accounts = charging{users, b}
+	if registry != nil {
+		registry.IsMember = b.isMember
+	}
 	return b
 }
 

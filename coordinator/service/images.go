@@ -204,23 +204,34 @@ func (s *Server) Images(ctx context.Context, q *gavelv1.ImagesRequest) (*gavelv1
 	return out, nil
 }
 
-// findImage returns the image with the given name or digest, and lists all names of that image. A digest without a
-// repository name is taken as the digest of the image's config, because that is how workers identify a build's
-// image.
-func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error) {
-	img, err := s.Blobs.images.Find(name)
-	if ref, bad := ociimage.ParseReference(name); errors.Is(err, images.ErrNotFound) && bad == nil && ref.Digest != name {
-		img, err = s.Finder().Stored(caller, ref)
+// storedImage returns the image that a name or a digest means for the caller. A digest without a repository name is
+// taken as the digest of the image's config, because that is how workers identify a build's image.
+func (s *Server) storedImage(caller build.ID, name string) (farmimages.Stored, error) {
+	ref, bad := ociimage.ParseReference(name)
+	isPulledTag := ref.Digest == "" && name == ref.Source() // as gavel image list shows it
+	if bad != nil || name == ref.Digest || isPulledTag {
+		img, err := s.Blobs.images.Find(name)
+		if !isPulledTag || !errors.Is(err, images.ErrNotFound) {
+			return farmimages.Stored{Image: img}, err
+		}
 	}
+	return s.Finder().Stored(caller, ref)
+}
+
+// findImage describes the image of storedImage, with all its names.
+func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error) {
+	found, err := s.storedImage(caller, name)
 	if err != nil {
 		return nil, imageError(err)
 	}
+	img := found.Image
 	n := images.Named{Image: *img}
 	if n.Names, err = s.Blobs.images.NamesOf(img); err != nil {
 		return nil, err
 	}
 	var out *gavelv1.Image
 	s.FSM.Read(func(st *raftfsm.State) { out = showImage(&n, st) })
+	out.OtherOwner = found.OtherOwner
 	meant := n.Names // by a tag in another spelling
 	if slices.Contains(n.Names, name) {
 		meant = []string{name}
@@ -267,7 +278,7 @@ func (s *Server) RemoveImage(ctx context.Context, q *gavelv1.RemoveImageRequest)
 }
 
 // CollectImages implements the Farm service. An account can garbage-collect only the images that it
-// added. An admin can collect any image.
+// added, and a former member none from that time. An admin can collect any image.
 func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequest) (*gavelv1.CollectImagesResponse, error) {
 	id, admin, err := s.imageOwner(ctx)
 	if err != nil {
@@ -285,7 +296,7 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 		Dry: q.DryRun,
 		Unwanted: func() (func(*images.Image) bool, error) {
 			live, err := s.livePlatforms(ctx)
-			return func(img *images.Image) bool { return !live[img.Root()] && (admin || img.AddedBy == id) }, err
+			return func(img *images.Image) bool { return !live[img.Root()] && (admin || s.Blobs.images.Owns(id, img)) }, err
 		},
 		Sweep: func(needed, gone map[string]bool) error {
 			// Finish the collection even if the caller leaves.
@@ -306,6 +317,28 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 		}
 	})
 	return out, nil
+}
+
+// markWait is how long a change of the members waits for markMembersImages.
+const markWait = 5 * time.Second
+
+// markMembersImages runs before a command that may drop members, so that their images stay with the farm. A failure
+// does not stop the command, because the admin must always be able to drop somebody.
+func (s *Server) markMembersImages(ctx context.Context, m *build.Command) {
+	if !s.isAdmin(m.Sender) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, markWait)
+	defer cancel()
+	if err := s.Blobs.images.MarkMembers(ctx); err != nil {
+		s.Log.Warn("the members' images were not all marked, so a dropped member who stays a customer may change older images", "err", err)
+	}
+}
+
+// isMember reports whether an account is a member of the farm now.
+func (b *Blobs) isMember(account [32]byte) (is bool) {
+	b.fsm.Read(func(st *raftfsm.State) { is = st.Admission(account) == raftfsm.AdmissionMember })
+	return is
 }
 
 // TidyImages removes the local image blobs that no image refers to, unless an upload in progress may need them.

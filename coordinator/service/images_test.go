@@ -244,3 +244,64 @@ func TestImagesNobodyCouldRunAreRefused(t *testing.T) {
 	check(t, os.Remove(filepath.Join(filepath.Dir(f.imageDir), "imageBlobs", "blobs", layer.Hash[:2], layer.Hash)))
 	says(q.Digest, "gavel image add")
 }
+
+// A dropped employee once replaced the image in which her colleagues built. The test's farm has a pool with prices.
+func TestADroppedKeyThatStaysACustomerChangesNoImage(t *testing.T) {
+	f, ctx := newFarm(t), t.Context()
+	leaver, admin := f.newcomer("leaver"), f.dial("admin")
+	add := func(name, layer string) error {
+		_, err := leaver.Farm().PutImage(ctx, imageRequest(t, leaver, name, layer))
+		return err
+	}
+	check(t, add("early", "before she was admitted"))
+	_, err := admin.Do(ctx, build.TypeAdmit, &build.Admit{Operator: "company", Members: []build.Member{{Account: leaver.id()}}})
+	check(t, err)
+	check(t, add("tools", "first"))
+	check(t, add("tools", "second"))
+	_, err = admin.Do(ctx, build.TypeAdmit, &build.Admit{Operator: "company"})
+	check(t, err)
+
+	for _, name := range []string{"early", "tools"} {
+		wantCode(t, add(name, "third"), codes.PermissionDenied, "no member now")
+		_, err = leaver.Farm().RemoveImage(ctx, &gavelv1.RemoveImageRequest{Name: name})
+		wantCode(t, err, codes.PermissionDenied, "no member now")
+		found, err := f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})
+		check(t, err)
+		if found.Images[0].OtherOwner != "" {
+			t.Errorf("a former member's image is said to be a customer's: %v", found)
+		}
+	}
+	check(t, add("own", "fourth"))
+	check(t, add("own", "fifth"))
+	gone, err := leaver.Farm().CollectImages(ctx, &gavelv1.CollectImagesRequest{})
+	check(t, err)
+	if len(gone.Images) != 1 || gone.Images[0].Digest != imageRequest(t, leaver, "", "fourth").Digest {
+		t.Errorf("she collected %v", gone)
+	}
+}
+
+func TestANameSaysThatItIsAnotherCustomers(t *testing.T) {
+	f, ctx := newFarm(t), t.Context()
+	const name = "registry.example/tools:1"
+	customer := f.newcomer("customer")
+	own, err := customer.Farm().PutImage(ctx, imageRequest(t, customer, name, "layer"))
+	check(t, err)
+	found, err := f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})
+	check(t, err)
+	resolved, err := gavelv1.NewRegistriesClient(f.requester.CASConn()).Resolve(ctx, &gavelv1.ResolveImageRequest{Name: "docker://" + name})
+	check(t, err)
+	if own.OtherOwner != "" || found.Images[0].OtherOwner != "customer" || resolved.OtherOwner != "customer" {
+		t.Errorf("the owner gets %v, and another account %v and %v", own, found, resolved)
+	}
+
+	check(t, f.server.Blobs.images.Allow(ctx, "registry.example", false))
+	_, err = f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})
+	wantCode(t, err, codes.NotFound, "Account customer has added another image")
+
+	_, err = f.requester.Farm().PutImage(ctx, imageRequest(t, f.requester, name, "other"))
+	wantCode(t, err, codes.PermissionDenied, "gavel image rm "+name+" --key FARM/keys/admin")
+	_, err = f.dial("admin").Farm().RemoveImage(ctx, &gavelv1.RemoveImageRequest{Name: name})
+	check(t, err)
+	_, err = f.requester.Farm().PutImage(ctx, imageRequest(t, f.requester, name, "other"))
+	check(t, err)
+}

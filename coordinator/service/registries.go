@@ -24,7 +24,8 @@ const resolveWait = 10 * time.Second
 func (s *Server) Finder() *farmimages.Finder {
 	s.finding.Do(func() {
 		s.finder = farmimages.New(farmimages.Config{
-			Registry: s.Blobs.images, Blobs: s.Blobs.imageBlobs, TempDir: s.Blobs.images.TempDir(), IsAdmin: s.isAdmin, Offered: s.offered, Log: s.Log,
+			Registry: s.Blobs.images, Blobs: s.Blobs.imageBlobs, TempDir: s.Blobs.images.TempDir(), Log: s.Log,
+			IsAdmin: s.isAdmin, NameOf: s.accountName, Offered: s.offered,
 		})
 	})
 	return s.finder
@@ -36,6 +37,11 @@ func (s *Server) isAdmin(account [32]byte) (is bool) {
 		is = ok && a.Role == escrow.Admin
 	})
 	return is
+}
+
+func (s *Server) accountName(account [32]byte) (name string) {
+	s.FSM.Read(func(st *raftfsm.State) { name = st.Name(account) })
+	return name
 }
 
 func (s *Server) offered(root string) (is bool) {
@@ -78,7 +84,7 @@ func (r registries) Resolve(ctx context.Context, q *gavelv1.ResolveImageRequest)
 	if err != nil {
 		return nil, err
 	}
-	out := &gavelv1.ResolvedImage{Digest: img.Root, Bytes: img.Bytes}
+	out := &gavelv1.ResolvedImage{Digest: img.Root, Bytes: img.Bytes, OtherOwner: img.OtherOwner}
 	for _, v := range img.Env {
 		out.Env = append(out.Env, v.Name+"="+v.Value)
 	}

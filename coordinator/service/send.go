@@ -64,6 +64,8 @@ func (s *Server) checkAndPropose(ctx context.Context, m *build.Command) (build.O
 		out, err = s.checkSubmission(ctx, m)
 	case build.TypeChallenge:
 		out, err = s.checkChallenge(ctx, m)
+	case build.TypeAdmit:
+		s.markMembersImages(ctx, m)
 	}
 	if err != nil || out.Code != build.Done {
 		return out, 0, err

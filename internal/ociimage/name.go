@@ -28,3 +28,8 @@ func CheckName(n string) error {
 
 // MaxEarlier is how many earlier images of a name a farm remembers.
 const MaxEarlier = 100
+
+// OtherOwnerWarning tells a user that a name has led to the image of an account that the farm's admin does not vouch for.
+func OtherOwnerWarning(n, owner, root string) string {
+	return fmt.Sprintf("image %s belongs to account %s, which is no member of the farm. If you trust this image, name it by its digest, %s", n, owner, root)
+}

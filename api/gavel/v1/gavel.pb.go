@@ -6781,7 +6781,9 @@ type Image struct {
 	Platform        string                 `protobuf:"bytes,10,opt,name=platform,proto3" json:"platform,omitempty"`                                        // such as "linux/amd64"
 	Manifests       []string               `protobuf:"bytes,130,rep,name=manifests,proto3" json:"manifests,omitempty"`                                     // digests of the manifests and indexes that name it too
 	// Only if the image was asked for by a name: the digests that the name had before, the newest first.
-	Earlier       []string `protobuf:"bytes,131,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier []string `protobuf:"bytes,131,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	// Only if the image was asked for by a name: the account that owns the name, if it is neither the caller nor a member.
+	OtherOwner    string `protobuf:"bytes,132,opt,name=other_owner,json=otherOwner,proto3" json:"other_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6898,6 +6900,13 @@ func (x *Image) GetEarlier() []string {
 		return x.Earlier
 	}
 	return nil
+}
+
+func (x *Image) GetOtherOwner() string {
+	if x != nil {
+		return x.OtherOwner
+	}
+	return ""
 }
 
 type ImageLayer struct {
@@ -8600,7 +8609,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x06bundle\x18\x03 \x01(\tR\x06bundle\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\tR\tpublicKey\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xf5\x02\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\x97\x03\n" +
 	"\x05Image\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12!\n" +
@@ -8614,7 +8623,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\bplatform\x18\n" +
 	" \x01(\tR\bplatform\x12\x1d\n" +
 	"\tmanifests\x18\x82\x01 \x03(\tR\tmanifests\x12\x19\n" +
-	"\aearlier\x18\x83\x01 \x03(\tR\aearlier\":\n" +
+	"\aearlier\x18\x83\x01 \x03(\tR\aearlier\x12 \n" +
+	"\vother_owner\x18\x84\x01 \x01(\tR\n" +
+	"otherOwner\":\n" +
 	"\n" +
 	"ImageLayer\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x14\n" +

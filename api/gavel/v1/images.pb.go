@@ -69,10 +69,11 @@ func (x *ResolveImageRequest) GetName() string {
 
 type ResolvedImage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`    // of the config
-	Env           []string               `protobuf:"bytes,2,rep,name=env,proto3" json:"env,omitempty"`          // NAME=value, sorted by name
-	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`     // in the store; 0 if only workers can have it
-	Pulling       bool                   `protobuf:"varint,4,opt,name=pulling,proto3" json:"pulling,omitempty"` // in place of the rest: the pull goes on, so ask again
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`                           // of the config
+	Env           []string               `protobuf:"bytes,2,rep,name=env,proto3" json:"env,omitempty"`                                 // NAME=value, sorted by name
+	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                            // in the store; 0 if only workers can have it
+	Pulling       bool                   `protobuf:"varint,4,opt,name=pulling,proto3" json:"pulling,omitempty"`                        // in place of the rest: the pull goes on, so ask again
+	OtherOwner    string                 `protobuf:"bytes,5,opt,name=other_owner,json=otherOwner,proto3" json:"other_owner,omitempty"` // as in Image
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +134,13 @@ func (x *ResolvedImage) GetPulling() bool {
 		return x.Pulling
 	}
 	return false
+}
+
+func (x *ResolvedImage) GetOtherOwner() string {
+	if x != nil {
+		return x.OtherOwner
+	}
+	return ""
 }
 
 type AllowedRegistriesRequest struct {
@@ -273,12 +281,14 @@ const file_gavel_v1_images_proto_rawDesc = "" +
 	"\n" +
 	"\x15gavel/v1/images.proto\x12\bgavel.v1\")\n" +
 	"\x13ResolveImageRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"i\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x8a\x01\n" +
 	"\rResolvedImage\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x10\n" +
 	"\x03env\x18\x02 \x03(\tR\x03env\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x18\n" +
-	"\apulling\x18\x04 \x01(\bR\apulling\"\x1a\n" +
+	"\apulling\x18\x04 \x01(\bR\apulling\x12\x1f\n" +
+	"\vother_owner\x18\x05 \x01(\tR\n" +
+	"otherOwner\"\x1a\n" +
 	"\x18AllowedRegistriesRequest\"/\n" +
 	"\x11AllowedRegistries\x12\x1a\n" +
 	"\bprefixes\x18\x01 \x03(\tR\bprefixes\"J\n" +

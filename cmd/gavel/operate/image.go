@@ -142,6 +142,7 @@ its layers, the oldest first.
   gavel image show debian:12`,
 		Args: cli.Wants("IMAGE"),
 	}, connect.Requester, "print it as JSON", connect.First(func(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+		call.Term.Watch(farm)
 		found, err := farm.FindImage(ctx, call.Args[0])
 		if err != nil {
 			return err
@@ -186,6 +187,7 @@ func imageRemoveCommand() *cobra.Command {
 		Long: `Removes a name of an image, but not the image.
 
   gavel image rm app
+  gavel image rm app --key farm/keys/admin  # anybody's name, by the admin
 
 You can still use the image by its digest or by its other names. gavel image gc
 removes images that have no name.`,

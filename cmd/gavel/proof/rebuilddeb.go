@@ -234,6 +234,7 @@ func (f *debFlags) addRoot(ctx context.Context, term *cli.Terminal, farm *client
 	}
 	sum := sha256.Sum256([]byte(from))
 	name := "rebuild/" + p.Suite + ":" + hex.EncodeToString(sum[:6])
+	term.Watch(farm)
 	if _, err := farm.FindImage(ctx, name); err == nil {
 		term.Say("the farm has image %s already", name)
 		return name, nil
@@ -243,7 +244,6 @@ func (f *debFlags) addRoot(ctx context.Context, term *cli.Terminal, farm *client
 		return "", err
 	}
 	defer src.Close()
-	term.Watch(farm)
 	_, err = farm.PutImage(ctx, name, from, src.Image)
 	return name, err
 }

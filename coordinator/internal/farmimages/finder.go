@@ -28,6 +28,8 @@ type Config struct {
 	TempDir  string    // for layers during a pull; created if necessary
 	// IsAdmin reports whether an account is the admin's.
 	IsAdmin func(account [32]byte) bool
+	// NameOf returns the name of an account.
+	NameOf func(account [32]byte) string
 	// Offered reports whether a worker has an image of its own with this digest.
 	Offered func(root string) bool
 	Log     *slog.Logger
@@ -108,30 +110,6 @@ func (f *Finder) Known(ctx context.Context, account [32]byte, name string) (plat
 	return platform.Image{}, status.Errorf(codes.FailedPrecondition, "the farm has not pulled image %s yet", ref)
 }
 
-// Stored returns the image of the store that a name means for an account, or an error that wraps images.ErrNotFound.
-// The caller refreshes the registry.
-func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (*images.Image, error) {
-	img, _, err := f.stored(account, ref)
-	return img, err
-}
-
-func (f *Finder) stored(account [32]byte, ref ociimage.Reference) (img *images.Image, pulls bool, err error) {
-	prefixes, err := f.Registry.Allowed()
-	if err != nil {
-		return nil, false, err
-	}
-	allowed, pulled := ref.Under(prefixes), false
-	if ref.Digest != "" {
-		img, err = f.Registry.ByDigest(ref.Digest)
-	} else {
-		// No account may give others its own image in place of one from an allowed registry.
-		img, pulled, err = f.Registry.ByTag(ref, func(owner [32]byte) bool {
-			return !allowed || !ref.Hosted || owner == account || f.IsAdmin(owner)
-		})
-	}
-	return img, allowed && (pulled || img == nil), err
-}
-
 func (f *Finder) match(ctx context.Context, q question) (ociimage.Reference, match, error) {
 	ref, err := platform.ImageReference(q.name)
 	if err != nil {
@@ -145,21 +123,23 @@ func (f *Finder) match(ctx context.Context, q question) (ociimage.Reference, mat
 }
 
 func (f *Finder) look(ctx context.Context, q question, ref ociimage.Reference) (m match, err error) {
-	var img *images.Image
+	var found Stored
 	if ref.Digest != "" { // no other coordinator can know better
-		img, _ = f.Registry.ByDigest(ref.Digest)
+		found.Image, _ = f.Registry.ByDigest(ref.Digest)
 	}
-	if img == nil {
+	if found.Image == nil {
 		if err := f.refresh(ctx, q.strict); err != nil {
 			return m, err
 		}
-		if img, m.pulls, err = f.stored(q.account, ref); err != nil && !errors.Is(err, images.ErrNotFound) {
+		if found, err = f.Stored(q.account, ref); err != nil && !errors.Is(err, images.ErrNotFound) {
 			return m, err
 		}
+		m.pulls = found.pulls
 	}
 	switch {
-	case img != nil:
-		m.Image, err = f.describe(ctx, img)
+	case found.Image != nil:
+		m.Image, err = f.describe(ctx, found.Image)
+		m.OtherOwner = found.OtherOwner
 		return m, err
 	case ref.Name == "" || ref.Digest != "" && f.Offered(ref.Digest): // the submission is refused if workers lack it
 		return match{Image: platform.Image{Root: ref.Digest}}, nil

@@ -32,7 +32,7 @@ import (
 )
 
 var (
-	alice, bob, admin = [32]byte{1}, [32]byte{2}, [32]byte{3}
+	alice, bob, admin, member = [32]byte{1}, [32]byte{2}, [32]byte{3}, [32]byte{4}
 	// engines is an image that only a worker has, and unknown one that nobody has.
 	engines, unknown = "sha256:" + strings.Repeat("e", 64), "sha256:" + strings.Repeat("0", 64)
 )
@@ -51,7 +51,9 @@ func newRig(t *testing.T) rig {
 	r.Finder = New(Config{
 		Registry: list, Blobs: blobs, TempDir: list.TempDir(), Log: slog.New(slog.DiscardHandler),
 		IsAdmin: func(id [32]byte) bool { return id == admin }, Offered: func(root string) bool { return root == engines },
+		NameOf: func(id [32]byte) string { return fmt.Sprint("account-", id[0]) },
 	})
+	list.IsMember = func(id [32]byte) bool { return id == admin || id == member }
 	r.limits.tagLasts, r.limits.failLasts, r.limits.lookUpWait = time.Hour, time.Hour, time.Hour // see age
 	t.Cleanup(func() { r.Close(); blobs.Close() })
 	return r

@@ -25,6 +25,8 @@ type Image struct {
 	Root  string          // its config digest
 	Env   []attest.EnvVar // its ENV; callers share it
 	Bytes uint64          // in the store; 0 if only workers can have it
+	// OtherOwner is the account that owns the name by which the image was found, if that is neither the caller nor a member.
+	OtherOwner string
 }
 
 // ImageReference reads the value of container-image. The error has a gRPC status.

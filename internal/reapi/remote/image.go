@@ -54,7 +54,7 @@ func (i images) resolve(ctx context.Context, name string) (platform.Image, error
 		if r.Pulling { // the coordinator has waited
 			continue
 		}
-		img := platform.Image{Root: r.Digest, Bytes: r.Bytes}
+		img := platform.Image{Root: r.Digest, Bytes: r.Bytes, OtherOwner: r.OtherOwner}
 		for _, kv := range r.Env {
 			name, value, _ := strings.Cut(kv, "=")
 			img.Env = append(img.Env, attest.EnvVar{Name: name, Value: value})

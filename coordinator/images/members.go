@@ -1,0 +1,84 @@
+package images
+
+import (
+	"context"
+	"fmt"
+	"os"
+)
+
+// A name and a record say whether a member of the farm made them. Colleagues rely on such an image, so it stays as it
+// is when the admin drops that member, even if she goes on as a customer. Without the mark, a name or a record counts as
+// a member's only while its account is a member.
+
+// freeIt says how a name can be taken from its owner. With --farm DIR alone, a command acts as the requester.
+const freeIt = "The admin can free the name with `gavel image rm %s --key FARM/keys/admin`"
+
+func (r *Registry) isMember(account [32]byte) bool { return r.IsMember != nil && r.IsMember(account) }
+
+// mayChange returns an error unless an account may move or remove a name without being the admin.
+func (r *Registry) mayChange(x name, by [32]byte) error {
+	switch {
+	case x.Owner != by:
+		return fmt.Errorf("%w: %q is another account's image. "+freeIt, ErrTaken, x.Name, x.Name)
+	case x.ByMember && !r.isMember(by):
+		return fmt.Errorf("%w: %q stays with the farm, because you added it as a member and are no member now. "+freeIt, ErrTaken, x.Name, x.Name)
+	}
+	return nil
+}
+
+// Owns reports whether an account has added an image, and has not left the farm's members since.
+func (r *Registry) Owns(account [32]byte, img *Image) bool {
+	return img.AddedBy == account && (!img.ByMember || r.isMember(account))
+}
+
+// MarkMembers marks the names and records of today's members that lack the mark. An earlier release made them, or
+// their account was admitted later. Call it before a member is dropped.
+func (r *Registry) MarkMembers(ctx context.Context) error {
+	if err := r.Refresh(ctx); err != nil {
+		return err
+	}
+	return r.change(ctx, func() error {
+		if err := r.markNames(); err != nil {
+			return err
+		}
+		return r.markRecords()
+	})
+}
+
+func (r *Registry) markNames() error {
+	all, err := r.names()
+	if err != nil {
+		return err
+	}
+	for _, x := range all {
+		if x.ByMember || !r.isMember(x.Owner) {
+			continue
+		}
+		x.ByMember = true
+		if err := r.set(r.nameFile(x.Name), &x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Registry) markRecords() error {
+	all, err := r.records()
+	if err != nil {
+		return err
+	}
+	for _, img := range all {
+		if img.ByMember || !r.isMember(img.AddedBy) {
+			continue
+		}
+		info, err := os.Lstat(r.recordFile(img.Config.Hash))
+		if err != nil {
+			return fmt.Errorf("reading an image's last-use time: %w", err)
+		}
+		img.ByMember = true
+		if err := r.setRecord(img, info.ModTime()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
