@@ -52,6 +52,18 @@ func (s *State) Accounts() []*Account { return s.participants.all() }
 // Name returns an account's display name.
 func (s *State) Name(id ID) string { return s.participants.name(id) }
 
+// OperatorOf returns the operator that lists an account now, or "". A CI job has its payer's operator.
+// Account.Operator is the operator at the time when the account was opened.
+func (s *State) OperatorOf(account ID) string { return s.participants.operatorOf(account) }
+
+// Operators returns each operator's list of keys, sorted by operator. Callers must not change the lists.
+func (s *State) Operators() (all []*build.Admit) {
+	for _, name := range slices.Sorted(slices.Values(s.participants.operatorNames())) {
+		all = append(all, s.participants.operators[name])
+	}
+	return all
+}
+
 // Worker returns a registered worker.
 func (s *State) Worker(id ID) (*build.Worker, bool) { return s.participants.worker(id) }
 

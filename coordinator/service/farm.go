@@ -137,10 +137,15 @@ func showPool(st *raftfsm.State, p *build.Pool) *gavelv1.Pool {
 // Accounts returns all accounts, including the treasury and each build's escrow. If a worker's stake is held for a
 // validation that the caller may not see, that stake is shown as free, so that the amount does not reveal who
 // validates.
-func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gavelv1.AccountsResponse, error) {
+func (s *Server) Accounts(ctx context.Context, in *gavelv1.AccountsRequest) (*gavelv1.AccountsResponse, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if in.GetAdmissions() {
+		if err := s.catchUpForAdmin(ctx, caller); err != nil {
+			return nil, err
+		}
 	}
 	out := &gavelv1.AccountsResponse{}
 	out.Index, _ = s.FSM.Applied()
@@ -155,12 +160,18 @@ func (s *Server) Accounts(ctx context.Context, _ *gavelv1.AccountsRequest) (*gav
 				Available: int64(a.Available), Held: int64(a.Held - secret), Stake: int64(a.Stake + secret),
 			}
 			if p, ok := st.Account(a.ID); ok {
-				shown.Operator = p.Operator
+				shown.Operator = currentOperator(st, p)
+				if in.GetAdmissions() {
+					shown.Admission, shown.Founder = st.Admission(p.ID).String(), p.Founder
+				}
 			}
 			sponsor, loan := st.Loan(a.ID)
 			shown.Sponsor, shown.Loan = st.Name(sponsor), int64(loan)
 			out.Total += shown.Available + shown.Held + shown.Stake
 			out.Accounts = append(out.Accounts, shown)
+		}
+		if in.GetAdmissions() {
+			out.Admissions = showAdmissions(st)
 		}
 	})
 	return out, nil
@@ -209,7 +220,8 @@ func leasedTo(w *build.Worker) []byte {
 // Cluster asks every coordinator for its status. A coordinator that does not answer
 // within a second is listed as unreachable.
 func (s *Server) Cluster(ctx context.Context, in *gavelv1.ClusterRequest) (*gavelv1.ClusterResponse, error) {
-	if _, err := s.Caller(ctx); err != nil {
+	caller, err := s.Caller(ctx)
+	if err != nil {
 		return nil, err
 	}
 	own, peers := s.ownStatus(), s.peers()
@@ -235,6 +247,9 @@ func (s *Server) Cluster(ctx context.Context, in *gavelv1.ClusterRequest) (*gave
 	slices.SortFunc(out.Nodes, func(a, b *gavelv1.NodeStatus) int { return compareNames(a.Name, b.Name) })
 	if in.GetAbilities() { // a follower goes on naming a dead leader for a while, so the leader's own answer counts
 		out.Abilities = s.abilities("", slices.ContainsFunc(out.Nodes, func(n *gavelv1.NodeStatus) bool { return n.State == "leader" }))
+	}
+	if in.GetUnadmitted() {
+		s.FSM.Read(func(st *raftfsm.State) { out.Unadmitted = showUnadmitted(st, caller) })
 	}
 	return out, nil
 }

@@ -63,6 +63,7 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 		s.FSM.Read(func(st *raftfsm.State) {
 			job, isJob := st.Job(account)
 			out.JobEnded = isJob && (job.Ended || s.now().UnixMilli() >= job.UntilWallMillis) // an idle farm ends it later
+			out.Admission, out.Name = st.Admission(account).String(), st.Name(account)
 		})
 		return out, nil
 	}
@@ -77,7 +78,14 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 	if account, err = s.Caller(ctx); err != nil {
 		return nil, err
 	}
-	return &gavelv1.SelfResponse{Account: raw(account), Known: s.hasAccount(account)}, nil
+	out := &gavelv1.SelfResponse{Account: raw(account)}
+	s.FSM.Read(func(st *raftfsm.State) {
+		out.Admission = st.Admission(account).String()
+		if a, known := st.Account(account); known {
+			out.Known, out.Name = true, a.Name
+		}
+	})
+	return out, nil
 }
 
 func (s *Server) hasAccount(id build.ID) (known bool) {

@@ -69,7 +69,7 @@ func (s *sight) watches(worker build.ID) bool {
 	}
 	w, registered := s.st.Worker(worker)
 	a, known := s.st.Account(s.caller)
-	if !registered || !known || a.Operator == "" || a.Operator != w.Operator {
+	if !registered || !known || s.st.OperatorOf(s.caller) != w.Operator {
 		return false
 	}
 	pool, ok := s.st.Pool(w.Pool)

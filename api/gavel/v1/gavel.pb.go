@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -3089,6 +3089,7 @@ func (x *ListBuildsResponse) GetBuilds() []*Build {
 
 type AccountsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Admissions    bool                   `protobuf:"varint,870,opt,name=admissions,proto3" json:"admissions,omitempty"` // also say who is admitted; only for the admin. The coordinator first catches up with the leader
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3123,6 +3124,13 @@ func (*AccountsRequest) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
+func (x *AccountsRequest) GetAdmissions() bool {
+	if x != nil {
+		return x.Admissions
+	}
+	return false
+}
+
 type AccountsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accounts      []*Account             `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -3131,7 +3139,8 @@ type AccountsResponse struct {
 	Total         int64                  `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
 	Index         uint64                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
 	Currency      string                 `protobuf:"bytes,6,opt,name=currency,proto3" json:"currency,omitempty"`
-	Treasurer     string                 `protobuf:"bytes,190,opt,name=treasurer,proto3" json:"treasurer,omitempty"` // its name; in a farm that has one, minted are the deposits and burned the payouts
+	Treasurer     string                 `protobuf:"bytes,190,opt,name=treasurer,proto3" json:"treasurer,omitempty"`   // its name; in a farm that has one, minted are the deposits and burned the payouts
+	Admissions    *Admissions            `protobuf:"bytes,870,opt,name=admissions,proto3" json:"admissions,omitempty"` // if asked for; earlier releases leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3215,24 +3224,147 @@ func (x *AccountsResponse) GetTreasurer() string {
 	return ""
 }
 
-type Account struct {
+func (x *AccountsResponse) GetAdmissions() *Admissions {
+	if x != nil {
+		return x.Admissions
+	}
+	return nil
+}
+
+type Admissions struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Operators       [][]byte               `protobuf:"bytes,1,rep,name=operators,proto3" json:"operators,omitempty"`                                     // canonical build.Admit, sorted by name
+	ServesCustomers bool                   `protobuf:"varint,2,opt,name=serves_customers,json=servesCustomers,proto3" json:"serves_customers,omitempty"` // anybody becomes a customer by opening an account
+	UnlistedWorkers []*UnlistedWorker      `protobuf:"bytes,3,rep,name=unlisted_workers,json=unlistedWorkers,proto3" json:"unlisted_workers,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Admissions) Reset() {
+	*x = Admissions{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Admissions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Admissions) ProtoMessage() {}
+
+func (x *Admissions) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Admissions.ProtoReflect.Descriptor instead.
+func (*Admissions) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Admissions) GetOperators() [][]byte {
+	if x != nil {
+		return x.Operators
+	}
+	return nil
+}
+
+func (x *Admissions) GetServesCustomers() bool {
+	if x != nil {
+		return x.ServesCustomers
+	}
+	return false
+}
+
+func (x *Admissions) GetUnlistedWorkers() []*UnlistedWorker {
+	if x != nil {
+		return x.UnlistedWorkers
+	}
+	return nil
+}
+
+// UnlistedWorker is a registered worker that its operator's list lacks. It works until it restarts, and then cannot register.
+type UnlistedWorker struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
-	Available     int64                  `protobuf:"varint,4,opt,name=available,proto3" json:"available,omitempty"`
-	Held          int64                  `protobuf:"varint,5,opt,name=held,proto3" json:"held,omitempty"`
-	Stake         int64                  `protobuf:"varint,6,opt,name=stake,proto3" json:"stake,omitempty"`
-	Operator      string                 `protobuf:"bytes,7,opt,name=operator,proto3" json:"operator,omitempty"`
-	Loan          int64                  `protobuf:"varint,8,opt,name=loan,proto3" json:"loan,omitempty"`      // of a worker: what it has yet to repay of a stake that it was lent
-	Sponsor       string                 `protobuf:"bytes,9,opt,name=sponsor,proto3" json:"sponsor,omitempty"` // the name of the account that lent it
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Operator      string                 `protobuf:"bytes,2,opt,name=operator,proto3" json:"operator,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlistedWorker) Reset() {
+	*x = UnlistedWorker{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlistedWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlistedWorker) ProtoMessage() {}
+
+func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlistedWorker.ProtoReflect.Descriptor instead.
+func (*UnlistedWorker) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *UnlistedWorker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnlistedWorker) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+type Account struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Role      string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
+	Available int64                  `protobuf:"varint,4,opt,name=available,proto3" json:"available,omitempty"`
+	Held      int64                  `protobuf:"varint,5,opt,name=held,proto3" json:"held,omitempty"`
+	Stake     int64                  `protobuf:"varint,6,opt,name=stake,proto3" json:"stake,omitempty"`
+	Operator  string                 `protobuf:"bytes,7,opt,name=operator,proto3" json:"operator,omitempty"` // that lists it now; of a coordinator, the one that runs it
+	Loan      int64                  `protobuf:"varint,8,opt,name=loan,proto3" json:"loan,omitempty"`        // of a worker: what it has yet to repay of a stake that it was lent
+	Sponsor   string                 `protobuf:"bytes,9,opt,name=sponsor,proto3" json:"sponsor,omitempty"`   // the name of the account that lent it
+	// Only with AccountsRequest.admissions:
+	Admission     string `protobuf:"bytes,870,opt,name=admission,proto3" json:"admission,omitempty"` // "member", "customer" or "stranger"
+	Founder       bool   `protobuf:"varint,871,opt,name=founder,proto3" json:"founder,omitempty"`    // the genesis names it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3376,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3389,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Account) GetId() []byte {
@@ -3323,6 +3455,20 @@ func (x *Account) GetSponsor() string {
 	return ""
 }
 
+func (x *Account) GetAdmission() string {
+	if x != nil {
+		return x.Admission
+	}
+	return ""
+}
+
+func (x *Account) GetFounder() bool {
+	if x != nil {
+		return x.Founder
+	}
+	return false
+}
+
 type SelfRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3331,7 +3477,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3343,7 +3489,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3356,7 +3502,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 type SelfResponse struct {
@@ -3364,13 +3510,15 @@ type SelfResponse struct {
 	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`                    // of a key without one the id that it would have
 	Known         bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`                       // there is such an account
 	JobEnded      bool                   `protobuf:"varint,3,opt,name=job_ended,json=jobEnded,proto3" json:"job_ended,omitempty"` // the account is a CI job's, and can submit no more builds
+	Admission     string                 `protobuf:"bytes,870,opt,name=admission,proto3" json:"admission,omitempty"`              // "member", "customer" or "stranger"; earlier releases leave it out
+	Name          string                 `protobuf:"bytes,871,opt,name=name,proto3" json:"name,omitempty"`                        // of the account; earlier releases leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3530,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3543,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -3419,6 +3567,20 @@ func (x *SelfResponse) GetJobEnded() bool {
 	return false
 }
 
+func (x *SelfResponse) GetAdmission() string {
+	if x != nil {
+		return x.Admission
+	}
+	return ""
+}
+
+func (x *SelfResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 type KeysRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // of an account, or "cluster"; empty: all whose key was ever changed
@@ -3428,7 +3590,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3602,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3615,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -3472,7 +3634,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3646,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3659,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -3521,7 +3683,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3533,7 +3695,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3546,7 +3708,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -3607,7 +3769,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3781,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3794,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -3693,14 +3855,15 @@ func (x *KeyEvent) GetIndex() uint64 {
 
 type ClusterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Abilities     bool                   `protobuf:"varint,770,opt,name=abilities,proto3" json:"abilities,omitempty"` // also say whether each pool can build, for which the coordinator visits each pool's workers
+	Abilities     bool                   `protobuf:"varint,770,opt,name=abilities,proto3" json:"abilities,omitempty"`   // also say whether each pool can build, for which the coordinator visits each pool's workers
+	Unadmitted    bool                   `protobuf:"varint,870,opt,name=unadmitted,proto3" json:"unadmitted,omitempty"` // also say who is not admitted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3712,7 +3875,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3725,7 +3888,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ClusterRequest) GetAbilities() bool {
@@ -3735,19 +3898,27 @@ func (x *ClusterRequest) GetAbilities() bool {
 	return false
 }
 
+func (x *ClusterRequest) GetUnadmitted() bool {
+	if x != nil {
+		return x.Unadmitted
+	}
+	return false
+}
+
 type ClusterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Leader        string                 `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	Nodes         []*NodeStatus          `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Abilities     []*PoolAbility         `protobuf:"bytes,770,rep,name=abilities,proto3" json:"abilities,omitempty"` // if asked for, the default pool first; earlier releases leave them out
+	Abilities     []*PoolAbility         `protobuf:"bytes,770,rep,name=abilities,proto3" json:"abilities,omitempty"`   // if asked for, the default pool first; earlier releases leave them out
+	Unadmitted    *Unadmitted            `protobuf:"bytes,870,opt,name=unadmitted,proto3" json:"unadmitted,omitempty"` // if a member asks for it; earlier releases leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +3930,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +3943,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -3803,6 +3974,90 @@ func (x *ClusterResponse) GetAbilities() []*PoolAbility {
 	return nil
 }
 
+func (x *ClusterResponse) GetUnadmitted() *Unadmitted {
+	if x != nil {
+		return x.Unadmitted
+	}
+	return nil
+}
+
+// Unadmitted leaves out revoked keys and CI jobs. On a farm without a private pool it has only workers.
+type Unadmitted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Strangers     []string               `protobuf:"bytes,1,rep,name=strangers,proto3" json:"strangers,omitempty"` // names of accounts, sorted; at most 8,192
+	Customers     []string               `protobuf:"bytes,2,rep,name=customers,proto3" json:"customers,omitempty"` // likewise
+	StrangerCount uint32                 `protobuf:"varint,3,opt,name=stranger_count,json=strangerCount,proto3" json:"stranger_count,omitempty"`
+	CustomerCount uint32                 `protobuf:"varint,4,opt,name=customer_count,json=customerCount,proto3" json:"customer_count,omitempty"`
+	Workers       []*UnlistedWorker      `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Unadmitted) Reset() {
+	*x = Unadmitted{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Unadmitted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Unadmitted) ProtoMessage() {}
+
+func (x *Unadmitted) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Unadmitted.ProtoReflect.Descriptor instead.
+func (*Unadmitted) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *Unadmitted) GetStrangers() []string {
+	if x != nil {
+		return x.Strangers
+	}
+	return nil
+}
+
+func (x *Unadmitted) GetCustomers() []string {
+	if x != nil {
+		return x.Customers
+	}
+	return nil
+}
+
+func (x *Unadmitted) GetStrangerCount() uint32 {
+	if x != nil {
+		return x.StrangerCount
+	}
+	return 0
+}
+
+func (x *Unadmitted) GetCustomerCount() uint32 {
+	if x != nil {
+		return x.CustomerCount
+	}
+	return 0
+}
+
+func (x *Unadmitted) GetWorkers() []*UnlistedWorker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
 // PoolAbility says what becomes of a build with default terms that is submitted to a pool now. The requester has the
 // credits, and owns no worker.
 type PoolAbility struct {
@@ -3822,7 +4077,7 @@ type PoolAbility struct {
 
 func (x *PoolAbility) Reset() {
 	*x = PoolAbility{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +4089,7 @@ func (x *PoolAbility) String() string {
 func (*PoolAbility) ProtoMessage() {}
 
 func (x *PoolAbility) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +4102,7 @@ func (x *PoolAbility) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolAbility.ProtoReflect.Descriptor instead.
 func (*PoolAbility) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PoolAbility) GetPool() string {
@@ -3910,7 +4165,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4177,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4190,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusRequest) GetConnected() bool {
@@ -3984,7 +4239,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3996,7 +4251,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4009,7 +4264,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4174,7 +4429,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4441,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4454,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 type WorkersResponse struct {
@@ -4211,7 +4466,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4478,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4491,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -4284,7 +4539,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4296,7 +4551,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4309,7 +4564,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Worker) GetId() []byte {
@@ -4533,7 +4788,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4545,7 +4800,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4558,7 +4813,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Sandbox) GetProfiles() []string {
@@ -4588,7 +4843,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4855,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4868,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -4654,7 +4909,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4921,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4934,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WorkRequest) GetTakesInputs() bool {
@@ -4725,7 +4980,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4992,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +5005,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -4896,7 +5151,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4908,7 +5163,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4921,7 +5176,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Standing) GetIndex() uint64 {
@@ -4999,7 +5254,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5011,7 +5266,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5024,7 +5279,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -5112,7 +5367,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5124,7 +5379,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5137,7 +5392,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -5201,7 +5456,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5213,7 +5468,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5226,7 +5481,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -5324,7 +5579,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5336,7 +5591,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5604,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -5481,7 +5736,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5493,7 +5748,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5506,7 +5761,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -5563,7 +5818,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5830,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5843,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -5829,7 +6084,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5841,7 +6096,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5854,7 +6109,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -5904,7 +6159,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5916,7 +6171,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5929,7 +6184,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -5969,7 +6224,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5981,7 +6236,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5994,7 +6249,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -6015,7 +6270,7 @@ type GiveReasonRequest struct {
 
 func (x *GiveReasonRequest) Reset() {
 	*x = GiveReasonRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6027,7 +6282,7 @@ func (x *GiveReasonRequest) String() string {
 func (*GiveReasonRequest) ProtoMessage() {}
 
 func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6040,7 +6295,7 @@ func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
 func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GiveReasonRequest) GetBuild() []byte {
@@ -6072,7 +6327,7 @@ type GiveReasonResponse struct {
 
 func (x *GiveReasonResponse) Reset() {
 	*x = GiveReasonResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6339,7 @@ func (x *GiveReasonResponse) String() string {
 func (*GiveReasonResponse) ProtoMessage() {}
 
 func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6352,7 @@ func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
 func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 type ReadLogRequest struct {
@@ -6111,7 +6366,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6378,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6391,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -6172,7 +6427,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6184,7 +6439,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6197,7 +6452,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -6241,7 +6496,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6253,7 +6508,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6266,7 +6521,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -6313,7 +6568,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6580,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6593,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -6362,7 +6617,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6374,7 +6629,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6387,7 +6642,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -6441,7 +6696,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6453,7 +6708,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6466,7 +6721,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -6487,7 +6742,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6754,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6767,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -6544,7 +6799,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6556,7 +6811,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6569,7 +6824,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 type AttestationsResponse struct {
@@ -6592,7 +6847,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6604,7 +6859,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6617,7 +6872,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -6703,7 +6958,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6715,7 +6970,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6728,7 +6983,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Attestation) GetName() string {
@@ -6790,7 +7045,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6802,7 +7057,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6815,7 +7070,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Image) GetNames() []string {
@@ -6919,7 +7174,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6931,7 +7186,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6944,7 +7199,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -6975,7 +7230,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7242,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7255,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -7054,7 +7309,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +7321,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7334,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -7098,7 +7353,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7110,7 +7365,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7123,7 +7378,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -7142,7 +7397,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7154,7 +7409,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7167,7 +7422,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -7186,7 +7441,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7198,7 +7453,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7211,7 +7466,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -7234,7 +7489,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7246,7 +7501,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7259,7 +7514,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -7288,7 +7543,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7300,7 +7555,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7313,7 +7568,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -7339,7 +7594,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +7606,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +7619,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -7385,7 +7640,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7652,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7665,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -7443,7 +7698,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7455,7 +7710,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7468,7 +7723,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -7488,7 +7743,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7500,7 +7755,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7513,7 +7768,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -7542,7 +7797,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7554,7 +7809,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7567,7 +7822,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -7611,7 +7866,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7623,7 +7878,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7636,7 +7891,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -7682,7 +7937,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7694,7 +7949,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7707,7 +7962,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
 }
 
 type VouchRequest struct {
@@ -7723,7 +7978,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7735,7 +7990,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7748,7 +8003,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -7797,7 +8052,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7809,7 +8064,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7822,7 +8077,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -7855,7 +8110,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7867,7 +8122,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7880,7 +8135,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -7901,7 +8156,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7913,7 +8168,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8265,8 +8520,11 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\acommand\x18\xa0\x01 \x01(\fR\acommand\x12\x18\n" +
 	"\asold_in\x18\xa1\x01 \x01(\tR\x06soldIn\"=\n" +
 	"\x12ListBuildsResponse\x12'\n" +
-	"\x06builds\x18\x01 \x03(\v2\x0f.gavel.v1.BuildR\x06builds\"\x11\n" +
-	"\x0fAccountsRequest\"\xd8\x01\n" +
+	"\x06builds\x18\x01 \x03(\v2\x0f.gavel.v1.BuildR\x06builds\"2\n" +
+	"\x0fAccountsRequest\x12\x1f\n" +
+	"\n" +
+	"admissions\x18\xe6\x06 \x01(\bR\n" +
+	"admissions\"\x8f\x02\n" +
 	"\x10AccountsResponse\x12-\n" +
 	"\baccounts\x18\x01 \x03(\v2\x11.gavel.v1.AccountR\baccounts\x12\x16\n" +
 	"\x06minted\x18\x02 \x01(\x03R\x06minted\x12\x16\n" +
@@ -8274,7 +8532,18 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05total\x18\x04 \x01(\x03R\x05total\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x1a\n" +
 	"\bcurrency\x18\x06 \x01(\tR\bcurrency\x12\x1d\n" +
-	"\ttreasurer\x18\xbe\x01 \x01(\tR\ttreasurer\"\xd3\x01\n" +
+	"\ttreasurer\x18\xbe\x01 \x01(\tR\ttreasurer\x125\n" +
+	"\n" +
+	"admissions\x18\xe6\x06 \x01(\v2\x14.gavel.v1.AdmissionsR\n" +
+	"admissions\"\x9a\x01\n" +
+	"\n" +
+	"Admissions\x12\x1c\n" +
+	"\toperators\x18\x01 \x03(\fR\toperators\x12)\n" +
+	"\x10serves_customers\x18\x02 \x01(\bR\x0fservesCustomers\x12C\n" +
+	"\x10unlisted_workers\x18\x03 \x03(\v2\x18.gavel.v1.UnlistedWorkerR\x0funlistedWorkers\"@\n" +
+	"\x0eUnlistedWorker\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\boperator\x18\x02 \x01(\tR\boperator\"\x8d\x02\n" +
 	"\aAccount\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -8284,12 +8553,16 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05stake\x18\x06 \x01(\x03R\x05stake\x12\x1a\n" +
 	"\boperator\x18\a \x01(\tR\boperator\x12\x12\n" +
 	"\x04loan\x18\b \x01(\x03R\x04loan\x12\x18\n" +
-	"\asponsor\x18\t \x01(\tR\asponsor\"\r\n" +
-	"\vSelfRequest\"[\n" +
+	"\asponsor\x18\t \x01(\tR\asponsor\x12\x1d\n" +
+	"\tadmission\x18\xe6\x06 \x01(\tR\tadmission\x12\x19\n" +
+	"\afounder\x18\xe7\x06 \x01(\bR\afounder\"\r\n" +
+	"\vSelfRequest\"\x8f\x01\n" +
 	"\fSelfResponse\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\bR\x05known\x12\x1b\n" +
-	"\tjob_ended\x18\x03 \x01(\bR\bjobEnded\"!\n" +
+	"\tjob_ended\x18\x03 \x01(\bR\bjobEnded\x12\x1d\n" +
+	"\tadmission\x18\xe6\x06 \x01(\tR\tadmission\x12\x13\n" +
+	"\x04name\x18\xe7\x06 \x01(\tR\x04name\"!\n" +
 	"\vKeysRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"8\n" +
 	"\fKeysResponse\x12(\n" +
@@ -8312,14 +8585,27 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"farmMillis\x12\x1f\n" +
 	"\vwall_millis\x18\a \x01(\x03R\n" +
 	"wallMillis\x12\x14\n" +
-	"\x05index\x18\b \x01(\x04R\x05index\"/\n" +
+	"\x05index\x18\b \x01(\x04R\x05index\"P\n" +
 	"\x0eClusterRequest\x12\x1d\n" +
-	"\tabilities\x18\x82\x06 \x01(\bR\tabilities\"\x9f\x01\n" +
+	"\tabilities\x18\x82\x06 \x01(\bR\tabilities\x12\x1f\n" +
+	"\n" +
+	"unadmitted\x18\xe6\x06 \x01(\bR\n" +
+	"unadmitted\"\xd6\x01\n" +
 	"\x0fClusterResponse\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.gavel.v1.NodeStatusR\x05nodes\x124\n" +
-	"\tabilities\x18\x82\x06 \x03(\v2\x15.gavel.v1.PoolAbilityR\tabilities\"\xbf\x01\n" +
+	"\tabilities\x18\x82\x06 \x03(\v2\x15.gavel.v1.PoolAbilityR\tabilities\x125\n" +
+	"\n" +
+	"unadmitted\x18\xe6\x06 \x01(\v2\x14.gavel.v1.UnadmittedR\n" +
+	"unadmitted\"\xca\x01\n" +
+	"\n" +
+	"Unadmitted\x12\x1c\n" +
+	"\tstrangers\x18\x01 \x03(\tR\tstrangers\x12\x1c\n" +
+	"\tcustomers\x18\x02 \x03(\tR\tcustomers\x12%\n" +
+	"\x0estranger_count\x18\x03 \x01(\rR\rstrangerCount\x12%\n" +
+	"\x0ecustomer_count\x18\x04 \x01(\rR\rcustomerCount\x122\n" +
+	"\aworkers\x18\x05 \x03(\v2\x18.gavel.v1.UnlistedWorkerR\aworkers\"\xbf\x01\n" +
 	"\vPoolAbility\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x1b\n" +
 	"\tcan_build\x18\x02 \x01(\tR\bcanBuild\x12\x14\n" +
@@ -8743,7 +9029,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -8778,195 +9064,202 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*ListBuildsResponse)(nil),    // 30: gavel.v1.ListBuildsResponse
 	(*AccountsRequest)(nil),       // 31: gavel.v1.AccountsRequest
 	(*AccountsResponse)(nil),      // 32: gavel.v1.AccountsResponse
-	(*Account)(nil),               // 33: gavel.v1.Account
-	(*SelfRequest)(nil),           // 34: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 35: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 36: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 37: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 38: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 39: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 40: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 41: gavel.v1.ClusterResponse
-	(*PoolAbility)(nil),           // 42: gavel.v1.PoolAbility
-	(*StatusRequest)(nil),         // 43: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 44: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 45: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 46: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 47: gavel.v1.Worker
-	(*Sandbox)(nil),               // 48: gavel.v1.Sandbox
-	(*SmallKind)(nil),             // 49: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 50: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 51: gavel.v1.Assignments
-	(*Standing)(nil),              // 52: gavel.v1.Standing
-	(*Loss)(nil),                  // 53: gavel.v1.Loss
-	(*Attendance)(nil),            // 54: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 55: gavel.v1.AskDuty
-	(*Auction)(nil),               // 56: gavel.v1.Auction
-	(*ValueStep)(nil),             // 57: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 58: gavel.v1.Lease
-	(*Upload)(nil),                // 59: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 60: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 61: gavel.v1.AppendLogResponse
-	(*GiveReasonRequest)(nil),     // 62: gavel.v1.GiveReasonRequest
-	(*GiveReasonResponse)(nil),    // 63: gavel.v1.GiveReasonResponse
-	(*ReadLogRequest)(nil),        // 64: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 65: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 66: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 67: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 68: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 69: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 70: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 71: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 72: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 73: gavel.v1.Attestation
-	(*Image)(nil),                 // 74: gavel.v1.Image
-	(*ImageLayer)(nil),            // 75: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 76: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 77: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 78: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 79: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 80: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 81: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 82: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 83: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 84: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 85: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 86: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 87: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 88: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 89: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 90: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 91: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 92: gavel.v1.ArchivedResponse
-	nil,                           // 93: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 94: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 95: gavel.v1.RowChecks.Row
-	nil,                           // 96: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 97: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 98: gavel.v1.ValidatorDraw
+	(*Admissions)(nil),            // 33: gavel.v1.Admissions
+	(*UnlistedWorker)(nil),        // 34: gavel.v1.UnlistedWorker
+	(*Account)(nil),               // 35: gavel.v1.Account
+	(*SelfRequest)(nil),           // 36: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 37: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 38: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 39: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 40: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 41: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 42: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 43: gavel.v1.ClusterResponse
+	(*Unadmitted)(nil),            // 44: gavel.v1.Unadmitted
+	(*PoolAbility)(nil),           // 45: gavel.v1.PoolAbility
+	(*StatusRequest)(nil),         // 46: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 47: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 48: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 49: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 50: gavel.v1.Worker
+	(*Sandbox)(nil),               // 51: gavel.v1.Sandbox
+	(*SmallKind)(nil),             // 52: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 53: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 54: gavel.v1.Assignments
+	(*Standing)(nil),              // 55: gavel.v1.Standing
+	(*Loss)(nil),                  // 56: gavel.v1.Loss
+	(*Attendance)(nil),            // 57: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 58: gavel.v1.AskDuty
+	(*Auction)(nil),               // 59: gavel.v1.Auction
+	(*ValueStep)(nil),             // 60: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 61: gavel.v1.Lease
+	(*Upload)(nil),                // 62: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 63: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 64: gavel.v1.AppendLogResponse
+	(*GiveReasonRequest)(nil),     // 65: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 66: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 67: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 68: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 69: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 70: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 71: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 72: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 73: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 74: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 75: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 76: gavel.v1.Attestation
+	(*Image)(nil),                 // 77: gavel.v1.Image
+	(*ImageLayer)(nil),            // 78: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 79: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 80: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 81: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 82: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 83: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 84: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 85: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 86: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 87: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 88: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 89: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 90: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 91: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 92: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 93: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 94: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 95: gavel.v1.ArchivedResponse
+	nil,                           // 96: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 97: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 98: gavel.v1.RowChecks.Row
+	nil,                           // 99: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 100: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 101: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
-	3,  // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
-	10, // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
-	15, // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	93, // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
-	14, // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
-	10, // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	94, // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	27, // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	28, // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	26, // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	24, // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	25, // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	23, // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	22, // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
-	11, // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
-	21, // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
-	20, // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	98, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
-	57, // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	95, // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	19, // 20: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	33, // 21: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	38, // 22: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	39, // 23: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	44, // 24: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	42, // 25: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
-	96, // 26: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	97, // 27: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
-	47, // 28: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	49, // 29: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	53, // 30: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	48, // 31: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	48, // 32: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	56, // 33: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	58, // 34: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	59, // 35: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	55, // 36: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	54, // 37: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	48, // 38: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	52, // 39: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	53, // 40: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	57, // 41: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11, // 42: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11, // 43: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	73, // 44: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	75, // 45: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	75, // 46: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	74, // 47: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	74, // 48: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	87, // 49: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,  // 50: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	48, // 51: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,  // 52: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16, // 53: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18, // 54: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18, // 55: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29, // 56: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31, // 57: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	40, // 58: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	45, // 59: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12, // 60: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	50, // 61: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	60, // 62: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	64, // 63: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	66, // 64: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	68, // 65: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	62, // 66: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
-	34, // 67: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	36, // 68: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18, // 69: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	76, // 70: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	77, // 71: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	79, // 72: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	81, // 73: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	83, // 74: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	85, // 75: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	88, // 76: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	90, // 77: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	70, // 78: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	43, // 79: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18, // 80: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,  // 81: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,  // 82: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,  // 83: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,  // 84: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17, // 85: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19, // 86: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19, // 87: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30, // 88: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32, // 89: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	41, // 90: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	46, // 91: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13, // 92: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	51, // 93: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	61, // 94: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	65, // 95: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	67, // 96: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	69, // 97: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	63, // 98: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
-	35, // 99: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	37, // 100: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	72, // 101: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	74, // 102: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	78, // 103: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	80, // 104: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	82, // 105: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	84, // 106: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	86, // 107: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	89, // 108: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	91, // 109: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	71, // 110: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	44, // 111: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	92, // 112: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,  // 113: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,  // 114: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,  // 115: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	84, // [84:116] is the sub-list for method output_type
-	52, // [52:84] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	3,   // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
+	10,  // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
+	15,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
+	96,  // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	14,  // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
+	10,  // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
+	97,  // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	27,  // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	28,  // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	26,  // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	24,  // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	25,  // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	23,  // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	22,  // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	11,  // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
+	21,  // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
+	20,  // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
+	101, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	60,  // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	98,  // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	19,  // 20: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	35,  // 21: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	33,  // 22: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
+	34,  // 23: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
+	40,  // 24: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	41,  // 25: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	47,  // 26: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	45,  // 27: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
+	44,  // 28: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
+	34,  // 29: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
+	99,  // 30: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	100, // 31: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	50,  // 32: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	52,  // 33: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	56,  // 34: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	51,  // 35: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	51,  // 36: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	59,  // 37: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	61,  // 38: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	62,  // 39: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	58,  // 40: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	57,  // 41: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	51,  // 42: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	55,  // 43: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	56,  // 44: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	60,  // 45: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11,  // 46: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11,  // 47: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	76,  // 48: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	78,  // 49: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	78,  // 50: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	77,  // 51: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	77,  // 52: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	90,  // 53: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,   // 54: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	51,  // 55: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,   // 56: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	16,  // 57: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	18,  // 58: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	18,  // 59: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	29,  // 60: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	31,  // 61: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	42,  // 62: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	48,  // 63: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12,  // 64: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	53,  // 65: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	63,  // 66: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	67,  // 67: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	69,  // 68: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	71,  // 69: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	65,  // 70: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	36,  // 71: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	38,  // 72: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	18,  // 73: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	79,  // 74: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	80,  // 75: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	82,  // 76: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	84,  // 77: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	86,  // 78: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	88,  // 79: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	91,  // 80: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	93,  // 81: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	73,  // 82: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	46,  // 83: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	18,  // 84: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,   // 85: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,   // 86: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,   // 87: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,   // 88: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	17,  // 89: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	19,  // 90: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	19,  // 91: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	30,  // 92: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	32,  // 93: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	43,  // 94: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	49,  // 95: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	13,  // 96: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	54,  // 97: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	64,  // 98: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	68,  // 99: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	70,  // 100: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	72,  // 101: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	66,  // 102: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	37,  // 103: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	39,  // 104: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	75,  // 105: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	77,  // 106: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	81,  // 107: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	83,  // 108: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	85,  // 109: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	87,  // 110: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	89,  // 111: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	92,  // 112: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	94,  // 113: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	74,  // 114: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	47,  // 115: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	95,  // 116: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,   // 117: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,   // 118: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,   // 119: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	88,  // [88:120] is the sub-list for method output_type
+	56,  // [56:88] is the sub-list for method input_type
+	56,  // [56:56] is the sub-list for extension type_name
+	56,  // [56:56] is the sub-list for extension extendee
+	0,   // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -8976,14 +9269,14 @@ func file_gavel_v1_gavel_proto_init() {
 	}
 	file_gavel_v1_draw_proto_init()
 	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[54].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   97,
+			NumMessages:   100,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
