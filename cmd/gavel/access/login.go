@@ -21,6 +21,7 @@ import (
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 )
 
 // LoginCommand makes gavel login.
@@ -43,7 +44,8 @@ that it does not stay in your shell's history. It can also come from GAVEL_KEY,
 or from standard input.
 
 A key in a file, such as gavel keys new makes, does not have the farm's id. Give
-the id with --cluster; gavel cluster status prints it where the farm is.
+the id with --cluster; gavel cluster status prints it where the farm is. If a
+private farm has not admitted your key, you are told what to ask its admin for.
 
 Which farm a command uses: that of --farm, else of GAVEL_FARM, else ./farm if
 there is one, else that of login. Which key: that of --key, else of GAVEL_KEY,
@@ -149,6 +151,7 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 	if named := farmdir.Named(""); named != "" {
 		t.Say("here they still use %s, because GAVEL_FARM or the directory farm counts more", named)
 	}
+	admission.Newcomer(ctx, f, t, own)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 )
@@ -137,6 +138,9 @@ team shares its logs; see gavel team logs.
   gavel team set acme --operator  # all requesters of the operator acme
   gavel team set acme             # they share nothing
 
+Each account must be admitted, or be a customer. Customers get no logs or
+uploads of private pools.
+
 This needs the admin's key, keys/admin in the farm's directory.`,
 		Args: func(c *cobra.Command, args []string) error { return cli.Wants("TEAM")(c, args[:min(1, len(args))]) },
 	}
@@ -149,7 +153,11 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 			}
 		}
 		t.Name, t.Accounts = call.Args[0], call.Args[1:]
-		return sayTeam(ctx, f, call.Term, t.Name, f.SetTeam(ctx, t))
+		if err := sayTeam(ctx, f, call.Term, t.Name, f.SetTeam(ctx, t)); err != nil {
+			return err
+		}
+		admission.CustomersInTeam(ctx, f, call.Term, t.Name)
+		return nil
 	})
 }
 

@@ -113,7 +113,7 @@ that is deposits minus payouts, and nobody mints or burns.
   gavel account mint requester 100 --farm farm   # make new credits
   gavel account grant requester 100 --farm farm  # move credits of the treasury
   gavel account burn worker-3 5 --farm farm      # destroy credits
-  gavel account admit acme w9.pub=rack-1         # admit an operator, its worker
+  gavel account admit acme --add w9.pub=rack-1   # admit an operator, its worker
   gavel account open alice --key alice           # open an account of your own
   gavel account transfer bob 5 --key alice       # give credits to another
   gavel account payout all --farm gavel-worker   # get earnings as money

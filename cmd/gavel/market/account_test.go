@@ -6,7 +6,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/testkit/samples"
-	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
@@ -40,15 +39,5 @@ func TestAccountsAreListedInOrder(t *testing.T) {
 	}
 	if name := accountName(&gavelv1.Account{Id: samples.ID(9), Role: escrow.Escrow.String()}); name != "escrow-09090909" {
 		t.Errorf("an escrow is called %q", name)
-	}
-}
-
-// An admin who admitted one more colleague took the others out of their team, and was not told.
-func TestAdmitNamesTheAccountsThatItDrops(t *testing.T) {
-	id := func(n byte) []byte { return append([]byte{n}, make([]byte, 31)...) }
-	accounts := []*gavelv1.Account{{Id: id(1), Name: "ben", Operator: "acme"}, {Id: id(2), Name: "ann", Operator: "acme"}, {Id: id(3), Name: "cy", Operator: "acme"}, {Id: id(4), Name: "eve", Operator: "other"}}
-	got := droppedAccounts(accounts, &build.Admit{Operator: "acme", Members: []build.Member{{Account: build.ID{3}}, {Account: build.ID{5}}}})
-	if !slices.Equal(got, []string{"ann", "ben"}) {
-		t.Errorf("dropped are %q", got)
 	}
 }

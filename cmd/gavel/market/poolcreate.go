@@ -12,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/auction"
@@ -90,6 +91,9 @@ credits or more, for an action and for a core-second.
 In a rate pool, workers that ask for more than --validator-rate get no work. The
 workers of gavel up ask 0.010 to 0.018 credits for a core-second there.
 
+Every lane but house has prices. A pool with prices opens a private farm to
+customers: everybody who reaches its port can then open an account and use it.
+
 Fees and the time for bids are the farm's unless you set them.`,
 		Args: cli.Wants("NAME"),
 	}, connect.Admin, "print the pool as JSON", func(ctx context.Context, call *connect.Call) error {
@@ -114,6 +118,7 @@ Fees and the time for bids are the farm's unless you set them.`,
 		if _, err := farm.Do(ctx, build.TypePool, &build.MakePool{Pool: *p}); err != nil {
 			return cli.NotDone("no pool was made", err)
 		}
+		admission.OpenedToCustomers(call.Term, info, p)
 		return showPools(ctx, farm, call.Term, p.Name, call.JSON)
 	})
 	f.add(c)

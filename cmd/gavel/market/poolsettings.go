@@ -10,6 +10,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/internal/protocol/sizing"
@@ -177,6 +178,7 @@ func poolSetCommand() *cobra.Command {
 Builds that are under way keep their fees, and finish in a closed pool too.
 A token is refused while a fee is higher than it was when the token was made.
 Pools with leases or tickets keep their fees, and cannot be closed.
+While a pool with prices is open, a private farm serves customers too.
 
 Only workers that give a pool's sandbox profile get its builds. Under 1, the
 files of an image keep their owners, which needs a worker with root. Under
@@ -236,6 +238,9 @@ give is refused. Builds that are under way keep theirs.`,
 		}
 		if _, err := farm.Do(ctx, build.TypeSetPool, &m); err != nil {
 			return cli.NotDone("nothing was changed", err)
+		}
+		if m.Open {
+			admission.OpenedToCustomers(call.Term, info, pool)
 		}
 		if profile != "" {
 			workers, _ := farm.Workers(ctx) // the pool has changed, and gavel worker list says the same

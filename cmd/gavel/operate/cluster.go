@@ -22,6 +22,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/disaster"
 	"gavel/cmd/gavel/internal/table"
@@ -61,6 +62,32 @@ type ClusterReport struct {
 	Faults []string `json:"faults"`
 	// Warnings has a sentence for each unsafe setting of a coordinator, and for a certificate that ends. They do not fail --check.
 	Warnings []string `json:"warnings,omitempty"`
+	// Unadmitted is left out unless a member asks, and if the coordinator runs an earlier release. It is no fault.
+	Unadmitted *unadmittedReport `json:"unadmitted,omitempty"`
+}
+
+// unadmittedReport names the accounts that are no members, on a farm with a private pool. The counts include the
+// accounts that a very long list leaves out.
+type unadmittedReport struct {
+	Strangers     []string `json:"strangers"`
+	StrangerCount uint32   `json:"stranger_count"`
+	Customers     []string `json:"customers"`
+	CustomerCount uint32   `json:"customer_count"`
+	// Workers are registered, but their operators do not list them.
+	Workers []string `json:"workers"`
+	lines   []string
+}
+
+func newUnadmittedReport(u *gavelv1.Unadmitted) *unadmittedReport {
+	r := &unadmittedReport{
+		Strangers: append([]string{}, u.Strangers...), StrangerCount: u.StrangerCount,
+		Customers: append([]string{}, u.Customers...), CustomerCount: u.CustomerCount,
+		Workers: []string{}, lines: admission.UnadmittedLines(u),
+	}
+	for _, w := range u.Workers {
+		r.Workers = append(r.Workers, w.Name)
+	}
+	return r
 }
 
 type clusterNodeReport struct {
@@ -129,6 +156,9 @@ A line for each pool says what becomes of a build without flags: the pool can
 build, or builds wait, or it cannot build, and why. The farm answers by the rule
 that admits builds. Another line says what the pool can decide if results differ.
 
+On a farm with a private pool, members also see the accounts that are not
+admitted. That is no fault. Nor is a worker that its operator does not list.
+
 Each fault has a line too. The exit status is 1 if the coordinators' states
 differ, with --check if a coordinator has any fault, and with --can-build unless
 that pool can build. With --wait it waits up to 30s for a coordinator to start,
@@ -189,7 +219,7 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking for the cluster's keys: %w", refusal.Plain(err))
 	}
-	answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{Abilities: true})
+	answer, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{Abilities: true, Unadmitted: true})
 	if err != nil {
 		return nil, fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
 	}
@@ -200,6 +230,9 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 		Changing: cluster.Changing(answer.Nodes), Warnings: cluster.Warnings(answer),
 	}
 	r.addPools(info, answer.Abilities)
+	if answer.Unadmitted != nil {
+		r.Unadmitted = newUnadmittedReport(answer.Unadmitted)
+	}
 	for _, n := range answer.Nodes {
 		r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
 	}
@@ -302,6 +335,11 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 		}
 		if a.CanBuild != poolsize.Closed && a.CanBuild != poolsize.Unknown { // an earlier release also counts sick workers
 			term.Print("%s", r.Decides[i].Says)
+		}
+	}
+	if r.Unadmitted != nil {
+		for _, line := range r.Unadmitted.lines {
+			term.Print("%s", line)
 		}
 	}
 	if r.Changing != "" {

@@ -14,6 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
@@ -182,6 +183,10 @@ can revoke your own with --key. The farm's log shows every revocation. A worker
 whose key is revoked counts as away, and its leases end. With gavel keys rotate
 the admin gives the account a new key.
 
+The command names the account's team, tokens, CI rules and images, and says what
+becomes of them. The account stays admitted, so the CI jobs that it pays for go
+on. If its owner leaves, also drop it with gavel account admit.
+
 The name of the cluster's own key is cluster. The admin's key cannot be revoked.
 A coordinator's key cannot be revoked if too few coordinators would be left.`,
 		Args: cli.Wants("NAME"),
@@ -194,10 +199,12 @@ A coordinator's key cannot be revoked if too few coordinators would be left.`,
 		if err != nil {
 			return err
 		}
+		revocation := admission.BeforeRevocation(ctx, f, h)
 		if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: reason}); err != nil {
 			return cli.NotDone("the key was not revoked", err)
 		}
 		call.Term.Say("the key %s of %s is revoked", fingerprintOf(h.Key), call.Args[0])
+		revocation.Say(call.Term)
 		return showKeyHistory(ctx, call)
 	})
 	c.Flags().StringVar(&reason, "reason", "", keyReasonUsage)
@@ -311,6 +318,7 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		return cli.NotDone("the key was not replaced", err)
 	}
 	if sender != m.Account {
+		admission.AfterRotation(ctx, f, call.Term, m.Account)
 		return nil
 	}
 	if err := f.PassLogKey(call.Args[1], fresh.ID); err != nil {

@@ -1,0 +1,139 @@
+// Package admission edits the operators' lists of keys, and tells admins and newcomers what an admission means for them.
+// It never decides who is a member: it reads that from a coordinator. It never takes a registered worker off a list,
+// because that worker would go on building and then fail to restart.
+package admission
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// roll holds the accounts and the operators' lists, as the admin has read them at one time.
+type roll struct {
+	accounts map[build.ID]*gavelv1.Account
+	workers  map[build.ID]*gavelv1.Worker // the registered workers that were not removed
+	owners   map[build.ID]build.ID        // the account of each key that an account has or had, if its key was ever changed
+	revoked  map[build.ID]bool
+	lists    map[string]*build.Admit // by operator
+	// admissions is nil if the coordinator runs an earlier release. The lists are then a guess from the accounts.
+	admissions *gavelv1.Admissions
+}
+
+// readRoll needs the admin's key. It asks for the accounts first, because the coordinator catches up for that call.
+func readRoll(ctx context.Context, f *client.Farm) (*roll, error) {
+	accounts, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{Admissions: true})
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	workers, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	changed, err := f.Farm().Keys(ctx, &gavelv1.KeysRequest{})
+	if err != nil {
+		return nil, refusal.Plain(err)
+	}
+	return newRoll(accounts, workers.Workers, changed.Keys)
+}
+
+func newRoll(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*roll, error) {
+	r := &roll{
+		accounts: map[build.ID]*gavelv1.Account{}, workers: map[build.ID]*gavelv1.Worker{}, owners: map[build.ID]build.ID{},
+		revoked: map[build.ID]bool{}, lists: map[string]*build.Admit{}, admissions: accounts.Admissions,
+	}
+	for _, a := range accounts.Accounts {
+		if a.Role != escrow.Escrow.String() && a.Role != escrow.Treasury.String() {
+			r.accounts[idOf(a.Id)] = a
+		}
+	}
+	for _, w := range workers {
+		if r.accounts[idOf(w.Id)].GetName() == w.Name { // a removal renames the account at once, and deletes the record later
+			r.workers[idOf(w.Id)] = w
+		}
+	}
+	for _, h := range changed {
+		account := idOf(h.Account)
+		r.owners[build.AccountID(h.Key)], r.revoked[account] = account, h.Revoked
+		for _, e := range h.Events {
+			r.owners[build.AccountID(e.OldKey)] = account
+		}
+	}
+	if r.admissions == nil {
+		r.guessLists()
+	}
+	for _, raw := range r.admissions.GetOperators() {
+		list := new(build.Admit)
+		if err := wire.Decode(raw, list); err != nil {
+			return nil, fmt.Errorf("reading an operator's keys: %w", err)
+		}
+		r.lists[list.Operator] = list
+	}
+	return r, nil
+}
+
+// guessLists puts each account under the operator that it had when it was opened. An earlier release tells no more.
+func (r *roll) guessLists() {
+	for id, a := range r.accounts {
+		if a.Operator != "" && a.Role != escrow.Coordinator.String() {
+			r.lists[a.Operator], _ = r.list(a.Operator).With(build.Member{Account: id, Machine: r.workers[id].GetMachine()})
+		}
+	}
+}
+
+// list returns an operator's list, which is empty for a new operator.
+func (r *roll) list(operator string) *build.Admit {
+	return cmp.Or(r.lists[operator], &build.Admit{Operator: operator})
+}
+
+// accountOf returns the account that has or had a key. Only an account whose key was changed can have another id than
+// the key's hash.
+func (r *roll) accountOf(key build.ID) build.ID { return cmp.Or(r.owners[key], key) }
+
+// entry finds an account in a list. The list may have the account under a later key, if the admin had listed that key
+// before it replaced the account's key. Such an entry admits nobody.
+func (r *roll) entry(list *build.Admit, account build.ID) (build.Member, bool) {
+	if m, listed := list.Member(account); listed {
+		return m, true
+	}
+	at := slices.IndexFunc(list.Members, func(m build.Member) bool { return r.accountOf(m.Account) == account })
+	if at < 0 {
+		return build.Member{}, false
+	}
+	return list.Members[at], true
+}
+
+// without returns a copy of a list that has the account under none of its keys.
+func (r *roll) without(list *build.Admit, account build.ID) *build.Admit {
+	rest := list.Without(account)
+	rest.Members = slices.DeleteFunc(rest.Members, func(m build.Member) bool { return r.accountOf(m.Account) == account })
+	return rest
+}
+
+// name returns an account's name, or the short id of a key that has no account.
+func (r *roll) name(id build.ID) string { return cmp.Or(r.accounts[id].GetName(), shortID(id)) }
+
+// names returns the sorted names of a list's entries.
+func (r *roll) names(members []build.Member) (names []string) {
+	for _, m := range members {
+		names = append(names, r.name(r.accountOf(m.Account)))
+	}
+	slices.Sort(names)
+	return names
+}
+
+func shortID(id build.ID) string { return hex.EncodeToString(id[:6]) }
+
+func idOf(raw []byte) (id build.ID) {
+	copy(id[:], raw)
+	return id
+}

@@ -1,0 +1,150 @@
+package market
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
+	"gavel/cmd/gavel/internal/connect"
+	"gavel/internal/money/books"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/verify/keys"
+)
+
+// MaxMembers is how many keys fit into one command of the farm (a test compares).
+const MaxMembers = 512
+
+// admitCommand changes which keys may act for an operator.
+func admitCommand() *cobra.Command {
+	var flags admitFlags
+	c := connect.Subcommand(&cobra.Command{
+		Use:   "admit OPERATOR [--add | --drop] KEY.pub[=MACHINE]|ACCOUNT...",
+		Short: "let users and workers in, or drop them",
+		Long: `Changes which keys may act for an operator. An operator is a company or a group,
+and a new name makes a new one. Name a user by her account, or by her key's
+file. Write a new worker's key as KEY.pub=MACHINE.
+
+  gavel account admit acme --add alice                # by the admin
+  gavel account admit acme --drop alice
+  gavel keys new w9                                   # on a new machine
+  gavel account admit acme --add w9.pub=rack-1        # by the admin
+  gavel worker --config worker.json                   # on the new machine
+
+A word that ends in .pub or has a / is a file. Anybody can open an account under
+a free name, so compare the fingerprint that --add prints with the user's own.
+
+--drop names the team, tokens, CI rules and images of each account, and says
+what becomes of them. It refuses a registered worker: use gavel worker remove.
+
+Without --add and --drop, all arguments are files, and they replace the
+operator's keys. Its workers stay, and everybody who is dropped is named.
+
+An operator's workers may join the farm's private pools, and its requesters
+build there for free. With --outside they may use only pools with prices. An
+operator stays what it was at its first admission.
+
+This command needs the admin's key, keys/admin in the farm's directory.`,
+		Args: cobra.MinimumNArgs(2),
+	}, connect.Admin, func(ctx context.Context, call *connect.Call) error {
+		change, err := flags.change(call.Args)
+		if err != nil {
+			return err
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		return admission.Admit(ctx, f, call.Term, change)
+	})
+	flags.add(c)
+	return c
+}
+
+// admitFlags are the flags of account admit.
+type admitFlags struct {
+	outside  bool
+	sections []admitSection // in the order of the command line
+}
+
+// admitSection is one --add or --drop. It covers the arguments up to the next section.
+type admitSection struct {
+	drop  bool
+	start int // the number of arguments before the flag
+}
+
+func (f *admitFlags) add(c *cobra.Command) {
+	section := func(drop bool) func(string) error {
+		return func(value string) error {
+			if value != "true" {
+				return errors.New("write a space in place of the =")
+			}
+			f.sections = append(f.sections, admitSection{drop: drop, start: c.Flags().NArg()})
+			return nil
+		}
+	}
+	c.Flags().BoolFunc("add", "add the keys and accounts that follow, and keep all others", section(false))
+	c.Flags().BoolFunc("drop", "drop the keys and accounts that follow, and keep all others", section(true))
+	c.Flags().BoolVar(&f.outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
+}
+
+// change reads the arguments. Its errors have exit status 2.
+func (f *admitFlags) change(args []string) (*admission.Change, error) {
+	if err := cli.CheckName("an operator", args[0]); err != nil {
+		return nil, err
+	}
+	if n := len(args) - 1; n > MaxMembers {
+		return nil, cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxMembers)
+	}
+	c := &admission.Change{Operator: args[0], Outside: f.outside, Replace: len(f.sections) == 0}
+	for i := 1; i < len(args); i++ {
+		drop, err := f.drops(i, args[i])
+		if err != nil {
+			return nil, err
+		}
+		p, err := parseParty(args[i], !c.Replace)
+		if err != nil {
+			return nil, err
+		}
+		if drop {
+			c.Drop = append(c.Drop, p)
+		} else {
+			c.Add = append(c.Add, p)
+		}
+	}
+	return c, nil
+}
+
+// drops reports whether an argument is in a section of --drop. A single flag may also stand at the end of the line.
+func (f *admitFlags) drops(index int, arg string) (drop bool, err error) {
+	if len(f.sections) > 1 && index < f.sections[0].start {
+		return false, cli.Usage("write --add or --drop before %q", arg)
+	}
+	for i, s := range f.sections {
+		if i == 0 || s.start <= index {
+			drop = s.drop
+		}
+	}
+	return drop, nil
+}
+
+// parseParty reads a key's file or, if mayName is set, an account's name. Either may end in =MACHINE. The spelling alone
+// decides which it is, so that a stranger's account "alice.pub" never stands in for a missing file.
+func parseParty(text string, mayName bool) (admission.Party, error) {
+	word, machine, _ := strings.Cut(text, "=")
+	if err := cli.CheckMachine(machine); err != nil {
+		return admission.Party{}, err
+	}
+	if mayName && raftfsm.ValidName(word) && !strings.HasSuffix(word, keys.PublicSuffix) {
+		return admission.Party{Name: word, Machine: machine}, nil
+	}
+	der, err := books.ReadPublicKey(word)
+	if err != nil {
+		return admission.Party{}, cli.Usage("%v", err)
+	}
+	return admission.Party{Key: build.AccountID(der), Machine: machine}, nil
+}
