@@ -1,5 +1,7 @@
 package window
 
+import "net/http"
+
 // tabs are the links at the top of every page. A farm without prices hides the tabs that have Market set.
 var tabs = []struct {
 	Name, Path string
@@ -9,8 +11,30 @@ var tabs = []struct {
 	{"Market", "/market", true}, {"Check", "/check", false},
 }
 
+// router is an http.ServeMux that remembers its patterns.
+type router struct {
+	mux      http.ServeMux
+	patterns []string
+}
+
+func (r *router) Handle(pattern string, h http.Handler) {
+	r.mux.Handle(pattern, h)
+	r.patterns = append(r.patterns, pattern)
+}
+
+func (r *router) ServeHTTP(out http.ResponseWriter, q *http.Request) { r.mux.ServeHTTP(out, q) }
+
+// Routes returns the patterns that a Window serves, in the syntax of http.ServeMux. docs/spec/ACCESS.md says whom each serves.
+func Routes() []string {
+	var w Window
+	w.routes()
+	return w.mux.patterns
+}
+
 // routes registers all paths. A path needs no login if it is registered with handleAnybody, or directly on w.mux.
 func (w *Window) routes() {
+	w.mux.Handle("/", w.logOrNoPage())
+	w.mux.Handle("GET /static/{file}", http.HandlerFunc(serveStatic))
 	w.handleAnybody("GET /login", w.askLogin)
 	w.handleAnybody("POST /login", w.logIn)
 	w.handleAnybody("POST /logout", w.logOut)

@@ -39,7 +39,7 @@ type Config struct {
 // Window is the HTTP handler of a coordinator. It is safe for concurrent use.
 type Window struct {
 	Config
-	mux *http.ServeMux
+	mux router
 
 	logins                      logins
 	loginStreams, publicStreams streams
@@ -55,9 +55,7 @@ func New(c Config) *Window {
 	if c.Builds == nil {
 		c.Builds = buildindex.New(buildindex.Config{Farm: c.Farm, Files: c.Files})
 	}
-	w := &Window{Config: c, mux: http.NewServeMux(), comparing: make(chan struct{}, 1), explainer: explainer.New(c.Farm)}
-	w.mux.Handle("/", w.logOrNoPage())
-	w.mux.HandleFunc("GET /static/{file}", serveStatic)
+	w := &Window{Config: c, comparing: make(chan struct{}, 1), explainer: explainer.New(c.Farm)}
 	w.routes()
 	return w
 }

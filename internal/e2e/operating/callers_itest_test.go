@@ -14,6 +14,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,22 +33,31 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
+	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/coordinator"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/keys"
 )
 
 // callers are the identities of docs/spec/ACCESS.md on a farm where "owner" has a build and a blob.
 type callers struct {
 	t                          *testing.T
+	farm                       *farmtest.Farm
 	conn                       *grpc.ClientConn
-	keys                       map[string]*keys.Signer // by identity
+	keys                       map[string]*access.Key // by identity
 	cluster, build, assignment build.ID
 	blob                       cas.Digest
+
+	report  *client.Report    // of the build
+	token   string            // for Bazel, of "dropped"
+	pages   string            // the address of the called coordinator's pages
+	cookies map[string]string // by identity; empty if it cannot log in
+	logins  []string          // cookies that "dropped" got as a member; each table uses up one
 }
 
 func (c *callers) check(err error) {
@@ -56,26 +67,22 @@ func (c *callers) check(err error) {
 	}
 }
 
-func newCallers(t *testing.T) *callers {
-	f := farmtest.New(t, "--workers", "6", "--coordinators", "3")
-	c := &callers{t: t, keys: map[string]*keys.Signer{}}
-	path := func(name string) string { return filepath.Join(f.Dir, "keys", name) }
-	for _, name := range []string{"stranger", "other", "revoked"} {
-		if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", path(name)); code != client.ExitDone {
-			t.Fatal(stderr)
-		}
-		if name != "stranger" {
-			f.Cli(client.ExitDone, "account", "open", name, "--key", path(name))
-		}
-	}
-	f.Cli(client.ExitDone, "keys", "revoke", "revoked", "--reason", "lost")
+// newCallers starts a farm with these flags of gavel up.
+func newCallers(t *testing.T, flags ...string) *callers {
+	f := farmtest.New(t, append(flags, "--coordinators", "3")...)
+	c := &callers{t: t, farm: f, keys: map[string]*access.Key{}}
+	isPrivate := slices.Contains(flags, "--private")
+	c.makeAccounts(isPrivate)
 	r := f.Submit("echo said; echo made >out").Report(client.ExitDone)
+	c.report = r
 	for identity, name := range map[string]string{
 		"none": "requester", "expired": "requester", "foreign": "requester", "forged": "requester", "owner": "requester",
-		"revoked": "revoked", "stranger": "stranger", "other": "other", "worker": r.Validators[0].Worker, "builder": r.Winner,
+		"revoked": "revoked", "stranger": "stranger", "opened": "opened", "outsider": "outsider",
+		"dropped": "dropped", "token": "dropped", "login": "dropped", "job": "job",
+		"other": "other", "worker": r.Validators[0].Worker, "builder": r.Winner,
 		"called": "coordinator-1", "coordinator": "coordinator-2", "admin": "admin",
 	} {
-		key, err := keys.Load(t.Context(), path(name))
+		key, err := access.LoadKey(t.Context(), c.keyFile(name))
 		c.check(err)
 		c.keys[identity] = key
 	}
@@ -93,16 +100,72 @@ func newCallers(t *testing.T) *callers {
 	c.blob = cas.Of(dir)
 	_, err = repb.NewContentAddressableStorageClient(c.conn).BatchUpdateBlobs(c.as("owner", api.AudienceFarm), upload(dir), grpc.WaitForReady(true))
 	c.check(err)
+	c.drop(isPrivate)
 	return c
 }
 
-// serveEverything starts the coordinators again with the methods that gavel up leaves off.
+func (c *callers) keyFile(name string) string { return filepath.Join(c.farm.Dir, "keys", name) }
+
+// makeAccounts makes the keys and accounts that gavel up has not made. "dropped" is still a member afterwards, and in the owner's team.
+func (c *callers) makeAccounts(isPrivate bool) {
+	f := c.farm
+	f.Colleagues("staff", "other", "revoked")
+	f.Colleagues("leavers", "dropped", "stays")
+	f.Cli(client.ExitDone, "keys", "revoke", "revoked", "--reason", "lost")
+	for _, name := range []string{"stranger", "opened", "outsider"} {
+		if code, _, stderr := farmtest.Call(c.t.Context(), "keys", "new", c.keyFile(name)); code != client.ExitDone {
+			c.t.Fatal(stderr)
+		}
+		if name != "stranger" {
+			f.Cli(client.ExitDone, "account", "open", name, "--key", c.keyFile(name))
+		}
+	}
+	f.Cli(client.ExitDone, "account", "admit", "outsiders", c.keyFile("outsider")+".pub", "--outside")
+
+	newToken := []string{"keys", "token", "--key", c.keyFile("dropped")}
+	if !isPrivate {
+		f.Cli(client.ExitDone, "account", "mint", "dropped", "1000")
+		newToken = append(newToken, "--total", "100")
+	}
+	c.token = strings.TrimSpace(f.Cli(client.ExitDone, newToken...))
+	issuer := issuertest.New(c.t)
+	env := append(accept(f, issuer, "github", "--payer", "dropped"), issuer.Runner("push", "refs/heads/main")...)
+	says(c.t, client.ExitDone, "", env, "ci", "login", c.keyFile("job"))
+	f.Cli(client.ExitDone, "team", "set", "web", "requester", "dropped", "--ci", "github")
+}
+
+// drop logs "dropped" in to the pages, and then takes it off its operator's list.
+func (c *callers) drop(isPrivate bool) {
+	info, err := gavelv1.NewFarmClient(c.conn).Info(c.t.Context(), &gavelv1.InfoRequest{})
+	c.check(err)
+	c.pages = secure.Pages(info.LogUrl)
+	c.logins = []string{c.logIn("dropped"), c.logIn("dropped")}
+	if slices.Contains(c.logins, "") {
+		c.t.Fatal("a member cannot log in to the pages")
+	}
+	c.cookies = map[string]string{"login": c.logins[0]}
+	if a := c.visit("login", "GET /build/{id}/log"); a.served != isPrivate { // teams share only in private pools
+		c.t.Fatalf("a member of the owner's team asks for the log, and gets %s", a.text)
+	}
+	c.farm.Cli(client.ExitDone, "account", "admit", "leavers", c.keyFile("stays")+".pub")
+}
+
+// catchUp returns when the called coordinator has applied all that the test has changed. Tokens.List waits for that.
+func (c *callers) catchUp() {
+	_, err := gavelv1.NewTokensClient(c.conn).List(c.as("admin", api.AudienceFarm), &gavelv1.ListTokensRequest{})
+	c.check(err)
+}
+
+// serveEverything starts the coordinators again with the methods that gavel up leaves off. They have no account for
+// programs of their own machine, so they treat the test as a caller from another machine.
 func (c *callers) serveEverything(f *farmtest.Farm) {
 	f.Stop()
 	for _, name := range []string{"coordinator-1", "coordinator-2", "coordinator-3"} {
 		path, config := filepath.Join(f.Dir, name, name+".json"), map[string]any{}
 		farmtest.ReadJSON(c.t, path, &config)
 		config["mirror"], config["local_early"] = true, true
+		delete(config, "local_key")
+		delete(config, "local_log_key")
 		raw, err := json.Marshal(config)
 		c.check(errors.Join(err, os.WriteFile(path, raw, 0o600)))
 		node := farmtest.Play(c.t.Context(), "coordinator", "--config", path)
@@ -131,10 +194,14 @@ func upload(b []byte) *repb.BatchUpdateBlobsRequest {
 // as returns a context with an identity's token.
 func (c *callers) as(identity, audience string) context.Context {
 	key := c.keys[identity]
-	t := api.Token{Cluster: c.cluster, Account: key.ID, Key: key.Public, Audience: audience, ExpiresWallMillis: time.Now().Add(time.Minute).UnixMilli()}
+	t := api.Token{Cluster: c.cluster, Account: key.ID, Key: key.PublicPKIX(), Audience: audience, ExpiresWallMillis: time.Now().Add(time.Minute).UnixMilli()}
 	switch identity {
 	case "none":
 		return c.t.Context()
+	case "token":
+		return metadata.AppendToOutgoingContext(c.t.Context(), "authorization", "Bearer "+c.token)
+	case "login":
+		return metadata.AppendToOutgoingContext(c.t.Context(), "cookie", c.cookies["login"])
 	case "expired":
 		t.ExpiresWallMillis -= time.Hour.Milliseconds()
 	case "foreign":
@@ -167,10 +234,12 @@ func (c *callers) request(m protoreflect.MethodDescriptor) proto.Message {
 		return &repb.BatchReadBlobsRequest{Digests: []*repb.Digest{blob}}
 	case *repb.BatchUpdateBlobsRequest:
 		return upload(fresh)
+	case *gavelv1.ReadLogRequest:
+		return &gavelv1.ReadLogRequest{Build: c.build[:], Team: true}
 	case *gavelv1.ExchangeRequest:
-		return &gavelv1.ExchangeRequest{Key: c.keys["owner"].Public}
+		return &gavelv1.ExchangeRequest{Key: c.keys["owner"].PublicPKIX()}
 	case *gavelv1.ReservedRequest:
-		return &gavelv1.ReservedRequest{Use: wire.Encode(&build.TokenUse{Key: c.keys["owner"].Public})}
+		return &gavelv1.ReservedRequest{Use: wire.Encode(&build.TokenUse{Key: c.keys["owner"].PublicPKIX()})}
 	case *bspb.ReadRequest:
 		return &bspb.ReadRequest{ResourceName: resource(c.blob)}
 	case *bspb.QueryWriteStatusRequest:
