@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/raftfsm"
@@ -286,12 +287,15 @@ func TestANameSaysThatItIsAnotherCustomers(t *testing.T) {
 	customer := f.newcomer("customer")
 	own, err := customer.Farm().PutImage(ctx, imageRequest(t, customer, name, "layer"))
 	check(t, err)
-	found, err := f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})
+	var said string
+	user := &client.Farm{Client: f.requester.Client}
+	user.Say = func(format string, args ...any) { said = fmt.Sprintf(format, args...) }
+	_, err = user.FindImage(ctx, name)
 	check(t, err)
 	resolved, err := gavelv1.NewRegistriesClient(f.requester.CASConn()).Resolve(ctx, &gavelv1.ResolveImageRequest{Name: "docker://" + name})
 	check(t, err)
-	if own.OtherOwner != "" || found.Images[0].OtherOwner != "customer" || resolved.OtherOwner != "customer" {
-		t.Errorf("the owner gets %v, and another account %v and %v", own, found, resolved)
+	if own.OtherOwner != "" || !strings.Contains(said, "belongs to account customer") || resolved.OtherOwner != "customer" {
+		t.Errorf("the owner gets %v, and another account %q and %v", own, said, resolved)
 	}
 
 	check(t, f.server.Blobs.images.Allow(ctx, "registry.example", false))
