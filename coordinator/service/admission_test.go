@@ -91,6 +91,17 @@ func TestStrangerReadsWhatTheLogShowsOnlyWhileItIsPublic(t *testing.T) {
 	}
 }
 
+// The job of a dropped payer could ask whether another CI job had run a command that it guessed.
+func TestStrangerCannotSearchBuildsByTheirCommand(t *testing.T) {
+	f := newPrivateFarm(t)
+	f.server.PublicLog = true
+	eve := f.newcomer("eve")
+	_, err := eve.Farm().ListBuilds(t.Context(), &gavelv1.ListBuildsRequest{})
+	check(t, err)
+	_, err = eve.Farm().ListBuilds(t.Context(), &gavelv1.ListBuildsRequest{Command: make([]byte, 32)})
+	wantCode(t, err, codes.PermissionDenied, "not admitted")
+}
+
 func TestAdminCannotNameAStrangerInATeamOrARule(t *testing.T) {
 	f := newPrivateFarm(t)
 	admin, squatter := f.dial("admin"), f.newcomer("second")

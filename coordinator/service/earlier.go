@@ -34,6 +34,9 @@ func (s *Server) earlierBuilds(ctx context.Context, key []byte, limit int) (*gav
 		return nil, err
 	}
 	defer leave()
+	if err := s.RequireAdmission(ctx, caller); err != nil { // ListBuilds is open to strangers, but the log has no commands
+		return nil, err
+	}
 	wanted, err := id32("command", key)
 	if err != nil {
 		return nil, err
