@@ -214,3 +214,84 @@ func TestRules11KeepTheirOverpayments(t *testing.T) {
 		t.Errorf("the state hash is %x, with the overpayments %v", hash, s.Overpayments())
 	}
 }
+
+// Rules 12 are released. These hashes come from the state machine of that release, 0472053b.
+func TestRules12ReachTheReleasedStates(t *testing.T) {
+	for _, c := range []struct {
+		lane    build.Lane
+		workers int
+		reaches string // what some build or worker must have met
+		want    string
+	}{
+		{build.LaneSpot, 9, "sick odds gave-up joint pass barred early lots no-lots", "b6b203e0b3a075aa86019144d2fa9060e54c81885ea45b657589742e4944b623"},
+		{build.LaneHouse, 12, "sick odds gave-up seats", "989af191084bf91e906f1af5156e8602f43997afe620dac3bef484d94e4a8561"},
+		{build.LaneHouse, 72, "sick odds seats unlisted", "9a12e3808376a8d316ffbc7965b297d106667d22ae7eb461dbfb6788d48fbcff"},
+	} {
+		f := newChaosOf(t, build.RulesFair, c.lane, c.lane != build.LaneHouse, 18, 1, c.workers)
+		met := map[string]bool{}
+		for f.applied < 12_000 {
+			f.step()
+			if f.rng.IntN(3) == 0 {
+				m := f.ofRules12()
+				done := f.send(m)[0].Code == build.Done
+				met["joint"] = met["joint"] || done && m.Type == build.TypeJoint
+			}
+			if f.rng.IntN(8) == 0 {
+				f.answerAuctions()
+			}
+			f.noteRules12(met)
+		}
+		for _, what := range strings.Fields(c.reaches) {
+			if !met[what] {
+				t.Errorf("%v, %d workers: the farm never met %q, only %v", c.lane, c.workers, what, met)
+			}
+		}
+		if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != c.want {
+			t.Errorf("%v, %d workers: the state hash is %x, want %s", c.lane, c.workers, hash, c.want)
+		}
+	}
+}
+
+// noteRules12 notes which parts of rules 12 show in the workers and the live builds.
+func (c *chaos) noteRules12(met map[string]bool) {
+	note := func(what string, shows bool) { met[what] = met[what] || shows }
+	for _, w := range c.state().Workers() {
+		note("sick", c.state().Presence(w.ID).Sickness != build.Healthy)
+	}
+	for _, b := range c.state().Live() {
+		builderGaveUp := slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Round == build.RoundFirst && a.Seat == 0 && a.GaveUp })
+		note("odds", b.Odds.Asked > 0)
+		note("gave-up", builderGaveUp && b.Odds.Seats > 0)
+		note("seats", b.Odds.Seats > b.Terms.Validators)
+		note("unlisted", b.Odds.Unlisted > 0)
+		note("pass", len(b.Passed) > 0)
+		note("barred", len(b.Barred) > 0)
+		note("early", b.ClosedAt > 0 && b.ClosedAt < b.OpenedAt+c.genesis.Params.BiddingMillis)
+		note("lots", b.ClosedAt > 0 && b.Sigma != [48]byte{})
+		note("no-lots", b.NoLots)
+	}
+}
+
+// answerAuctions has every worker answer its open auctions. Single random answers seldom come in time for an early close.
+func (c *chaos) answerAuctions() {
+	for w, k := range c.workers {
+		for _, offer := range c.state().Assignments(build.AccountID(k)).Auctions {
+			c.send(c.answerAuction(w, offer))
+		}
+	}
+}
+
+// ofRules12 returns a random command that rules 12 have brought, or that they treat in a new way.
+func (c *chaos) ofRules12() build.Command {
+	w := c.rng.IntN(9)
+	auctions := c.state().Assignments(build.AccountID(c.workers[w])).Auctions
+	switch n := c.rng.IntN(12); {
+	case n == 0:
+		return c.reports(w, []build.Sickness{build.SickDisk, build.SickEngine, build.SickSandbox}[c.rng.IntN(3)])
+	case n < 5:
+		return c.reports(w, build.Healthy)
+	case n < 9 && len(auctions) > 0:
+		return c.joint(w, c.bid(w, auctions[0]), c.passCommand(auctions[len(auctions)-1].Build, w))
+	}
+	return c.ofRules11()
+}

@@ -41,8 +41,7 @@ const tolerantDraft = 3
 // sharedDraft is the draft in which RulesShared were released. It never changes.
 const sharedDraft = 3
 
-// fairDraft is the draft of RulesFair. Each amendment of a version before its release raises its draft, so that
-// two binaries which differ cannot both sign or store the same number.
+// fairDraft is the draft in which RulesFair were released. It never changes.
 const fairDraft = 3
 
 // Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
