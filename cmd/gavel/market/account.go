@@ -16,12 +16,16 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/overpaid"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
+
+// MaxMembers is how many keys an operator can have.
+const MaxMembers = admission.MaxKeys
 
 // LedgerReport is what account prints as JSON, in micro-credits.
 type LedgerReport struct {
@@ -145,7 +149,7 @@ has an account too, its escrow, until it has settled.`,
 		moneyCommand("grant", "move credits from the treasury to an account", build.TypeGrant),
 		moneyCommand("mint", "make new credits and put them into an account", build.TypeMint),
 		moneyCommand("burn", "destroy credits of an account", build.TypeBurn),
-		admitCommand(), openCommand(),
+		admission.AdmitCommand(), openCommand(),
 		depositCommand(), transferCommand(), payoutCommand(),
 	)
 	return c

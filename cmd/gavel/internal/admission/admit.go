@@ -28,8 +28,8 @@ const (
 
 const unchanged = "nothing was changed"
 
-// Admit changes an operator's list, and says what follows for everybody whom that adds or drops. It needs the admin's key.
-func Admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *Change) error {
+// admit changes an operator's list, and says what follows for everybody whom that adds or drops. It needs the admin's key.
+func admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change) error {
 	var held *holdings
 	if c.Replace || len(c.Drop) > 0 {
 		held = readHoldings(ctx, f) // before the list, so that the list is fresh when it is sent
@@ -64,7 +64,7 @@ func Admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *Change) e
 	}
 	for _, w := range after.admissions.GetUnlistedWorkers() {
 		if w.Operator == c.Operator {
-			lines = append(lines, "warning: "+UnlistedWorker(w))
+			lines = append(lines, "warning: "+unlistedWorker(w))
 		}
 	}
 	say(term, lines)
@@ -85,7 +85,7 @@ type operatorList struct {
 
 // apply sends an edit until the farm's list has it, and returns that list and the last roll. A list that replaces the
 // old one is sent only once, because the last such list is meant to win.
-func (o operatorList) apply(c *Change, e *edit, r *roll) (*build.Admit, *roll, error) {
+func (o operatorList) apply(c *change, e *edit, r *roll) (*build.Admit, *roll, error) {
 	for sends := 0; ; sends++ {
 		list, err := r.edited(c, e)
 		switch {
@@ -114,7 +114,7 @@ func (o operatorList) apply(c *Change, e *edit, r *roll) (*build.Admit, *roll, e
 
 // sayAdded names whom --add has admitted. Anybody can open an account under any free name, so the admin gets the
 // fingerprint of the account's key, to compare it with the newcomer's.
-func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *Change, e *edit, r *roll) {
+func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change, e *edit, r *roll) {
 	if c.Replace {
 		return
 	}
@@ -134,7 +134,7 @@ func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *Change
 }
 
 // replacedLines says what a whole new list has done to the old one.
-func replacedLines(c *Change, e *edit, before, after *roll) (lines []string) {
+func replacedLines(c *change, e *edit, before, after *roll) (lines []string) {
 	if !c.Replace {
 		return nil
 	}

@@ -113,13 +113,13 @@ func UnadmittedLines(u *gavelv1.Unadmitted) (lines []string) {
 		lines = append(lines, "customers, who cannot use private pools: "+firstNames(u.Customers, int(u.CustomerCount), shownCustomers))
 	}
 	for _, w := range u.GetWorkers() {
-		lines = append(lines, UnlistedWorker(w))
+		lines = append(lines, unlistedWorker(w))
 	}
 	return lines
 }
 
-// UnlistedWorker describes a worker that its operator does not list, with the cure.
-func UnlistedWorker(w *gavelv1.UnlistedWorker) string {
+// unlistedWorker describes a worker that its operator does not list, with the cure.
+func unlistedWorker(w *gavelv1.UnlistedWorker) string {
 	return fmt.Sprintf("operator %s does not list its worker %s, which works now but cannot restart. To keep it: gavel account admit %[1]s --add %[2]s. To take it out: gavel worker remove %[2]s", w.Operator, w.Name)
 }
 

@@ -9,23 +9,23 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Party is a key or an account, as the admin has named it.
-type Party struct {
+// party is a key or an account, as the admin has named it.
+type party struct {
 	Name    string   // of an account; empty for a key
 	Key     build.ID // the hash of a key
 	Machine string   // empty if none was named
 }
 
-// Change is what the admin wants of an operator's list.
-type Change struct {
+// change is what the admin wants of an operator's list.
+type change struct {
 	Operator string
 	Outside  bool
 	// Replace says that Add is the whole new list, apart from the operator's workers.
 	Replace   bool
-	Add, Drop []Party
+	Add, Drop []party
 }
 
-// edit is a Change whose parties are resolved to accounts.
+// edit is a change whose parties are resolved to accounts.
 type edit struct {
 	add   []build.Member
 	drop  []build.ID
@@ -34,7 +34,7 @@ type edit struct {
 }
 
 // plan resolves a change. Its errors are for the admin, and mean that the change must not be sent.
-func (r *roll) plan(c *Change) (*edit, error) {
+func (r *roll) plan(c *change) (*edit, error) {
 	if r.admissions == nil && !c.Replace {
 		return nil, fmt.Errorf("the coordinator runs an earlier release, which does not tell the keys of %s. Upgrade all coordinators, or leave out --add and --drop and name every key that stays", c.Operator)
 	}
@@ -59,7 +59,7 @@ func (e *edit) adds(account build.ID) bool {
 	return slices.ContainsFunc(e.add, func(m build.Member) bool { return m.Account == account })
 }
 
-func (r *roll) planAdd(e *edit, c *Change, p Party) error {
+func (r *roll) planAdd(e *edit, c *change, p party) error {
 	id, err := r.find(p)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (r *roll) planAdd(e *edit, c *Change, p Party) error {
 	return nil
 }
 
-func (r *roll) planDrop(e *edit, operator string, p Party) error {
+func (r *roll) planDrop(e *edit, operator string, p party) error {
 	list := r.lists[operator]
 	if list == nil {
 		return fmt.Errorf("there is no operator %s", operator)
@@ -140,7 +140,7 @@ func (r *roll) planRest(e *edit, operator string) {
 func (r *roll) isWorker(id build.ID) bool { return r.accounts[id].GetRole() == escrow.Worker.String() }
 
 // find returns the account of a party. A key without an account gives the id that its account will have.
-func (r *roll) find(p Party) (build.ID, error) {
+func (r *roll) find(p party) (build.ID, error) {
 	if p.Name == "" {
 		return r.accountOf(p.Key), nil
 	}
@@ -161,7 +161,7 @@ func (r *roll) describe(list *build.Admit) string {
 }
 
 // edited returns an operator's list after an edit.
-func (r *roll) edited(c *Change, e *edit) (*build.Admit, error) {
+func (r *roll) edited(c *change, e *edit) (*build.Admit, error) {
 	old := r.list(c.Operator)
 	list := &build.Admit{Operator: c.Operator, Members: old.Members, Outside: old.Outside || c.Outside}
 	for _, id := range e.drop {

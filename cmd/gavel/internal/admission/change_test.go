@@ -27,13 +27,13 @@ func listOf(operator string, entries ...string) *build.Admit {
 }
 
 // parties takes words as the command does: NAME or KEY.pub, with or without =MACHINE.
-func parties(words string) (all []Party) {
+func parties(words string) (all []party) {
 	for _, word := range strings.Fields(words) {
 		word, machine, _ := strings.Cut(word, "=")
 		if name, isFile := strings.CutSuffix(word, ".pub"); isFile {
-			all = append(all, Party{Key: key(name), Machine: machine})
+			all = append(all, party{Key: key(name), Machine: machine})
 		} else {
-			all = append(all, Party{Name: word, Machine: machine})
+			all = append(all, party{Name: word, Machine: machine})
 		}
 	}
 	return all
@@ -106,15 +106,15 @@ func TestAChangeGivesAList(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := listOf("acme", strings.Fields(c.before)...)
 			before.Outside = true
-			r, change := sampleRoll(t, before), &Change{Operator: "acme", Replace: c.replace, Add: parties(c.add), Drop: parties(c.drop)}
-			e, err := r.plan(change)
+			r, wanted := sampleRoll(t, before), &change{Operator: "acme", Replace: c.replace, Add: parties(c.add), Drop: parties(c.drop)}
+			e, err := r.plan(wanted)
 			if err != nil || c.refusal != "" {
 				if c.refusal == "" || !strings.Contains(fmt.Sprint(err), c.refusal) {
 					t.Fatalf("the error is %v, want %q", err, c.refusal)
 				}
 				return
 			}
-			got, err := r.edited(change, e)
+			got, err := r.edited(wanted, e)
 			if want := listOf("acme", strings.Fields(c.want)...); err != nil || !got.Outside || !slices.Equal(got.Members, want.Members) {
 				t.Errorf("got %+v and %v, want %+v", got, err, want)
 			}
@@ -127,7 +127,7 @@ func TestAFullListTakesNoMore(t *testing.T) {
 	for i := range 512 {
 		entries = append(entries, fmt.Sprint("key-", i))
 	}
-	r, c := sampleRoll(t, listOf("acme", entries...)), &Change{Operator: "acme", Add: parties("eve")}
+	r, c := sampleRoll(t, listOf("acme", entries...)), &change{Operator: "acme", Add: parties("eve")}
 	e, err := r.plan(c)
 	if err != nil {
 		t.Fatal(err)
@@ -140,12 +140,12 @@ func TestAFullListTakesNoMore(t *testing.T) {
 // An earlier release does not tell the lists, so --add would drop everybody whom the guess lacks.
 func TestAnEarlierReleaseTakesOnlyWholeLists(t *testing.T) {
 	r := sampleRoll(t, nil)
-	for _, c := range []*Change{{Operator: "acme", Add: parties("eve")}, {Operator: "acme", Drop: parties("ann")}} {
+	for _, c := range []*change{{Operator: "acme", Add: parties("eve")}, {Operator: "acme", Drop: parties("ann")}} {
 		if _, err := r.plan(c); !strings.Contains(fmt.Sprint(err), "earlier release") {
 			t.Errorf("%+v: the error is %v", c, err)
 		}
 	}
-	c := &Change{Operator: "acme", Replace: true, Add: parties("ben-2.pub bea.pub")}
+	c := &change{Operator: "acme", Replace: true, Add: parties("ben-2.pub bea.pub")}
 	e, err := r.plan(c)
 	if err != nil {
 		t.Fatal(err)
@@ -173,7 +173,7 @@ func TestAChangeThatWasOverwrittenIsSentAgain(t *testing.T) {
 				return nil
 			},
 		}
-		r, c := sampleRoll(t, stored), &Change{Operator: "acme", Drop: parties("ann")}
+		r, c := sampleRoll(t, stored), &change{Operator: "acme", Drop: parties("ann")}
 		e, err := r.plan(c)
 		if err != nil {
 			t.Fatal(err)

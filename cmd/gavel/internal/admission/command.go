@@ -1,4 +1,4 @@
-package market
+package admission
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/money/books"
 	"gavel/raftfsm"
@@ -16,11 +15,11 @@ import (
 	"gavel/verify/keys"
 )
 
-// MaxMembers is how many keys fit into one command of the farm (a test compares).
-const MaxMembers = 512
+// MaxKeys is how many keys fit into one command of the farm (a test compares).
+const MaxKeys = 512
 
-// admitCommand changes which keys may act for an operator.
-func admitCommand() *cobra.Command {
+// AdmitCommand makes gavel account admit, which changes which keys may act for an operator.
+func AdmitCommand() *cobra.Command {
 	var flags admitFlags
 	c := connect.Subcommand(&cobra.Command{
 		Use:   "admit OPERATOR [--add | --drop] KEY.pub[=MACHINE]|ACCOUNT...",
@@ -51,7 +50,7 @@ operator stays what it was at its first admission.
 This command needs the admin's key, keys/admin in the farm's directory.`,
 		Args: cobra.MinimumNArgs(2),
 	}, connect.Admin, func(ctx context.Context, call *connect.Call) error {
-		change, err := flags.change(call.Args)
+		wanted, err := flags.change(call.Args)
 		if err != nil {
 			return err
 		}
@@ -59,7 +58,7 @@ This command needs the admin's key, keys/admin in the farm's directory.`,
 		if err != nil {
 			return err
 		}
-		return admission.Admit(ctx, f, call.Term, change)
+		return admit(ctx, f, call.Term, wanted)
 	})
 	flags.add(c)
 	return c
@@ -93,14 +92,14 @@ func (f *admitFlags) add(c *cobra.Command) {
 }
 
 // change reads the arguments. Its errors have exit status 2.
-func (f *admitFlags) change(args []string) (*admission.Change, error) {
+func (f *admitFlags) change(args []string) (*change, error) {
 	if err := cli.CheckName("an operator", args[0]); err != nil {
 		return nil, err
 	}
-	if n := len(args) - 1; n > MaxMembers {
-		return nil, cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxMembers)
+	if n := len(args) - 1; n > MaxKeys {
+		return nil, cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxKeys)
 	}
-	c := &admission.Change{Operator: args[0], Outside: f.outside, Replace: len(f.sections) == 0}
+	c := &change{Operator: args[0], Outside: f.outside, Replace: len(f.sections) == 0}
 	for i := 1; i < len(args); i++ {
 		drop, err := f.drops(i, args[i])
 		if err != nil {
@@ -134,17 +133,17 @@ func (f *admitFlags) drops(index int, arg string) (drop bool, err error) {
 
 // parseParty reads a key's file or, if mayName is set, an account's name. Either may end in =MACHINE. The spelling alone
 // decides which it is, so that a stranger's account "alice.pub" never stands in for a missing file.
-func parseParty(text string, mayName bool) (admission.Party, error) {
+func parseParty(text string, mayName bool) (party, error) {
 	word, machine, _ := strings.Cut(text, "=")
 	if err := cli.CheckMachine(machine); err != nil {
-		return admission.Party{}, err
+		return party{}, err
 	}
 	if mayName && raftfsm.ValidName(word) && !strings.HasSuffix(word, keys.PublicSuffix) {
-		return admission.Party{Name: word, Machine: machine}, nil
+		return party{Name: word, Machine: machine}, nil
 	}
 	der, err := books.ReadPublicKey(word)
 	if err != nil {
-		return admission.Party{}, cli.Usage("%v", err)
+		return party{}, cli.Usage("%v", err)
 	}
-	return admission.Party{Key: build.AccountID(der), Machine: machine}, nil
+	return party{Key: build.AccountID(der), Machine: machine}, nil
 }
