@@ -80,6 +80,9 @@ func (r *roll) planAdd(e *edit, c *change, p party) error {
 		}
 		m.Machine = w.Machine
 	}
+	if !c.Replace && r.isWorker(id) && r.workers[id] == nil && m.Machine == "" {
+		return fmt.Errorf("%s is a worker that has not registered, so its machine is unknown. Write %[1]s=MACHINE, with the machine of its worker.json", name)
+	}
 	if e.adds(id) && !slices.Contains(e.add, m) {
 		return fmt.Errorf("%s is named twice, with different machines", name)
 	}

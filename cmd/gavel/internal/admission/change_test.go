@@ -85,6 +85,7 @@ func TestAChangeGivesAList(t *testing.T) {
 		"a listed key keeps its machine": {before: "w=m-w", add: "w.pub", want: "w=m-w"},
 		"a worker that was half out":     {before: "ann", add: "rack", want: "ann rack=m-rack"},
 		"a worker on another machine":    {before: "rack=m-rack", add: "rack.pub=other", want: "rack=m-rack"},
+		"a worker without a machine":     {add: "joined", refusal: "joined=MACHINE"},
 		"an unknown name":                {add: "zoe", refusal: "there is no account zoe"},
 		"another operator's account":     {add: "bea", refusal: "gavel account admit beta --drop bea"},
 		"two machines":                   {add: "w.pub=a w.pub=b", refusal: "named twice"},
