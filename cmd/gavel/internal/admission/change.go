@@ -52,7 +52,18 @@ func (r *roll) plan(c *change) (*edit, error) {
 	if c.Replace {
 		r.planRest(e, c.Operator)
 	}
+	r.warnOfOwnWorkers(e, c.Operator)
 	return e, nil
+}
+
+// warnOfOwnWorkers warns if an edit puts users under an operator that has workers. On a farm whose workers all have
+// that operator, these users cannot build.
+func (r *roll) warnOfOwnWorkers(e *edit, operator string) {
+	isUser := func(m build.Member) bool { return m.Machine == "" && !r.isWorker(m.Account) }
+	isWorker := func(m build.Member) bool { return r.isWorker(m.Account) }
+	if slices.ContainsFunc(e.add, isUser) && slices.ContainsFunc(r.list(operator).Members, isWorker) {
+		e.notes = append(e.notes, fmt.Sprintf("warning: %s has workers, and a worker never builds for the users of its own operator. If they should use these workers, drop the users and add them to another operator, such as staff", operator))
+	}
 }
 
 func (e *edit) adds(account build.ID) bool {

@@ -123,6 +123,19 @@ func TestAChangeGivesAList(t *testing.T) {
 	}
 }
 
+// The manual once put users and workers under one operator, and the users' builds found no machine.
+func TestAUserBesideWorkersIsWarnedOf(t *testing.T) {
+	for _, c := range []struct {
+		before, add string
+		warns       bool
+	}{{"rack=m-rack", "eve", true}, {"rack=m-rack", "new.pub", true}, {"rack=m-rack", "w.pub=m-w", false}, {"ann", "eve", false}} {
+		e, err := sampleRoll(t, listOf("acme", c.before)).plan(&change{Operator: "acme", Add: parties(c.add)})
+		if err != nil || strings.Contains(fmt.Sprint(e.notes), "never builds") != c.warns {
+			t.Errorf("%+v: got %+v and %v", c, e, err)
+		}
+	}
+}
+
 func TestAFullListTakesNoMore(t *testing.T) {
 	var entries []string
 	for i := range 512 {

@@ -28,8 +28,8 @@ func AdmitCommand() *cobra.Command {
 and a new name makes a new one. Name a user by her account, or by her key's
 file. Write a new worker's key as KEY.pub=MACHINE.
 
-  gavel account admit acme --add alice                # by the admin
-  gavel account admit acme --drop alice
+  gavel account admit staff --add alice               # by the admin
+  gavel account admit staff --drop alice
   gavel keys new w9                                   # on a new machine
   gavel account admit acme --add w9.pub=rack-1        # by the admin
   gavel worker --config worker.json                   # on the new machine
@@ -44,8 +44,9 @@ Without --add and --drop, all arguments are files, and they replace the
 operator's keys. Its workers stay, and everybody who is dropped is named.
 
 An operator's workers may join the farm's private pools, and its requesters
-build there for free. With --outside they may use only pools with prices. An
-operator stays what it was at its first admission.
+build there for free. A worker never builds for its own operator, so keep users
+and workers under different operators. With --outside they may use only pools
+with prices. An operator stays what it was at its first admission.
 
 This command needs the admin's key, keys/admin in the farm's directory.`,
 		Args: cobra.MinimumNArgs(2),
