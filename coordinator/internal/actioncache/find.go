@@ -16,6 +16,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/build"
 )
 
 // Find returns a result of the farm that answers a caller's Execute under an order.
@@ -82,7 +83,14 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 		return nil, nil, err
 	}
 	blobs := slices.Concat(e.Blobs, k.Streams)
-	if k.Owner != to.id && !c.sharesResult(to, k) {
+	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
+	if err == nil && to.Customer && k.Owner != to.id {
+		err = c.requirePriced(ctx, id)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if k.Owner != to.id && !c.inTeam(to, k.author) {
 		if !e.Verified || to.Outsider || q.Action == (cas.Digest{}) {
 			return nil, nil, errors.New("the result is not shared with other accounts")
 		}
@@ -94,11 +102,7 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 	if err := c.sameRoute(ctx, to, k.placed); err != nil {
 		return nil, nil, err
 	}
-	id, row, err := pipeline.BuildOf(r.ExecutionMetadata.GetWorker())
-	if err == nil {
-		err = c.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind))
-	}
-	if err != nil {
+	if err := c.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind)); err != nil {
 		return nil, nil, err
 	}
 	if len(r.ExecutionMetadata.AuxiliaryMetadata) == 0 { // it was kept by a release, or under rules without an annex
@@ -114,6 +118,15 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 		}
 	}
 	return r, k, c.Blobs.Share(ctx, to.id, digestsOf(blobs))
+}
+
+// requirePriced returns an error unless a build ran in a pool with prices. Customers get no result of a private pool.
+func (c *Config) requirePriced(ctx context.Context, id build.ID) error {
+	b, err := c.Build(ctx, id)
+	if err == nil && (c.Priced == nil || !c.Priced(b.Terms.Pool)) {
+		err = errors.New("the result of a private pool is not shared with customers")
+	}
+	return err
 }
 
 func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }

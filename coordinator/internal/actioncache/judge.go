@@ -222,7 +222,7 @@ func (s uploads) announce(ctx context.Context, who reader, q Query, u *upload, o
 	if q.origin == assured.Execute || o.by.Account == who.account {
 		hear = append(hear, who.account)
 	}
-	if !who.Isolated && s.config.isColleague(who, o.by) {
+	if !who.Isolated && s.config.inTeam(who, o.by) {
 		hear = append(hear, o.by.Account)
 	}
 	var err error

@@ -60,10 +60,14 @@ func (c *Config) readerOf(caller build.ID) reader {
 
 func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
 
-// reads returns the circles whose rows the reader reads.
+// reads returns the circles whose uploads the reader reads. The customers of a team have a circle of their own. So their
+// uploads neither push out those of members, nor learn anything from a member's build that judges them.
 func (r reader) reads() []build.ID {
-	if r.Team == "" {
+	switch {
+	case r.Team == "":
 		return []build.ID{r.id}
+	case r.Customer:
+		return []build.ID{r.id, wire.NewHasher("customers of a team").Text(r.Team).Sum()}
 	}
 	return []build.ID{r.id, r.team()}
 }
@@ -91,18 +95,9 @@ func (a *author) Code(c *wire.Coder) {
 	c.String(&a.Rule, build.MaxCITextBytes)
 }
 
-// isColleague reports whether an author is in the reader's team now, and the reader may see the author's work.
-func (c *Config) isColleague(r reader, a author) bool {
-	return a.Account != r.account && r.Reads(c.Teammate(a.Account, a.Rule))
-}
-
-// sharesResult reports whether a reader gets a result as its author's teammate. A customer gets a member's result only
-// from a pool with prices. The users of one account stay apart.
-func (c *Config) sharesResult(r reader, k *kept) bool {
-	if r.Customer && c.Priced != nil && c.Priced(k.Pool) {
-		r.Customer = false
-	}
-	return c.isColleague(r, k.author)
+// inTeam reports whether an author is in the reader's team now. The users of one account stay apart.
+func (c *Config) inTeam(r reader, a author) bool {
+	return r.Team != "" && a.Account != r.account && c.Teammate(a.Account, a.Rule).Team == r.Team
 }
 
 // sharesUpload reports whether a reader gets an upload as its author's teammate.

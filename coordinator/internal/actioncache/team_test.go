@@ -240,3 +240,21 @@ func TestInliningStaysWithinAMessage(t *testing.T) {
 		t.Errorf("inline are %d, %d and %d bytes", len(r.StdoutRaw), len(r.StderrRaw), len(r.OutputFiles[0].Contents))
 	}
 }
+
+// A dropped employee stays in her team as a customer, if the farm also sells.
+func TestACustomerGetsOnlyResultsOfPoolsWithPrices(t *testing.T) {
+	for priced, want := range map[bool]string{true: "right", false: ""} {
+		w := newTeam(t, build.Agreed, true)
+		w.server.config.Priced = func(string) bool { return priced }
+		w.members[mate] = raftfsm.Teammate{Name: "ben", Team: "web", Uploads: true, Customer: true}
+		w.members[other], w.readers[other] = raftfsm.Teammate{Name: "eve", Customer: true}, true
+		w.must(w.offer(mate, assured.Client, "", w.made("poison")))
+		w.wants(owner, assured.Client, "", "")
+		w.built()
+		if w.withdrawn(mate) != 0 { // the withdrawal would show the member's command
+			t.Errorf("a member's build has judged a customer's upload: %v", w.heard[mate])
+		}
+		w.wants(other, assured.Execute, "", want)
+		w.wants(mate, assured.Execute, "", want)
+	}
+}

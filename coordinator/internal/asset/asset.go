@@ -76,11 +76,16 @@ func (s *Server) caller(ctx context.Context) (caller, error) {
 	return caller{reader, account, s.config.Teammate(account, "")}, nil
 }
 
-// spaces returns whose names a caller reads or writes: its own, and its team's.
+// spaces returns whose names a caller reads or writes: its own, and its team's. A team's customers have names of
+// their own, so that they replace none of the members'.
 func (c caller) spaces(writes bool) []build.ID {
 	spaces := []build.ID{wire.NewHasher("assets of a reader").Fixed(c.reader).Sum()}
 	if c.Team != "" && !(writes && c.Isolated) {
-		spaces = append(spaces, wire.NewHasher("assets of a team").Text(c.Team).Sum())
+		kind := "assets of a team"
+		if c.Customer {
+			kind = "assets of a team's customers"
+		}
+		spaces = append(spaces, wire.NewHasher(kind).Text(c.Team).Sum())
 	}
 	return spaces
 }

@@ -107,7 +107,23 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 }
 
 // right returns the caller's access right to a run. Call q.look on the run first.
-func (q *question) right(r *run) right { return max(q.towards(r.owner), q.steps[r.Step]) }
+func (q *question) right(r *run) right { return max(q.byOwner(r), q.steps[r.Step]) }
+
+// byOwner returns the right that the caller has to a run because of its owner. A customer reads no step that another account
+// ran in a private pool, even if that account is a customer now too.
+func (q *question) byOwner(r *run) right {
+	private := false
+	if q.mate.Customer && r.Account != q.caller {
+		q.Farm.FSM.Read(func(st *raftfsm.State) {
+			pool, known := st.Pool(r.Assurance.Pool)
+			private = known && pool.Lane == build.LaneHouse
+		})
+	}
+	if private {
+		return public
+	}
+	return q.towards(r.owner)
+}
 
 // look fills q.steps with the caller's rights to other accounts' runs. The right is `own` if the cache gave the caller the run's result. It
 // is `readable` if the caller has uploaded the same action and inputs, which the cache also requires before it shares a result.
@@ -115,7 +131,7 @@ func (q *question) look(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run
 	for _, r := range runs {
-		if _, seen := q.steps[r.Step]; !seen && q.towards(r.owner) != own {
+		if _, seen := q.steps[r.Step]; !seen && q.byOwner(r) != own {
 			q.steps[r.Step], steps, strange = public, append(steps, r.Step), append(strange, r)
 		}
 	}

@@ -152,7 +152,7 @@ func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err
 				u.run.owner = ownerOf(b) // the answer names only the account, but the build also names the CI job
 			}
 		}
-		if q.towards(u.run.owner) != public && wire.Decode(a.Manifest, u.result) == nil {
+		if q.byOwner(u.run) != public && wire.Decode(a.Manifest, u.result) == nil {
 			out = append(out, u)
 		}
 	}

@@ -82,13 +82,7 @@ func New(c Config) *Service {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
 		return m
 	}
-	c.Results.Priced = func(name string) (priced bool) {
-		d.Farm.FSM.Read(func(st *raftfsm.State) {
-			pool, known := st.Pool(name)
-			priced = known && pool.Lane != build.LaneHouse
-		})
-		return priced
-	}
+	c.Results.Priced = func(pool string) bool { return !d.arbiter.Private(pool) }
 	d.Cache = actioncache.New(c.Results)
 	d.server = frontend.New(d.session, func() { d.evict(func(*tenant) bool { return true }) })
 	return d
