@@ -124,6 +124,7 @@ func (r *Registry) ByDigest(digest string) (*Image, error) {
 // Tagged is an image that has a spelling of a tag as its name.
 type Tagged struct {
 	*Image
+	Name   string   // as the tag is spelled in the store
 	Owner  [32]byte // of the name
 	Member bool     // Owner is a member of the farm, or was one while it had the name
 	Pulled bool     // the farm has pulled the image for this tag
@@ -145,7 +146,7 @@ func (r *Registry) Tagged(ref ociimage.Reference) (all []Tagged, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Tagged{Image: img, Owner: x.Owner, Member: x.ByMember || r.isMember(x.Owner), Pulled: n == ref.Source()})
+		all = append(all, Tagged{Image: img, Name: n, Owner: x.Owner, Member: x.ByMember || r.isMember(x.Owner), Pulled: n == ref.Source()})
 	}
 	return all, nil
 }

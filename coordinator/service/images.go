@@ -215,6 +215,13 @@ func (s *Server) storedImage(caller build.ID, name string) (farmimages.Stored, e
 			return farmimages.Stored{Image: img}, err
 		}
 	}
+	tagged, err := s.Blobs.images.Tagged(ref)
+	if err != nil {
+		return farmimages.Stored{}, err
+	}
+	if at := slices.IndexFunc(tagged, func(t images.Tagged) bool { return t.Member && t.Name == name }); at >= 0 {
+		return farmimages.Stored{Image: tagged[at].Image}, nil // even in an allowed registry, as gavel image list shows it
+	}
 	return s.Finder().Stored(caller, ref)
 }
 

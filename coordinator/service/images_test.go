@@ -308,4 +308,6 @@ func TestANameSaysThatItIsAnotherCustomers(t *testing.T) {
 	check(t, err)
 	_, err = f.requester.Farm().PutImage(ctx, imageRequest(t, f.requester, name, "other"))
 	check(t, err)
+	_, err = customer.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name}) // a member's name holds in an allowed registry too
+	check(t, err)
 }
