@@ -26,7 +26,8 @@ var entryMethods = map[string]bool{
 	gavelv1.Membership_Welcome_FullMethodName: true,
 }
 
-// logMethods show a stranger only what the transparency log has. They are open while that log is public.
+// logMethods show a stranger what the transparency log has, or gets when the running builds end. They are open
+// while that log is public.
 var logMethods = map[string]bool{
 	gavelv1.Farm_Accounts_FullMethodName:     true,
 	gavelv1.Farm_GetBuild_FullMethodName:     true,

@@ -64,6 +64,8 @@ func (s *Server) checkStranger(ctx context.Context, st *raftfsm.State, m *build.
 			return st.CheckOpen(m.Sender, &open), false
 		}
 		out = checkOpening(st, m.Sender, &open)
+	case m.Type == build.TypeRegister:
+		out = build.Refuse(build.CodeNotAllowed, "this worker's key is not admitted: the admin must list it with its machine (gavel account admit OPERATOR --add KEY.pub=MACHINE), or invite the worker (gavel cluster invite --worker)")
 	default:
 		out = build.Refuse(build.CodeNotAllowed, "%s", notAdmitted(st, m.Sender))
 	}

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -202,4 +204,41 @@ func TestLimitOnStrangersSparesOthersAndEnds(t *testing.T) {
 	want("ten other addresses", others, maxStrangerCommandsAll-maxStrangerCommands)
 	now = now.Add(strangerPeriod)
 	want("later", taken("eve", "[2001:db8::2]:2", 1), 1)
+}
+
+// A stranger once made her token expire while the coordinator waited for an unknown build, and so got an entry for each call.
+func TestExpiredTokenAddsNoEntry(t *testing.T) {
+	f := newPrivateFarm(t)
+	check(t, f.server.followLeader(t.Context()))
+	eve := f.dial("eve")
+	token, err := api.NewCredentials(eve.Cluster(), api.AudienceFarm, eve.signer).GetRequestMetadata(t.Context())
+	check(t, err)
+	call, before := metadata.NewIncomingContext(t.Context(), metadata.New(token)), f.index
+	f.server.now = func() time.Time { return time.Now().Add(24 * time.Hour) }
+	check(t, f.server.CatchUp(call))
+	if f.index != before {
+		t.Errorf("the call has added %d entries", f.index-before)
+	}
+}
+
+func TestRevokedKeyLearnsOnlyItsOwnHistoryWhileTheLogIsKeptInside(t *testing.T) {
+	f := newPrivateFarm(t)
+	f.listUsers("ann", "ben")
+	ann := f.newcomer("ann")
+	for _, p := range []*party{ann, f.newcomer("ben")} {
+		f.asAdmin(build.TypeRevoke, &build.Revoke{Account: p.id(), Key: p.id()})
+	}
+	got, err := ann.Farm().Keys(t.Context(), &gavelv1.KeysRequest{})
+	if err != nil || len(got.Keys) != 1 || got.Keys[0].Name != "ann" {
+		t.Errorf("ann's revoked key learns %v, %v", got, err)
+	}
+}
+
+func TestStrangerGetsNoStateOfAMonth(t *testing.T) {
+	f := newPrivateFarm(t)
+	f.server.PublicLog = true
+	parts, err := gavelv1.NewHistoryClient(f.newcomer("eve").CASConn()).Published(t.Context(), &gavelv1.PublishedRequest{Path: monthstate.Prefix + "2027-01"})
+	check(t, err)
+	_, err = parts.Recv()
+	wantCode(t, err, codes.PermissionDenied, "not admitted")
 }

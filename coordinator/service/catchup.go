@@ -5,11 +5,14 @@ import (
 	"errors"
 	"slices"
 
+	"google.golang.org/grpc/status"
+
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// CatchUp waits until this coordinator has applied all entries committed before the call. It usually proposes an empty
-// entry. It does not for a call of a stranger, who could otherwise fill the log with such entries.
+// CatchUp waits until this coordinator has applied all entries committed before the call. It proposes an empty
+// entry for that. A stranger could fill the log with such entries, so her calls use followLeader.
 func (s *Server) CatchUp(ctx context.Context) error {
 	if s.calledByStranger(ctx) {
 		return s.followLeader(ctx)
@@ -18,11 +21,13 @@ func (s *Server) CatchUp(ctx context.Context) error {
 	return err
 }
 
-// calledByStranger reports whether a call is made with a key that the farm shuts out. The coordinator's own work has no key.
+// calledByStranger reports whether a call is made with a key that the farm shuts out. The coordinator's own work has no key. A
+// token that has expired during the call counts as a stranger's, because the caller chooses when it expires.
 func (s *Server) calledByStranger(ctx context.Context) bool {
 	key, err := s.CallerKey(ctx)
 	if err != nil {
-		return false
+		_, notPeer := s.Coordinator(ctx)
+		return api.HasToken(ctx) && notPeer != nil
 	}
 	account, err := s.AccountOf(key)
 	return err != nil || s.shutsOut(account)
@@ -35,6 +40,9 @@ func (s *Server) followLeader(ctx context.Context) error {
 	raft := s.Consensus.Status()
 	if raft.Term == s.caughtUpTerm.Load() && (raft.State == "leader" || s.awaitIndexOf(ctx, raft.Leader.Name) == nil) {
 		return nil
+	}
+	if ctx.Err() != nil { // the caller has left, and the leader may be well
+		return status.FromContextError(ctx.Err()).Err()
 	}
 	_, _, err := s.propose(ctx, nil)
 	if err == nil {

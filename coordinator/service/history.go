@@ -70,6 +70,9 @@ func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamin
 	}
 	var raw []byte
 	if strings.HasPrefix(in.Path, monthstate.Prefix) {
+		if err := h.RequireAdmission(out.Context(), caller); err != nil { // the public log has no states
+			return err
+		}
 		raw, err = h.States.Read(in.Path)
 	} else {
 		raw, err = tlog.ReadPublished(h.Evidence.ReadFile, in.Path)

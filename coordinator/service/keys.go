@@ -94,25 +94,32 @@ func (s *Server) hasAccount(id build.ID) (known bool) {
 }
 
 // Keys returns the history of keys. Even a caller with a revoked key may call Keys, so that the key's owner can
-// learn of the revocation.
+// learn of the revocation. On a private farm that keeps its log inside, such a key learns only its own history.
 func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.KeysResponse, error) {
 	caller, err := api.Authenticate(ctx, s.cluster, api.AudienceFarm, s.now())
 	if err != nil {
 		return nil, err
 	}
+	var former, private bool
 	s.FSM.Read(func(st *raftfsm.State) {
-		if owner, _, known := st.KeyOwner(caller); known {
-			caller = owner
+		if owner, current, known := st.KeyOwner(caller); known {
+			caller, former = owner, !current
 		}
+		private = !s.PublicLog && !st.ServesCustomers()
 	})
-	if err := s.admitToMethod(ctx, caller); err != nil {
-		return nil, err
+	if !former {
+		if err := s.admitToMethod(ctx, caller); err != nil {
+			return nil, err
+		}
 	}
 	out := &gavelv1.KeysResponse{}
 	s.FSM.Read(func(st *raftfsm.State) {
 		ids := []build.ID{build.ClusterKeyID(s.cluster)}
 		for _, a := range st.Accounts() {
 			ids = append(ids, a.ID)
+		}
+		if former && private {
+			ids = []build.ID{caller}
 		}
 		for _, id := range ids {
 			h := keyHistory(st, id)

@@ -190,7 +190,15 @@ func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
 	if err != nil {
 		return account, err
 	}
-	return account, s.admitToMethod(ctx, account)
+	refusal := s.admitToMethod(ctx, account)
+	if refusal == nil {
+		return account, nil
+	}
+	// The coordinator has caught up meanwhile, and may have learned that the key has replaced a member's.
+	if owner, err := s.AccountOf(key); err == nil && owner != account {
+		return owner, s.admitToMethod(ctx, owner)
+	}
+	return account, refusal
 }
 
 // AccountOf returns the account to which a key belongs. key is the key's AccountID. It does not check
