@@ -1,8 +1,11 @@
 package repocheck
 
 import (
+	"io/fs"
 	"log"
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -12,4 +15,24 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	m.Run()
+}
+
+// Go repeats a cached result until a file changes that the tests have opened. But it looks for a relative path in the
+// package's directory, and it does not know what go list has read. So this test opens every directory by its whole path.
+// Go then notes the size and time of each file.
+func TestAnyChangeEndsTheCachedResult(t *testing.T) {
+	root, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	skipped := append(linesOf(t, ".gitignore"), "/.git/")
+	err = filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() && slices.Contains(skipped, filepath.ToSlash(path[len(root):])+"/") {
+			return fs.SkipDir
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
