@@ -3,7 +3,7 @@
 
 include internal/tools/settings.mk
 
-.PHONY: build checker install dist clean demo test ready check cross journeys itest sim probe race long bench FORCE
+.PHONY: build checker install dist clean demo test ready quick check cross journeys itest sim probe race long bench FORCE
 
 ## The program
 
@@ -51,6 +51,11 @@ ready:
 	@command -v git >/dev/null || { echo "git is missing, and gavel's tests and its demonstration need it: apt-get install git" >&2; exit 1; }
 	@test -e bin/demo/gavel || echo "Fetching and compiling gavel and the libraries that it uses. On a new machine that takes some 3 minutes with two processors; the next time it takes seconds."
 	$(GO) build -ldflags "-s -w" -o bin/demo/gavel ./cmd/gavel
+
+## After each change
+
+quick: $(INIT) ## gofmt, vet, staticcheck and the tests of the packages that a change touches, and repocheck; BASE=COMMIT says where the change begins
+	@GO="$(GO)" STATICCHECK="$(STATICCHECK)" TAGS="$(TAGS)" SHORT="$(SHORT)" BASE="$(BASE)" GAVEL_TEST_QUICK="$(QUICK)" sh $(SCRIPTS)/quick
 
 ## What CI runs besides
 

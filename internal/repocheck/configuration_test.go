@@ -2,7 +2,6 @@ package repocheck
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/types"
@@ -12,13 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/internal/testkit/files"
 )
 
 const configurationPage = "docs/reference/CONFIGURATION.md"
 
 var (
-	update = flag.Bool("update", false, "write the tables of "+configurationPage+" anew")
-
 	// keyTable is a mark that names a package and a struct, with the table below it.
 	keyTable = regexp.MustCompile(`(?m)^<!-- generated from (\S+) (\w+) -->\n(?:\|.*\n)*`)
 	goWord   = regexp.MustCompile(`\b[A-Z]\w*`)
@@ -46,7 +45,7 @@ func TestConfigurationIsDocumented(t *testing.T) {
 		mark, _, _ := strings.Cut(old, "\n")
 		return mark + "\n| key | type | meaning |\n| --- | --- | --- |\n" + keyRows(t, fieldsOf(t, code.packages["."], m[2]))
 	})
-	if *update {
+	if files.Updating() {
 		if err := os.WriteFile(configurationPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
