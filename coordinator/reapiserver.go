@@ -14,6 +14,7 @@ import (
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
 	"gavel/coordinator/internal/reapiserver"
+	"gavel/coordinator/internal/runtimes"
 	"gavel/internal/protocol/assured"
 	"gavel/verify/keys"
 )
@@ -62,8 +63,10 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	for _, warning := range n.config.warnings() {
 		n.log.Warn("this coordinator has an unsafe setting", "why", warning)
 	}
+	times := runtimes.Open(filepath.Join(n.config.Dir, "run-times"), n.log)
+	n.begin(func(ctx context.Context) { times.Run(ctx, n.log) })
 	d := reapiserver.New(reapiserver.Config{
-		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Pages: secure.Pages(n.config.logURL()), Log: n.log,
+		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Times: times, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
 			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
 			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Hit: n.answers.NoteHit, Log: n.log,

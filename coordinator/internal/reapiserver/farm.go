@@ -37,7 +37,7 @@ func (d *Service) partsOf(o *tenantConfig) pipeline.Config {
 	return pipeline.Config{
 		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: cache, Claims: claimsOf{cache, d.arbiter},
 		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators),
-		Recent: here.recent, RecentHere: here.recentHere, Workers: here.workers, Log: d.Log,
+		Recent: here.recent, RecentHere: here.recentHere, Workers: here.workers, RunTimes: d.times.Of(o.Account), Log: d.Log,
 		Note: func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error {
 			return patiently(ctx, func() error { return d.Note(ctx, o.Account, invocation, a) })
 		},

@@ -1,9 +1,10 @@
 // Package reapiserver serves the Remote Execution API at a coordinator. A call's order comes from its token, or is the
 // local order if the call comes from this machine. Each order has a pipeline in this process. The package opens no
-// connection. It calls only the leader, and only about claims.
+// connection. It calls other coordinators only about claims and run times.
 package reapiserver
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
 	"gavel/coordinator/internal/direct"
+	"gavel/coordinator/internal/runtimes"
 	"gavel/coordinator/service"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/buildevents"
@@ -27,7 +29,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// unusedFor is how long the pipeline of a token stays without a call. It knows how long actions take.
+// unusedFor is how long the pipeline of a token stays without a call.
 const unusedFor = time.Hour
 
 // Config is what New needs.
@@ -39,6 +41,7 @@ type Config struct {
 	Results actioncache.Config // New sets who calls, and under which order
 	Local   *Local             // nil if the programs of this machine have no account
 	Pages   string             // the address of the farm's web pages; may be empty
+	Times   *runtimes.Table    // if nil, the run times of actions are kept in memory
 	Log     *slog.Logger
 }
 
@@ -50,6 +53,7 @@ type Service struct {
 	workers *direct.Workers
 	server  *frontend.Server
 	arbiter *arbiter
+	times   *runtimes.Server
 
 	mu      sync.Mutex // guards tenants and their times
 	tenants map[build.ID]*tenant
@@ -76,6 +80,7 @@ type tenant struct {
 // New makes a service.
 func New(c Config) *Service {
 	d := &Service{Config: c, workers: direct.New(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
+	d.times = &runtimes.Server{Farm: c.Farm, Table: cmp.Or(c.Times, new(runtimes.Table))}
 	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
 	c.Results.Client, c.Results.Valid = d.client, d.tokenValid
 	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
@@ -95,6 +100,7 @@ func (d *Service) Register(to *grpc.Server) {
 	repb.RegisterActionCacheServer(to, notedCache{d.Cache, d})
 	gavelv1.RegisterDirectServer(to, d.workers)
 	gavelv1.RegisterClaimsServer(to, d.arbiter)
+	gavelv1.RegisterRunTimesServer(to, d.times)
 	gavelv1.RegisterBuildsServer(to, builds{farm: d.Farm})
 }
 

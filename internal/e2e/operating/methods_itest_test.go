@@ -82,6 +82,7 @@ var served = map[string]string{
 	"Provenance": accounts,                                                              // about the steps that the caller may read
 	"Lineage":    anyKey, "Lineage.Recall": accounts, "Lineage.Answered": "coordinator", // what a stranger is told is in the public log
 	"Claims.Renew": accounts, "Claims.Decide": "coordinator",
+	"RunTimes.Recall": accounts, "RunTimes.Report": accounts, "RunTimes.Pass": "coordinator",
 	"Builds.Recent": accounts, "Builds.Watch": accounts,
 	"Window.Login": accounts,
 

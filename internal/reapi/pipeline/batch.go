@@ -42,9 +42,13 @@ type batcher struct {
 	changed chan struct{} // wakes the dispatch goroutine
 	crowded chan struct{} // wakes the reportDemand goroutine
 
+	recalled chan struct{} // closed when history has the times of earlier pipelines, or will get none
+	measured chan struct{} // wakes the shareRunTimes goroutine
+
 	mu      sync.Mutex // guards the fields below, and row.batch
 	queue   *batch.Queue
 	means   *batch.Means
+	history *batch.History
 	waiting map[*row]bool // the queued rows for which a client is waiting
 }
 
@@ -77,6 +81,13 @@ func newBatcher(next Executor, order *liveOrder, store *blobs, t *tasks, c Confi
 	b.crowded, b.waiting = make(chan struct{}, 1), map[*row]bool{}
 	if c.Demand != nil {
 		t.all.Go(func() { b.reportDemand(c.Demand) })
+	}
+	b.history = batch.NewHistory(b.queue.Estimator, b.means)
+	b.recalled, b.measured = make(chan struct{}), make(chan struct{}, 1)
+	if c.RunTimes != nil {
+		t.all.Go(func() { b.shareRunTimes(c.RunTimes) })
+	} else {
+		close(b.recalled)
 	}
 	t.all.Go(b.dispatch)
 	return b
@@ -130,12 +141,18 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 // try queues an action for a build of at most `most` rows, and waits for the outcome.
 func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	a.report(Progress{Stage: repb.ExecutionStage_QUEUED})
+	select {
+	case <-b.recalled:
+	case <-ctx.Done():
+		return outcome{err: ctx.Err()}
+	}
 	r := &row{Action: a, done: make(chan outcome, 1)}
 	queued := &batch.Row{
 		Key: keyOf(a), Item: r, Invocation: a.Metadata.GetToolInvocationId(), Priority: int64(a.Priority), Most: most,
 		Group: groupOf(a, b.order.limitsOf(a)), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
 	}
 	b.change(func() {
+		b.history.Recall(queued.Key)
 		o.err = b.queue.Add(queued, time.Now())
 		b.count(r, o.err == nil)
 	})
@@ -229,6 +246,7 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 	b.change(func() {
 		b.learnTimes(rows, whole, out)
 		for i, r := range rows {
+			b.history.Ran(keyOf(r.Action))
 			if out[i].seen.Takes > 0 {
 				b.queue.Learn(keyOf(r.Action), out[i].seen)
 			}
@@ -240,5 +258,6 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 			}
 		}
 	})
+	retry.Wake(b.measured)
 	return out
 }

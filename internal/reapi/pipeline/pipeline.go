@@ -149,6 +149,8 @@ type Config struct {
 	Note   Note   // may be nil
 	Direct Direct // nil if there are no direct answers
 	Demand Demand // may be nil
+	// RunTimes, unless nil, has the run times of earlier pipelines, and gets those of this one.
+	RunTimes RunTimes
 	// OwnKey is true if the coordinators do not have Order.LogKey. Command output that was encrypted for this key is then
 	// not stored as plaintext, unless the action cache needs it (see addStreams).
 	OwnKey bool

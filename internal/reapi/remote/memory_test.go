@@ -37,11 +37,11 @@ func (r *rig) bazel() grpc.ClientConnInterface {
 	return conn
 }
 
-// asked returns the farm's calls since it was last called, sorted and without Info.
+// asked returns the farm's calls since it was last called, sorted. It leaves out Info and Report, for which no action waits.
 func (r *rig) asked() string {
 	var methods []string
 	for synctest.Wait(); len(r.calls) > 0; {
-		if m := <-r.calls; m != "Info" {
+		if m := <-r.calls; m != "Info" && m != "Report" {
 			methods = append(methods, m)
 		}
 	}

@@ -32,6 +32,7 @@ func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, 
 	return pipeline.Config{
 		Order: o, Farm: &farm{Client: c, memory: memory, opening: make(chan struct{}, 1)}, Store: store{blobs, newImages(c), memory},
 		Cache: a, Claims: a, Far: true, Record: a, Note: a.note, OwnKey: true, Recent: a.recent, Workers: a.workers, Demand: a.demand, Log: log,
+		RunTimes: runTimes{gavelv1.NewRunTimesClient(c.CASConn())},
 	}, err
 }
 
@@ -138,4 +139,17 @@ func (c account) demand(ctx context.Context, r *gavelv1.DemandReport) error {
 func (c account) workers(ctx context.Context) ([]*gavelv1.Worker, error) {
 	list, err := c.farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 	return list.GetWorkers(), err
+}
+
+// runTimes implements pipeline.RunTimes.
+type runTimes struct{ farm gavelv1.RunTimesClient }
+
+func (r runTimes) Recall(ctx context.Context) ([]*gavelv1.RunTime, error) {
+	list, err := r.farm.Recall(ctx, &gavelv1.RecallRunTimesRequest{})
+	return list.GetTimes(), err
+}
+
+func (r runTimes) Report(ctx context.Context, times []*gavelv1.RunTime) error {
+	_, err := r.farm.Report(ctx, &gavelv1.RunTimeList{Times: times})
+	return err
 }

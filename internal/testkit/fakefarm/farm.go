@@ -64,6 +64,7 @@ type Farm struct {
 	t      testing.TB
 	logKey *seal.PrivateKey
 	claims atomic.Pointer[claims.Table]
+	times  runTimes
 
 	mu      sync.Mutex // guards what follows, and all builds
 	set     Settings
@@ -100,7 +101,7 @@ func (f *Farm) Config() pipeline.Config {
 	}
 	return pipeline.Config{
 		Order: pipeline.Order{Terms: terms, LogKey: f.logKey}, Farm: f, Store: f.Store, Cache: cache{f}, Claims: arbiter{f}, Record: record{f}, Direct: direct{f},
-		Recent: f.Recent, Workers: f.workers, Log: slog.New(slog.DiscardHandler),
+		Recent: f.Recent, Workers: f.workers, RunTimes: &f.times, Log: slog.New(slog.DiscardHandler),
 	}
 }
 

@@ -67,7 +67,7 @@ type contract struct {
 
 func holdTo(t *testing.T, form string, parts pipeline.Config, priced bool, learn func(job)) {
 	c := &contract{t, parts, t.Context(), form, priced, learn}
-	for _, check := range []func(){c.store, c.pool, c.builds, c.refusals, c.cancelling, c.cache, c.claims, c.record} {
+	for _, check := range []func(){c.store, c.pool, c.builds, c.refusals, c.cancelling, c.cache, c.claims, c.record, c.runTimes} {
 		check()
 	}
 }
@@ -378,4 +378,20 @@ func (c *contract) record() {
 	c.want(c.Record.Open(c.ctx, g) == nil && c.Record.Close(g, pipeline.Outcome{Held: true, Row: -1}) == nil, "an answer is opened and closed")
 	c.want(c.Record.Withhold(c.ctx, id) == nil, "a result is withheld")
 	c.want(len(c.Record.Unconfirmed()) == 0, "neither is unconfirmed")
+}
+
+func (c *contract) runTimes() {
+	id := []byte("0123456789abcdef")
+	for _, micros := range []int64{1, 2} {
+		err := c.RunTimes.Report(c.ctx, []*gavelv1.RunTime{{Id: id, MeanMicros: micros}})
+		c.want(err == nil, "a run time is taken", err)
+	}
+	times, err := c.RunTimes.Recall(c.ctx)
+	var last int64
+	for _, t := range times {
+		if string(t.Id) == string(id) {
+			last = t.MeanMicros
+		}
+	}
+	c.want(err == nil && last == 2, "the newest run time of an action is recalled", last, err)
 }
