@@ -101,6 +101,10 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 		return nil, err
 	}
 	s.logs.Flat = true
+	if err := s.logs.OpenJournal(filepath.Join(n.config.Dir, "logs.journal")); err != nil {
+		n.log.Warn("the logs of the last builds before a power cut may be missing until the next start", "error", err)
+	}
+	n.begin(func(ctx context.Context) { s.logs.RunJournal(ctx, n.log) })
 	s.served = service.Store{Store: s.here.blobs, Kept: s.here.kept}
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {

@@ -24,8 +24,8 @@ import (
 
 // Logs stores the encrypted logs of builds in a directory that the coordinators of a farm
 // mirror. The file BUILD/ASSIGNMENT contains the chunks, each with a 4-byte big-endian length
-// prefix. Nothing is fsynced. A power cut may lose the end of a log, but no proof and no
-// payment depends on logs.
+// prefix. A finished log is on the disk before its worker is told that the farm has it; see
+// logjournal.go. A power cut may lose the log of a command that still runs.
 type Logs struct {
 	// Retain is how long a log stays after its last write; 0 is forever. Set it before Mirror.
 	Retain time.Duration
@@ -40,9 +40,10 @@ type Logs struct {
 		AdmitLog(from, to int64) error
 	}
 
-	dir    string
-	ends   *logEnds
-	copies *mirror.Shelf // nil unless the logs are mirrored
+	dir     string
+	ends    *logEnds
+	copies  *mirror.Shelf // nil unless the logs are mirrored
+	journal *logJournal   // nil unless OpenJournal has succeeded
 }
 
 // logEnds maps a log's path to the log's end position after this process's last write, so that a long log is not
@@ -54,6 +55,20 @@ type logEnds = lru.Cache[string, logEnd]
 type logEnd struct {
 	chunks uint64 // number of chunks before this position
 	size   int64  // total size of those chunks
+	// begun is true if the first chunk is empty, which means that the log will mark its end. ended is true
+	// if the last of the chunks is empty and is not the first. See seal.EmptyLog.
+	begun, ended bool
+}
+
+// pass moves the position past a chunk.
+func (e *logEnd) pass(chunk []byte) {
+	if e.chunks == 0 {
+		e.begun = seal.EmptyLog(chunk)
+	} else {
+		e.ended = seal.EmptyLog(chunk)
+	}
+	e.size += 4 + int64(len(chunk))
+	e.chunks++
 }
 
 // OpenLogs opens the directory and creates it if necessary.
@@ -203,8 +218,7 @@ func (w *logWriter) write(record []byte) error {
 	if _, err := w.file.WriteAt(record, w.size); err != nil {
 		return err
 	}
-	w.size += int64(len(record))
-	w.chunks++
+	w.pass(record[4:])
 	return nil
 }
 
@@ -218,9 +232,6 @@ func (d logDamage) Error() string { return fmt.Sprintf("log is damaged at byte %
 type logReader struct {
 	logEnd // the position after the last chunk that was read
 	file   *os.File
-	// begun is true if the first chunk is empty, which means that the log will mark its end. ended is true
-	// if the last chunk read is empty and is not the first chunk. See seal.EmptyLog.
-	begun, ended bool
 }
 
 // reader opens a log. It returns nil if nothing was ever written.
@@ -261,14 +272,7 @@ func (r *logReader) next() (offset uint64, data []byte, err error) {
 		return 0, nil, unlessEnd(err) // the chunk is still being written
 	}
 	offset = r.chunks
-	empty := seal.EmptyLog(data)
-	if offset == 0 {
-		r.begun = empty
-	} else {
-		r.ended = empty
-	}
-	r.size += int64(len(head)) + int64(n)
-	r.chunks++
+	r.pass(data)
 	return offset, data, nil
 }
 

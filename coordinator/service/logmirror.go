@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -12,6 +13,9 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 	"gavel/cas/disk"
@@ -37,8 +41,11 @@ func (l *Logs) fetch(ctx context.Context, id, assignment build.ID) error {
 }
 
 // spread waits until a majority of the coordinators has every chunk in this coordinator's copy of a
-// log.
+// log. They have a finished log on their disks.
 func (l *Logs) spread(ctx context.Context, w *logWriter) error {
+	if err := w.syncIfFinished(); err != nil {
+		return cmp.Or(l.copies.Failed(err), status.Errorf(codes.Internal, "syncing the log: %v", err))
+	}
 	if l.copies == nil {
 		return nil
 	}
@@ -125,6 +132,9 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 		times, _ := lastuse.From(ctx)
 		comparison := times != nil
 		err = w.extend(item.From, item.Content, comparison)
+		if err == nil && !comparison { // the next comparison would make a lost copy again
+			err = w.syncIfFinished()
+		}
 		w.close()
 		if err == nil && comparison {
 			_ = os.Chtimes(w.path, time.Time{}, times.Of(item.Key)) // otherwise the copy only stays longer

@@ -54,12 +54,14 @@ type submitter struct {
 	client *api.Client
 	store  *client.Client
 	info   *gavelv1.InfoResponse
+
+	reports []string // of each action
 }
 
 func (s *sites) submitter(account int) *submitter {
 	m := must(s.member(account, way{pool: poolMarket}))
 	c := must(m.dial())
-	return &submitter{m, c, must(client.New([]grpc.ClientConnInterface{c.CASConn()}, client.Options{})), must(c.Info(s.ctx))}
+	return &submitter{member: m, client: c, store: must(client.New([]grpc.ClientConnInterface{c.CASConn()}, client.Options{})), info: must(c.Info(s.ctx))}
 }
 
 // place uploads a new action and submits it.
@@ -68,7 +70,7 @@ func (s *submitter) place(ctx context.Context) (*gavelv1.Receipt, error) {
 	root := inputs.addTree(map[string][]byte{"in": input})
 	a := &action.Action{
 		InputRoot: cas.Digest{Hash: root.Hash, Size: root.SizeBytes}, Argv: []string{"mix", fmt.Sprint(smallBytes), "in"},
-		Outputs: []string{"out"}, Root: "host", TimeoutMillis: 60_000,
+		Outputs: []string{"out"}, Root: "host", TimeoutMillis: 60_000, Annexed: s.reports != nil, Reports: s.reports,
 	}
 	raw, command, err := a.Encode()
 	if err != nil {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ type cut struct {
 	applied     uint64   // the last entry that any coordinator has applied, and so may have answered
 	checkpoints [][]byte // that each coordinator has published
 	proved      []proved
+	recorded    []build.ID // the builds for which a coordinator has recorded an answer
 }
 
 // proved is a build whose summary a client got with its proof.
@@ -59,13 +61,14 @@ type cutter struct {
 	survivors []powercut.Image
 	survived  uint64
 
-	mu     sync.Mutex // guards what follows
-	random *rand.Rand
-	trees  []*powercut.Tree
-	during string // what the farm does; no cuts are taken while it is empty
-	proved []proved
-	cuts   []*cut
-	err    error
+	mu       sync.Mutex // guards what follows
+	random   *rand.Rand
+	trees    []*powercut.Tree
+	during   string // what the farm does; no cuts are taken while it is empty
+	proved   []proved
+	recorded []build.ID
+	cuts     []*cut
+	err      error
 }
 
 func newCutter(f *farm, seed uint64) *cutter {
@@ -87,7 +90,7 @@ func (c *cutter) synced(link string) {
 			continue
 		}
 		file, _, _ := strings.Cut(strings.Replace(below, "raft/snapshots", "snapshots", 1), "/")
-		if !slices.Contains([]string{"raft", "snapshots", storeDir, "evidence.db", "tlog", "tlog.journal"}, file) {
+		if !slices.Contains([]string{"raft", "snapshots", storeDir, "evidence.db", "tlog", "tlog.journal", "logs.journal", "answers.db"}, file) {
 			file = "another file"
 		}
 		if file == "snapshots" && c.during == "" {
@@ -102,7 +105,7 @@ func (c *cutter) synced(link string) {
 
 // take adds a cut; c.mu is held.
 func (c *cutter) take(node int, file string, alone bool) {
-	x := &cut{during: c.during, file: file, node: node, alone: alone, newNames: c.random.IntN(2) == 0, proved: c.proved}
+	x := &cut{during: c.during, file: file, node: node, alone: alone, newNames: c.random.IntN(2) == 0, proved: c.proved, recorded: c.recorded}
 	for i, tree := range c.trees {
 		note, errNote := os.ReadFile(filepath.Join(publish.LogDir(c.dirs[i]), tlog.CheckpointPath))
 		image, err := tree.Cut(x.newNames)
@@ -145,8 +148,12 @@ func (c *cutter) keepSurvivors() {
 func (c *cutter) build(by *submitter) {
 	p := must(by.build())
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.proved = append(c.proved, p)
+	c.mu.Unlock()
+	must(0, by.client.Record(by.ctx, p.id[:], true))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.recorded = append(c.recorded, p.id)
 }
 
 // The coordinators' disks keep only what was synced. The power fails before each sync of an auctioned build, of a
@@ -159,8 +166,9 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 	seed, watch := part.Seed(t), watchSyncs(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		var c *cutter
-		err := oneMachine.run(dir, seed, 1, mixer{}, 2, func(s *sites) {
+		err := oneMachine.run(dir, seed, 1, reporter{}, 2, func(s *sites) {
 			by := s.submitter(0)
+			by.reports = []string{reportFile}
 			must(by.build())
 			if !s.showsAnEpoch() { // an audit needs one
 				t.Error("the first epoch is not published after a minute")
@@ -195,7 +203,7 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 			kind := x.during + ", at " + x.file
 			kinds[kind] = append(kinds[kind], x)
 		}
-		for _, kind := range []string{"a build, at raft", "a build, at store", "a build, at evidence.db", "a build, at tlog.journal", "a snapshot, at snapshots", "a stop, at tlog"} {
+		for _, kind := range []string{"a build, at raft", "a build, at store", "a build, at evidence.db", "a build, at tlog.journal", "a build, at logs.journal", "a build, at answers.db", "a snapshot, at snapshots", "a stop, at tlog"} {
 			if len(kinds[kind]) == 0 {
 				t.Errorf("no sync was seen during %s", kind)
 			}
@@ -360,6 +368,12 @@ func (x *cut) checkFarm(t *testing.T, f *farm, buyer party, applied uint64) erro
 			if err != nil || now != before {
 				return errors.Join(fmt.Errorf("%s does not prove build %x as before", n.name, before.id[:4]), err)
 			}
+			if err := cmp.Or(hasWholeLog(t.Context(), c, before.id), hasReport(t.Context(), c, before.id)); err != nil {
+				return fmt.Errorf("%s, about build %x: %w", n.name, before.id[:4], err)
+			}
+		}
+		if err := listsAnswers(t.Context(), c, x.recorded); err != nil {
+			return fmt.Errorf("%s: %w", n.name, err)
 		}
 	}
 	time.Sleep(time.Second) // the logs take what the cut has interrupted
