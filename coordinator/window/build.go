@@ -36,6 +36,7 @@ type buildPage struct {
 	Command, Environment string
 	Log                  *excerpt
 	NoLog                string // why Log is nil
+	LogLacks             string // says that Log is lost or cut off
 	Outputs              *listing
 	manifest             *build.Manifest
 

@@ -2,6 +2,7 @@ package window
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
+	"gavel/internal/protocol/logend"
 	"gavel/internal/protocol/logkey"
 	"gavel/raftfsm/build"
 )
@@ -24,6 +26,7 @@ type buildLog struct {
 	build             build.ID
 	to                io.Writer
 	next              map[build.ID]uint64 // the chunk that is due, by assignment
+	marks             logend.Marks
 }
 
 func newBuildLog(v *visit, id build.ID, to io.Writer) *buildLog {
@@ -53,6 +56,7 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
 	}
+	l.marks.See(c.Offset, text)
 	if !known && len(l.next) > 0 {
 		text = append([]byte("\n[the builder gave up; the log of the next one follows]\n"), text...)
 	}
@@ -81,16 +85,28 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 		return nil
 	}
 	p.Log = v.log.to.(*excerpt)
+	if lack := v.log.marks.Lack(p.Build); lack != nil && !errors.Is(lack, logend.ErrUnfinished) {
+		p.LogLacks = lack.Error()
+	}
 	return err
 }
 
-// wholeLog sends a log as the command wrote it.
+// wholeLog sends a log as the command wrote it. A last line says what the log lacks.
 func (w *Window) wholeLog(out http.ResponseWriter, v *visit) error {
 	id, err := w.buildID(v)
 	if err != nil {
 		return err
 	}
+	b, err := w.Farm.GetBuild(v.Context(), &gavelv1.GetBuildRequest{Build: id[:]})
+	if err != nil {
+		return err
+	}
 	return attach(out, fmt.Sprintf("%.6x.log", id), func(to io.Writer) error {
-		return w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: id[:], Team: true}, newBuildLog(v, id, to))
+		log := newBuildLog(v, id, to)
+		err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: id[:], Team: true}, log)
+		if lack := log.marks.Lack(b); err == nil && lack != nil {
+			_, err = fmt.Fprintf(to, "\n[%v]\n", lack)
+		}
+		return err
 	})
 }

@@ -33,7 +33,10 @@ A terminal gets the text and its colours, and no other control sequence. A pipe
 gets the bytes as they are.
 
 If a log is longer than 64 MiB, its first 60 MiB and its last 4 MiB are kept. A
-line between them says how much is missing.`,
+line between them says how much is missing.
+
+The exit status is 1 if the build has finished, and its log is lost, removed or
+cut off.`,
 		Args: cli.Wants("BUILD"),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		last := -1
@@ -41,7 +44,9 @@ line between them says how much is missing.`,
 			last = int(min(tail, math.MaxInt32))
 		}
 		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
-			err := console.NewLog(call.Term).Print(ctx, f, id, followIt, last)
+			log := console.NewLog(call.Term)
+			log.Strict = true
+			err := log.Print(ctx, f, id, followIt, last)
 			if ctx.Err() != nil && cli.Interrupted(err) {
 				return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
 			}

@@ -2,20 +2,27 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"os"
 	"strings"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/redact"
+	"gavel/internal/protocol/logend"
 )
 
 // Log writes a build's log. A pipe gets the bytes as they are.
 type Log struct {
+	// Strict makes Print fail for a finished build whose log is lost or cut off.
+	Strict bool
+
 	term       *cli.Terminal
 	prefix     string             // names the build among several
 	filter     *filter            // nil for a pipe
@@ -23,11 +30,11 @@ type Log struct {
 	unfinished func(line string)  // gets the line that has no end yet; it may be nil
 	block      *cilog.Source      // nil unless the log is written in blocks
 
-	next             map[[32]byte]uint64 // for each assignment, the offset of the first part that was not read
-	builder          [32]byte            // the assignment of the last part
-	announced, whole bool                // the worker will mark the end of the log; the mark has come
-	held             []byte
-	shown            bool
+	next    map[[32]byte]uint64 // for each assignment, the offset of the first part that was not read
+	builder [32]byte            // the assignment of the last part
+	marks   logend.Marks
+	held    []byte
+	shown   bool
 }
 
 // NewLog returns the log of gavel logs. Its lines are as long as the command made them.
@@ -105,7 +112,8 @@ func expandTabs(line string) string {
 }
 
 // Print writes the log. With follow it goes on until the log is complete. Unless tail is negative, it leaves out
-// all but so many of the lines that are there already.
+// all but so many of the lines that are there already. A remark says what the log lacks. If Log.Strict is set, a
+// finished build's log that is lost or cut off is an error instead.
 func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow bool, tail int) (err error) {
 	if l.block != nil {
 		defer l.block.Close()
@@ -118,14 +126,28 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 	if err == nil && (tail < 0 || follow) {
 		err = l.read(f.OpenLog(ctx, id, follow), func(part client.LogPart) error { return l.show(part, follow) })
 	}
-	ended := l.endLine()
-	if err == nil {
-		err = ended
+	var b *gavelv1.Build
+	if err == nil && !l.marks.Whole() {
+		b, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}) // without it, the log counts as unfinished
 	}
-	if err == nil && l.announced && !l.whole {
-		l.remark("the log is not complete yet: the command still runs, or its worker has not sent the rest")
+	if !follow && missing(l.marks.Lack(b)) { // the build may have ended after the log was read
+		err = l.read(f.OpenLog(ctx, id, false), func(part client.LogPart) error { return l.show(part, false) })
 	}
-	return err
+	if err := cmp.Or(err, l.endLine()); err != nil {
+		return err
+	}
+	lack := l.marks.Lack(b)
+	if l.Strict && missing(lack) {
+		return lack
+	}
+	if lack != nil {
+		l.remark(lack.Error())
+	}
+	return nil
+}
+
+func missing(lack error) bool {
+	return errors.Is(lack, logend.ErrLost) || errors.Is(lack, logend.ErrCutOff)
 }
 
 // remark says something about the log, after the text that was read before.
@@ -153,10 +175,7 @@ func (l *Log) read(parts iter.Seq2[client.LogPart, error], use func(client.LogPa
 		}
 		part.Anew = len(l.next) > 0 && part.Assignment != l.builder
 		l.builder, l.next[part.Assignment] = part.Assignment, part.Offset+1
-		if part.First {
-			l.announced = len(part.Text) == 0
-		}
-		l.whole = len(part.Text) == 0 && !part.First
+		l.marks.See(part.Offset, part.Text)
 		if err := use(part); err != nil {
 			return err
 		}

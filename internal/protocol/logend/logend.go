@@ -1,0 +1,53 @@
+// Package logend says whether a reader has got the whole log of a build. A worker begins a log with an empty chunk, and
+// ends it with another one. So a reader can tell a command that printed nothing from a log that is lost.
+package logend
+
+import (
+	"errors"
+
+	gavelv1 "gavel/api/gavel/v1"
+)
+
+var (
+	// ErrUnfinished says that the rest of the log may still come.
+	ErrUnfinished = errors.New("the log is not complete yet: the command still runs, or its worker has not sent the rest")
+	// ErrStopped says that the log has no end, because the build ended before its command did.
+	ErrStopped = errors.New("the log ends here, because the build ended before its command had a result")
+	// ErrCutOff says that the command ran to its end, and that its log lacks the end.
+	ErrCutOff = errors.New("the log is cut off: its end was lost in a crash, found no room, or has not come from the worker")
+	// ErrLost says that the command ran to its end, and that the farm has nothing of its log.
+	ErrLost = errors.New("the farm has no log of this build: it was removed for its age or for room, was lost in a crash, or has not come from the worker")
+)
+
+// Marks are the marks that a reader has seen in the log of the last builder. The zero value has seen no chunk.
+type Marks struct{ some, begun, ended bool }
+
+// See notes the next chunk.
+func (m *Marks) See(offset uint64, text []byte) {
+	if offset == 0 {
+		m.begun = len(text) == 0
+	}
+	m.some, m.ended = true, offset > 0 && len(text) == 0
+}
+
+// Whole reports whether no chunk is known to be missing. The log of an early release has no marks, and counts as whole.
+func (m Marks) Whole() bool { return m.some && (m.ended || !m.begun) }
+
+// Lack returns what the log of b lacks, or nil. b must have been read before the log, or the log may have grown since. It
+// is nil if the build is not known.
+func (m Marks) Lack(b *gavelv1.Build) error {
+	finished := b.GetCommittedMillis() > 0 && b.GetVerdict() != ""
+	switch {
+	case m.Whole():
+		return nil
+	case finished && m.some:
+		return ErrCutOff
+	case finished:
+		return ErrLost
+	case !m.some: // no command has begun
+		return nil
+	case b.GetVerdict() != "":
+		return ErrStopped
+	}
+	return ErrUnfinished
+}
