@@ -73,6 +73,8 @@ type Report struct {
 	Signal string `json:"signal,omitempty"`
 	// MissingOutputs lists the declared outputs that a successful command did not make.
 	MissingOutputs []string `json:"missing_outputs,omitempty"`
+	// NotWritten is set only by gavel submit --download and gavel download. It lists what they did not write.
+	NotWritten []Unwritten `json:"not_written,omitempty"`
 	// Guessable says that the command produced no output bytes. A validator could then guess the result without
 	// building, so its agreement proves little. For a shift, GuessableRows lists the rows that produced no bytes.
 	Guessable     bool     `json:"guessable,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"gavel/cas"
@@ -41,7 +42,7 @@ func Download(ctx context.Context, from cas.Fetcher, es []Entry, dir string, o O
 		return fmt.Errorf("downloading: %w", err)
 	}
 	defer root.Close()
-	w := &download{root: root, paths: map[cas.Digest][]Entry{}, meter: &meter{report: o.report}}
+	w := &download{root: root, paths: map[cas.Digest][]Entry{}, meter: &meter{report: o.report}, alone: o.Alone}
 	w.dated = slices.ContainsFunc(es, func(e Entry) bool { return e.OffsetSeconds != 0 })
 	if err := w.run(ctx, from, es); err != nil {
 		return fmt.Errorf("downloading to %s: %w", dir, err)
@@ -54,6 +55,9 @@ type download struct {
 	paths map[cas.Digest][]Entry // the paths of each blob
 	dated bool                   // files keep their modification times
 	meter *meter
+	alone bool // the directory was empty
+	// written has the paths of the files so far. They are in lower case, because some file systems ignore case.
+	written sync.Map
 }
 
 func (w *download) run(ctx context.Context, from cas.Fetcher, es []Entry) error {
@@ -149,11 +153,30 @@ func (w *download) file(e Entry, r io.Reader) error {
 		err = w.root.Chtimes(temp, when, when)
 	}
 	if err == nil {
+		err = w.claim(e.Path)
+	}
+	if err == nil {
 		err = w.root.Rename(temp, e.Path) // replaces a link itself, not what it points to
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("writing %q: %w", e.Path, err), w.root.Remove(temp))
 	}
+	return nil
+}
+
+// claim refuses to replace a file that somebody else has put into an empty directory during the download.
+func (w *download) claim(path string) error {
+	if !w.alone {
+		return nil
+	}
+	key := strings.ToLower(path)
+	if _, own := w.written.Load(key); own {
+		return nil
+	}
+	if _, err := w.root.Lstat(path); err == nil {
+		return errors.New("a file of that name was created during the download, and is kept. The download is incomplete: repeat it into another directory")
+	}
+	w.written.Store(key, true)
 	return nil
 }
 
@@ -170,6 +193,9 @@ func (w *download) create(path string, mode fs.FileMode) (string, *os.File, erro
 }
 
 func (w *download) symlink(e Entry) error {
+	if err := w.claim(e.Path); err != nil {
+		return fmt.Errorf("writing %q: %w", e.Path, err)
+	}
 	switch info, err := w.root.Lstat(e.Path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

@@ -48,7 +48,7 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 	usable := code == client.ExitDone && placing.Usable(report) && len(order.Action.Outputs) > 0
 	var unplaced error
 	if f.download {
-		unplaced = placeResult(ctx, farm, order, report, usable)
+		report.NotWritten, unplaced = f.placeResult(ctx, farm, order, report, usable)
 	}
 	var whereabouts string // of the outputs
 	switch {
@@ -76,6 +76,11 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 
 // printEnd prints a build's ending or its report. whereabouts, unless empty, says where the outputs are or how to get them.
 func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *client.Farm, report *client.Report, whereabouts string) error {
+	if !f.JSON {
+		for _, line := range placing.Lines(report.NotWritten) {
+			term.Say("%s", line)
+		}
+	}
 	if f.voice.Brief(term, f.JSON) {
 		page{report}.end(ctx, term, farm, whereabouts)
 		return nil

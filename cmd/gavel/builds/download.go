@@ -3,6 +3,7 @@ package builds
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -24,7 +25,8 @@ func DownloadCommand() *cobra.Command {
 		Use:   "download BUILD -o DIR | --inputs DIR",
 		Short: "fetch the outputs of a build, or its inputs",
 		Long: `Writes the outputs of a build into the directory DIR. They replace files of the
-same names, and other files stay. The files of a failed command need a new or
+same names, and other files stay. A file that changes during the download stays
+too, and the exit status is then 1. The files of a failed command need a new or
 empty DIR. gavel submit --download builds and fetches in one step.
 
   gavel download 5f2c91aa --farm farm -o out
@@ -56,14 +58,21 @@ has their commands and environment, so only you can read it.`,
 		}
 		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
 			call.Term.Watch(f)
+			var beside *occupiedDir
+			var err error
+			if len(others) > 0 {
+				if beside, err = readOccupied(ctx, f, id, to); err != nil {
+					return err
+				}
+			}
 			if inputs != "" {
 				if err := f.DownloadInputs(ctx, id, inputs); err != nil {
 					return err
 				}
 			}
-			var err error
-			if len(others) > 0 {
-				err = downloadBeside(ctx, f, id, to)
+			var unwritten []client.Unwritten
+			if beside != nil {
+				unwritten, err = beside.download(ctx, f, id)
 			} else if to != "" {
 				err = f.Download(ctx, id, to)
 			}
@@ -80,10 +89,16 @@ has their commands and environment, so only you can read it.`,
 			} else if err != nil {
 				f.Tell("the steps that made its inputs were not saved, so gavel verify BUNDLE FILE will not check them: %v", err)
 			}
+			kept := placing.ChangedError(unwritten)
 			if !call.JSON {
-				return nil
+				return kept
 			}
-			return printBuild(ctx, f, call.Term, id, true)
+			report, err := f.Report(ctx, id)
+			if err != nil {
+				return errors.Join(kept, err)
+			}
+			report.NotWritten = unwritten
+			return errors.Join(kept, page{report}.print(call.Term, true))
 		})
 	})
 	c.Flags().StringVarP(&to, "output", "o", "", "write the outputs to `DIR`")
@@ -101,41 +116,58 @@ func withStage(use func(stage string) error) error {
 	return use(stage)
 }
 
-// downloadBeside is Farm.Download for a directory that has other files. It writes nothing unless the command has
-// succeeded, and the whole result has arrived and still stands.
-func downloadBeside(ctx context.Context, f *client.Farm, id [32]byte, to string) error {
+// occupiedDir is the target of a download that has other files.
+type occupiedDir struct {
+	path     string
+	declared []string // the build's outputs
+	baseline placing.Baseline
+}
+
+func readOccupied(ctx context.Context, f *client.Farm, id [32]byte, dir string) (*occupiedDir, error) {
+	declared, err := f.DeclaredOutputs(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return &occupiedDir{path: dir, declared: declared, baseline: placing.DownloadBaseline(dir, declared)}, nil
+}
+
+// download is Farm.Download for a directory that has other files. It writes nothing unless the command has
+// succeeded, and the whole result has arrived and still stands. It returns the results that it has not written.
+func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte) (unwritten []client.Unwritten, err error) {
 	report, err := f.Report(ctx, id)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if report.Failed() {
-		return cli.Refused(fmt.Errorf("the command of build %x has failed, so its files do not replace those in %s: nothing was written. Choose a new or empty directory with -o", id[:6], to))
+		return nil, cli.Refused(fmt.Errorf("the command of build %x has failed, so its files do not replace those in %s: nothing was written. Choose a new or empty directory with -o", id[:6], d.path))
 	}
-	return withStage(func(stage string) error {
+	err = withStage(func(stage string) error {
 		results, err := placing.Stage(ctx, f, id, stage)
 		if err != nil {
-			return fmt.Errorf("nothing was written to %s: %w", to, err)
+			return fmt.Errorf("nothing was written to %s: %w", d.path, err)
 		}
-		declared, err := f.DeclaredOutputs(ctx, id)
+		left, err := placing.Add(d.path, d.baseline, d.declared, results)
+		unwritten = left.Unwritten("", placing.FetchCommand(f, report))
 		if err != nil {
-			return err
-		}
-		if err := placing.Add(to, declared, results); err != nil {
+			for _, u := range unwritten {
+				f.Tell("%s", placing.Describe(u))
+			}
 			return err
 		}
 		var paths []string
 		for _, m := range results {
-			if m.Type != tree.Dir {
+			if m.Type != tree.Dir && !placing.Within(m.Path, left.Changed) {
 				paths = append(paths, m.Path)
 			}
 		}
-		if len(paths) == 0 {
+		if len(paths) > 0 {
+			f.Tell("wrote %s to %s (%s)", words.Paths(paths), d.path, report.Verdict)
+		} else if len(unwritten) == 0 {
 			f.Tell("the build has no output files")
-		} else {
-			f.Tell("wrote %s to %s (%s)", words.Paths(paths), to, report.Verdict)
 		}
 		return nil
 	})
+	return unwritten, err
 }
 
 func declaredBy(order *client.Order) placing.Declared {
@@ -143,13 +175,21 @@ func declaredBy(order *client.Order) placing.Declared {
 }
 
 // placeResult writes a build's reports into the directory that was uploaded, and its outputs if the build has passed.
-func placeResult(ctx context.Context, f *client.Farm, order *client.Order, report *client.Report, passed bool) error {
-	declared := declaredBy(order)
-	return withStage(func(stage string) error {
-		result, err := declared.Fetch(ctx, f, report, passed, stage)
-		if err != nil {
+// It returns the results that it has not written.
+func (f *SubmitFlags) placeResult(ctx context.Context, farm *client.Farm, order *client.Order, report *client.Report, passed bool) ([]client.Unwritten, error) {
+	declared, fetch := declaredBy(order), placing.FetchCommand(farm, report)
+	var result placing.Result
+	var left placing.Left
+	err := withStage(func(stage string) (err error) {
+		if result, err = declared.Fetch(ctx, farm, report, passed, stage); err != nil {
 			return err
 		}
-		return declared.Place(order.Dir, result)
+		left, err = declared.Place(order.Dir, f.baseline, result)
+		return err
 	})
+	unwritten := left.Unwritten("", fetch)
+	if !passed || err != nil && len(result.Outputs) == 0 {
+		unwritten = append(unwritten, declared.Withheld("", report, fetch)...)
+	}
+	return unwritten, errors.Join(err, placing.ChangedError(unwritten))
 }

@@ -29,8 +29,10 @@ The whole manual follows, and then all flags.`
 
 const submitManual = `What COMMAND leaves at each --output is the result. --download writes it into
 DIR, and gavel download fetches it later. The next build with --download does
-not get that result, unless you have changed it or git tracks it. Without
---output the build is a test, and the exit status is the result.
+not get that result, unless you have changed it or git tracks it. --download
+keeps a file that you change while gavel runs, and names each output that it
+does not write. Without --output the build is a test, and the exit status is
+the result.
 
 A terminal shows what COMMAND prints, and then at most six lines: outcome,
 trust, time and cost, outputs, link, and the error. With -v it shows each step on
@@ -166,7 +168,7 @@ Exit status:
      succeeded
   1  the command failed, hit its timeout, ran out of memory or did not make an
      output, and all results agree on that; or --vary found that the result
-     depends on the environment
+     depends on the environment; or --download could not write a result
   2  wrong usage, or refused before anything ran
   3  not verified, or --vary could vary nothing (0 with --on-unverified warn,
      unless more machines contradict the result than confirm it)

@@ -1,8 +1,10 @@
 // Package placing writes the results of builds into a directory that has other files, such as a project. It never writes
-// outside that directory, and never removes a file that it did not write. Each file appears whole or not at all.
+// outside that directory, never removes a file that it did not write, and never replaces a file that has changed since
+// the command began. Each file appears whole or not at all.
 package placing
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -22,11 +24,19 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// replace writes results into dir. Of the files that an earlier call with the same declared paths wrote, it removes those
+// placer writes the results of one build.
+type placer struct {
+	dir      string
+	baseline Baseline // follows the placer's own changes
+	left     Left
+}
+
+// replace writes results. Of the files that an earlier call with the same declared paths wrote, it removes those
 // that are no longer results and that nobody has changed. All other files stay.
-func replace(dir string, declared []string, results []upload.Made) error {
-	root, err := os.OpenRoot(dir) // no link leads a result out of the project
+func (pl *placer) replace(declared []string, results []upload.Made) error {
+	root, err := os.OpenRoot(pl.dir) // no link leads a result out of the project
 	if err != nil {
+		pl.left.Failed = append(pl.left.Failed, declared...)
 		return err
 	}
 	defer root.Close()
@@ -36,18 +46,21 @@ func replace(dir string, declared []string, results []upload.Made) error {
 			now[m.Path] = fingerprint(m.Entry)
 		}
 	}
-	record := recordOf(dir, declared)
+	record := recordOf(pl.dir, declared)
+	var unremoved error
 	for p, was := range readRecord(record) {
-		if now[p] == "" && found(root, p) == was {
+		if now[p] == "" && pl.baseline[p] == was && found(root, p) == was {
 			if err := root.Remove(p); err != nil {
-				return err
+				unremoved = err
+				continue
 			}
+			pl.baseline.forget(p)
 			for p = path.Dir(p); Within(p, declared) && root.Remove(p) == nil; { // only an empty directory goes
 				p = path.Dir(p)
 			}
 		}
 	}
-	if err := putAll(root, results); err != nil {
+	if err := errors.Join(unremoved, pl.putAll(root, results)); err != nil {
 		return err
 	}
 	if raw, err := json.Marshal(now); err == nil && record != "" && os.MkdirAll(filepath.Dir(record), 0o700) == nil {
@@ -56,35 +69,52 @@ func replace(dir string, declared []string, results []upload.Made) error {
 	return nil
 }
 
-// Add writes a download into dir. It replaces files of the same names, and removes none. A result that no other machine
-// has checked may have any path. So Add writes nothing if a result is outside the declared outputs and the reports, or
-// would go through a link.
-func Add(dir string, declared []string, results []upload.Made) error {
+// Add writes a download into dir. It replaces unchanged files of the same names, and removes none. A result that no
+// other machine has checked may have any path. So Add writes nothing if a result is outside the declared outputs and the
+// reports, or would go through a link.
+func Add(dir string, baseline Baseline, declared []string, results []upload.Made) (Left, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return err
+		return Left{}, err
 	}
 	defer root.Close()
 	allowed := append(slices.Clone(declared), notCompared)
 	for _, m := range results {
 		holds := m.Type == tree.Dir && slices.ContainsFunc(declared, func(p string) bool { return Within(p, []string{m.Path}) })
 		if !holds && !Within(m.Path, allowed) {
-			return fmt.Errorf("the result has %q, which is not among the build's declared outputs: nothing was written. Choose a new or empty directory with -o", m.Path)
+			return Left{}, fmt.Errorf("the result has %q, which is not among the build's declared outputs: nothing was written. Choose a new or empty directory with -o", m.Path)
 		}
 		if _, err := root.Readlink(m.Path); err == nil && m.Type == tree.Dir {
-			return fmt.Errorf("%q is a link, and the result has a directory of that name: nothing was written. Remove the link, or choose another directory with -o", filepath.Join(dir, m.Path))
+			return Left{}, fmt.Errorf("%q is a link, and the result has a directory of that name: nothing was written. Remove the link, or choose another directory with -o", filepath.Join(dir, m.Path))
 		}
 	}
-	return putAll(root, results)
+	pl := placer{dir: dir, baseline: baseline}
+	err = pl.putAll(root, results)
+	return pl.left, err
 }
 
-func putAll(root *os.Root, results []upload.Made) error {
+// putAll writes every result that it can, and returns the first error.
+func (pl *placer) putAll(root *os.Root, results []upload.Made) (first error) {
+	var blocked []string // directories that were not made
 	for _, m := range results {
-		if err := Put(root, m); err != nil {
-			return fmt.Errorf("writing %s: %w", filepath.Join(root.Name(), m.Path), err)
+		if Within(m.Path, blocked) {
+			continue
+		}
+		err := put(root, m, pl.baseline.changed)
+		switch {
+		case err == nil && m.Type != tree.Dir:
+			pl.baseline[m.Path] = fingerprint(m.Entry)
+		case errors.Is(err, errChanged):
+			pl.left.Changed = append(pl.left.Changed, m.Path)
+		case err != nil:
+			pl.left.Failed = append(pl.left.Failed, m.Path)
+			first = cmp.Or(first, fmt.Errorf("writing %s: %w", filepath.Join(root.Name(), m.Path), err))
+		}
+		if err != nil && m.Type == tree.Dir {
+			blocked = append(blocked, m.Path)
 		}
 	}
-	return nil
+	return first
 }
 
 // untouched returns those of the declared paths that have only what replace wrote there.
@@ -133,14 +163,17 @@ func recordOf(dir string, declared []string) string {
 	return filepath.Join(cache, "gavel", "placed", fmt.Sprintf("%x", key.Sum()))
 }
 
+// linkPrefix begins the fingerprint of a link.
+const linkPrefix = "link "
+
 func fingerprint(e tree.Entry) string {
 	if e.Type == tree.Symlink {
-		return "link " + e.Target
+		return linkPrefix + e.Target
 	}
 	return fmt.Sprintf("%x %t", e.Digest.Sum(), e.Executable)
 }
 
-// found returns the fingerprint of the file or link at p, or "".
+// found returns the fingerprint of the file or link at p, or "". The size and time stand for the content of an unreadable file.
 func found(root *os.Root, p string) string {
 	if target, err := root.Readlink(p); err == nil {
 		return fingerprint(tree.Entry{Type: tree.Symlink, Target: filepath.ToSlash(target)})
@@ -149,24 +182,31 @@ func found(root *os.Root, p string) string {
 	if err != nil || !info.Mode().IsRegular() {
 		return ""
 	}
+	unreadable := fmt.Sprintf("unreadable %d %d", info.Size(), info.ModTime().UnixNano())
 	f, err := root.Open(p)
 	if err != nil {
-		return ""
+		return unreadable
 	}
 	defer f.Close()
 	sum := sha256.New()
 	if _, err := io.Copy(sum, f); err != nil {
-		return ""
+		return unreadable
 	}
 	return fingerprint(tree.Entry{Type: tree.File, Digest: cas.OfSum([32]byte(sum.Sum(nil)), info.Size()), Executable: info.Mode()&0o100 != 0})
 }
 
-// Put writes one result beside its place and renames it. A file that is right already keeps its time.
-func Put(root *os.Root, m upload.Made) error {
-	if m.Type == tree.Dir {
+// Put writes one result to a path that has no file.
+func Put(root *os.Root, m upload.Made) error { return put(root, m, Baseline{}.changed) }
+
+// put writes one result beside its place and renames it. A file that is right already keeps its time.
+func put(root *os.Root, m upload.Made, changed func(*os.Root, string) bool) error {
+	now := found(root, m.Path)
+	switch {
+	case m.Type == tree.Dir && now != "" && changed(root, m.Path):
+		return errChanged
+	case m.Type == tree.Dir:
 		return root.MkdirAll(m.Path, 0o777)
-	}
-	if found(root, m.Path) == fingerprint(m.Entry) {
+	case now == fingerprint(m.Entry):
 		return nil
 	}
 	if info, err := root.Lstat(m.Path); err == nil && info.IsDir() {
@@ -181,6 +221,9 @@ func Put(root *os.Root, m upload.Made) error {
 		err = root.Symlink(m.Target, temp)
 	} else {
 		err = copyIn(root, temp, m)
+	}
+	if err == nil && changed(root, m.Path) { // the check comes last, because copying takes time
+		err = errChanged
 	}
 	if err == nil {
 		err = root.Rename(temp, m.Path)

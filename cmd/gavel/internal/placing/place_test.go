@@ -1,6 +1,7 @@
 package placing
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,14 +26,21 @@ func results(t *testing.T, content map[string]string) (all []upload.Made) {
 	return all
 }
 
+// placeNow writes outputs as a command does during which nothing has changed.
+func placeNow(dir string, outputs []string, made []upload.Made) error {
+	d := Declared{Outputs: outputs}
+	left, err := d.Place(dir, d.Baseline(dir), Result{Outputs: made})
+	return errors.Join(err, ChangedError(left.Unwritten("", "")))
+}
+
 func TestPlaceRemovesOnlyItsOwnFiles(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	dir, declared := t.TempDir(), []string{"d"}
-	if err := replace(dir, declared, results(t, map[string]string{"d/app": "1", "d/old/stale": "1", "d/edited": "1"})); err != nil {
+	if err := placeNow(dir, declared, results(t, map[string]string{"d/app": "1", "d/old/stale": "1", "d/edited": "1"})); err != nil {
 		t.Fatal(err)
 	}
 	files.Write(t, dir, map[string]string{"d/edited": "mine", "d/notes": "mine"})
-	if err := replace(dir, declared, results(t, map[string]string{"d/app": "2", "d/old": "a file now"})); err != nil {
+	if err := placeNow(dir, declared, results(t, map[string]string{"d/app": "2", "d/old": "a file now"})); err != nil {
 		t.Fatal(err)
 	}
 	for p, want := range map[string]string{"d/app": "2", "d/old": "a file now", "d/edited": "mine", "d/notes": "mine"} {
@@ -48,7 +56,7 @@ func TestPlaceStaysInTheProject(t *testing.T) {
 	if err := os.Symlink(outside, filepath.Join(dir, "d")); err != nil {
 		t.Fatal(err)
 	}
-	err := replace(dir, []string{"d"}, results(t, map[string]string{"d/app": "1"}))
+	err := placeNow(dir, []string{"d"}, results(t, map[string]string{"d/app": "1"}))
 	if written, _ := os.ReadDir(outside); err == nil || len(written) > 0 {
 		t.Errorf("%v, and it wrote %v", err, written)
 	}
@@ -57,7 +65,8 @@ func TestPlaceStaysInTheProject(t *testing.T) {
 func TestAddReplacesOnlyFilesOfTheSameName(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"app": "old", "main.c": "mine", "d/notes": "mine"})
-	if err := Add(dir, []string{"app", "d/lib"}, results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
+	declared := []string{"app", "d/lib"}
+	if _, err := Add(dir, DownloadBaseline(dir, declared), declared, results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
 		t.Fatal(err)
 	}
 	for p, want := range map[string]string{"app": "new", "d/lib": "new", "main.c": "mine", "d/notes": "mine"} {
@@ -72,7 +81,7 @@ func TestAFailedBuildLeavesTheOutputsAndReplacesTheReports(t *testing.T) {
 	dir, d := t.TempDir(), Declared{Outputs: []string{"app"}, Reports: []string{"junit.xml"}}
 	passed := Result{Outputs: results(t, map[string]string{"app": "1"}), Reports: results(t, map[string]string{"junit.xml": "passed"})}
 	for _, r := range []Result{passed, {}} {
-		if err := d.Place(dir, r); err != nil {
+		if _, err := d.Place(dir, d.Baseline(dir), r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,7 +97,7 @@ func TestAddWritesNothingOfAResultWithUndeclaredPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, stray := range []string{"Makefile", ".git/hooks/pre-commit", "out/pre-commit"} {
-		err := Add(dir, []string{"app", "out"}, results(t, map[string]string{"app": "1", stray: "theirs"}))
+		_, err := Add(dir, Baseline{}, []string{"app", "out"}, results(t, map[string]string{"app": "1", stray: "theirs"}))
 		got, _ := os.ReadFile(filepath.Join(dir, stray))
 		if _, missing := os.Stat(filepath.Join(dir, "app")); err == nil || missing == nil || string(got) != "mine" {
 			t.Errorf("%s has %q: %v", stray, got, err)
@@ -104,7 +113,7 @@ func TestOnlyAnUntouchedResultCountsAsEarlier(t *testing.T) {
 	if got := d.Earlier(dir); got != nil {
 		t.Errorf("before any build, %v count as earlier results", got)
 	}
-	if err := d.Place(dir, Result{Outputs: results(t, map[string]string{"app": "1", "d/a/b": "1", "edited": "1", "mixed/z": "1"})}); err != nil {
+	if _, err := d.Place(dir, d.Baseline(dir), Result{Outputs: results(t, map[string]string{"app": "1", "d/a/b": "1", "edited": "1", "mixed/z": "1"})}); err != nil {
 		t.Fatal(err)
 	}
 	files.Write(t, dir, map[string]string{"edited": "mine", "mixed/notes": "mine"})

@@ -70,15 +70,17 @@ func (d Declared) Fetch(ctx context.Context, farm *client.Farm, report *client.R
 }
 
 // Place writes a result into dir. Earlier outputs stay if the result has none. Earlier reports are always replaced.
-func (d Declared) Place(dir string, r Result) error {
+// A file that differs from the baseline stays.
+func (d Declared) Place(dir string, baseline Baseline, r Result) (Left, error) {
+	pl := placer{dir: dir, baseline: baseline}
 	var problems []error
 	if len(r.Outputs) > 0 {
-		problems = append(problems, replace(dir, d.Outputs, r.Outputs))
+		problems = append(problems, pl.replace(d.Outputs, r.Outputs))
 	}
 	if len(d.Reports) > 0 {
-		problems = append(problems, replace(dir, d.Reports, r.Reports))
+		problems = append(problems, pl.replace(d.Reports, r.Reports))
 	}
-	return errors.Join(problems...)
+	return pl.left, errors.Join(problems...)
 }
 
 // Earlier returns the declared paths in dir that have only an earlier result, which Place wrote and nobody has changed.

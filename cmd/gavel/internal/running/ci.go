@@ -18,6 +18,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
@@ -138,6 +139,9 @@ func (r *run) markdown(pages string) string {
 			}
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", inert(t.Name), t.state, t.lasted(), inert(t.about(false)), link)
+	}
+	for _, u := range r.unwritten() {
+		fmt.Fprintf(&b, "\n%s\n", inert(placing.Describe(u)))
 	}
 	for _, t := range r.troubled() {
 		fmt.Fprintf(&b, "\n**%s**: %s\n\n", inert(t.Name), inert(t.why()))

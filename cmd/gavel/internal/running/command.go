@@ -97,8 +97,12 @@ After Ctrl-C the builds go on. The next run in this checkout follows those that
 it still needs, and cancels those that it replaces. gavel cancel --stopped
 cancels all of them.
 
-Exit status: that of gavel submit for the worst job. It is 2 for a mistake in
-gavel.toml, and then nothing is submitted.`,
+A file that you change during the run is kept. Gavel names each output that it
+does not write, and says how to get it.
+
+Exit status: that of gavel submit for the worst job, and at least 1 if an output
+was not written. It is 2 for a mistake in gavel.toml, and then nothing is
+submitted.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, names []string) error {
 			s.overrides = ordering.Given(c.Flags(), overridable...)
@@ -137,6 +141,9 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 	}
 	if s.list {
 		return list(term, tasks, s.json)
+	}
+	for _, t := range tasks {
+		t.baseline = t.declared().Baseline(t.order.Dir)
 	}
 	if s.proofs != "" {
 		if why := s.unlikeCommit(ctx, tasks); why != "" {

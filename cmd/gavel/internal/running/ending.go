@@ -58,11 +58,12 @@ func (r *run) end(ctx context.Context, problem error) {
 	}
 	// The output of a single job that has just run stands right above.
 	if len(r.tasks) > 1 || r.tasks[0].cached() {
-		r.showFailures(failureRows)
+		r.showFailures(failureRows - r.unwrittenRows())
 		if len(r.troubled()) > 0 && problem == nil {
 			e.Error = e.Gist // the whole reason stands above
 		}
 	}
+	r.showUnwritten()
 	e.Print(r.term)
 }
 

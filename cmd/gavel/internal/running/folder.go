@@ -2,11 +2,13 @@ package running
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"gavel/api/client/upload"
@@ -42,6 +44,27 @@ func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]b
 		return nil, fmt.Errorf("nothing was written, because the farm gave no sound Sigstore bundle: %w", refusal.Plain(err))
 	}
 	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: keys.PEM(key)}, nil
+}
+
+// avoidNewFiles moves the release into a new subdirectory if it would replace a file. The folder was empty when the
+// command began, so somebody has made that file since. The error says where the release goes.
+func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
+	names := append([]string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}, verifying.IgnoreNames...)
+	for _, p := range layout {
+		top, _, _ := strings.Cut(p.Path, "/")
+		names = append(names, top)
+	}
+	slices.Sort(names)
+	taken := slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		_, err := os.Lstat(filepath.Join(rel.folder, name))
+		return err != nil
+	})
+	if len(taken) == 0 {
+		return nil
+	}
+	wanted := rel.folder
+	rel.folder = filepath.Join(wanted, "release-"+strings.ToLower(rand.Text()[:8]))
+	return fmt.Errorf("not written: %s in %s (created while gavel ran, and kept). The whole release is in %s", words.Paths(taken), wanted, rel.folder)
 }
 
 // writeFolder writes all but the proof, and returns the files that the proof must list.

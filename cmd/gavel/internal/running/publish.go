@@ -98,6 +98,10 @@ func (r *run) publish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var diverted error
+	if rel.first == nil {
+		diverted = rel.avoidNewFiles(layout)
+	}
 	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm, Files: rel.report.Release.Files}
 	if rel.first != nil {
 		result.Proof = filepath.Join(rel.folder, fmt.Sprintf("release-%.12s.proof", farm))
@@ -120,7 +124,7 @@ func (r *run) publish(ctx context.Context) error {
 		r.term.Say("warning: %s. Every check of the release will say so", dissent)
 	}
 	rel.result = result
-	return nil
+	return diverted
 }
 
 // awaitPrices waits until the builds of a batch pool have their prices. The log has their results only then.

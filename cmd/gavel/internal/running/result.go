@@ -41,6 +41,8 @@ type JobResult struct {
 	Millis int64          `json:"millis"`
 	Error  string         `json:"error,omitempty"`
 	Report *client.Report `json:"report,omitempty"` // as gavel submit --json prints it
+	// NotWritten lists the job's outputs and reports that gavel run did not write into the project.
+	NotWritten []client.Unwritten `json:"not_written,omitempty"`
 }
 
 func nameWidth(tasks []*task) (width int) {
@@ -158,10 +160,10 @@ func (r *run) finish(ctx context.Context) error {
 	problems := []error{r.unproved}
 	result := Result{}
 	for _, t := range r.tasks {
-		if r.release == nil && t.report != nil {
-			problems = append(problems, t.declared().Place(t.order.Dir, placing.Result{Outputs: t.outputs, Reports: t.reports}))
+		if r.release == nil {
+			problems = append(problems, t.place(r.farm))
 		}
-		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report}
+		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report, NotWritten: t.unwritten}
 		if t.err != nil {
 			j.Error = t.why()
 		}
@@ -186,10 +188,11 @@ func (r *run) finish(ctx context.Context) error {
 		r.end(ctx, err)
 		err = nil // the ending has it
 	default:
-		r.showFailures(rows - len(r.tasks) - 2)
+		r.showFailures(rows - len(r.tasks) - 2 - r.unwrittenRows())
 		if len(r.troubled()) > 0 {
 			r.term.Print("")
 		}
+		r.showUnwritten()
 		r.term.Print("%s", r.total())
 	}
 	if result.Release != nil && !r.json {
@@ -202,6 +205,28 @@ func (r *run) finish(ctx context.Context) error {
 		return err
 	}
 	return &cli.Exit{Code: result.ExitStatus, Err: err}
+}
+
+// unwritten returns the results that the run has not written into the project.
+func (r *run) unwritten() (all []client.Unwritten) {
+	for _, t := range r.tasks {
+		all = append(all, t.unwritten...)
+	}
+	return all
+}
+
+func (r *run) showUnwritten() {
+	for _, line := range placing.Lines(r.unwritten()) {
+		r.term.Print("%s", line)
+	}
+}
+
+// unwrittenRows returns how many rows showUnwritten takes.
+func (r *run) unwrittenRows() (rows int) {
+	for _, line := range placing.Lines(r.unwritten()) {
+		rows += rowsOf(line)
+	}
+	return rows
 }
 
 func rowsOf(line string) int { return 1 + max(0, len(line)-1)/(columns-2) }

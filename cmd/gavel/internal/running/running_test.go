@@ -11,11 +11,14 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/api/client/upload"
 	"gavel/api/refusal"
+	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/ordering"
+	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
 )
 
@@ -132,6 +135,19 @@ func TestAReleasesFolderIsTriedFirst(t *testing.T) {
 	err := (&settings{}).build(t.Context(), nil, &release{folder: filepath.Join(dir, "file", "v1")})
 	if err == nil || !strings.Contains(err.Error(), "cannot be written, so nothing was built") {
 		t.Errorf("a folder below a file: %v", err)
+	}
+}
+
+func TestAReleaseReplacesNoFileThatWasMadeMeanwhile(t *testing.T) {
+	layout := []verifying.Placed{{Made: upload.Made{Entry: tree.Entry{Path: "app"}}}}
+	for name, moves := range map[string]bool{"NOTES": false, "app": true, verifying.SumsName: true} {
+		dir := t.TempDir()
+		files.Write(t, dir, map[string]string{name: "own"})
+		rel := &release{folder: dir}
+		err := rel.avoidNewFiles(layout)
+		if (rel.folder != dir) != moves || (err != nil) != moves || moves && !strings.Contains(err.Error(), rel.folder) {
+			t.Errorf("beside %s the release goes to %s: %v", name, rel.folder, err)
+		}
 	}
 }
 

@@ -41,14 +41,15 @@ const (
 // task is a job in one run. The scheduler owns alone and state; a started task's goroutine owns the fields below them.
 type task struct {
 	*jobfile.Job
-	order  *client.Order
-	recipe *recipe.Job // nil unless the run is a release, or rehearses one
-	proved bool        // the run is a release
-	warn   bool        // a result that is not verified counts as a success
-	clock  bool        // only the table [release] asks for variation
-	needs  []*task
-	alone  bool // no other task ran beside it
-	state  string
+	order    *client.Order
+	recipe   *recipe.Job // nil unless the run is a release, or rehearses one
+	proved   bool        // the run is a release
+	warn     bool        // a result that is not verified counts as a success
+	clock    bool        // only the table [release] asks for variation
+	needs    []*task
+	baseline placing.Baseline // nil in a release
+	alone    bool             // no other task ran beside it
+	state    string
 
 	farm             *client.Farm   // its account ordered the build
 	note             *runnotes.Note // names its newest build; nil until it has one
@@ -57,7 +58,8 @@ type task struct {
 	err              error
 	code             int // its exit status
 	took             time.Duration
-	outputs, reports []upload.Made // relative to its Dir
+	outputs, reports []upload.Made      // relative to its Dir
+	unwritten        []client.Unwritten // set when the results are placed
 }
 
 // run is one gavel run.
@@ -227,6 +229,21 @@ func (t *task) download(ctx context.Context, dir string) error {
 	result, err := t.declared().Fetch(ctx, t.farm, t.report, t.code == client.ExitDone, dir)
 	t.outputs, t.reports = result.Outputs, result.Reports
 	return err
+}
+
+// place writes a task's results into the project, and notes those that it does not write.
+func (t *task) place(farm *client.Farm) error {
+	declared, fetch := t.declared(), placing.FetchCommand(farm, t.report)
+	var left placing.Left
+	var err error
+	if t.report != nil {
+		left, err = declared.Place(t.order.Dir, t.baseline, placing.Result{Outputs: t.outputs, Reports: t.reports})
+	}
+	t.unwritten = left.Unwritten(t.Dir, fetch)
+	if t.state != passed {
+		t.unwritten = append(t.unwritten, declared.Withheld(t.Dir, t.report, fetch)...)
+	}
+	return errors.Join(err, placing.ChangedError(t.unwritten))
 }
 
 // note shows a message of the client, once in a run.

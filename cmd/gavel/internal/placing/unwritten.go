@@ -1,0 +1,117 @@
+package placing
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"gavel/api/client"
+	"gavel/api/words"
+)
+
+// Left lists the results that were not written, although the build has delivered them.
+type Left struct {
+	Changed []string // the file there has changed since the command began
+	Failed  []string // writing has failed
+}
+
+// Unwritten describes the results that were left. dir goes before each path, and fetch is the result of FetchCommand.
+func (l Left) Unwritten(dir, fetch string) (all []client.Unwritten) {
+	if len(l.Changed) > 0 {
+		all = append(all, client.Unwritten{Paths: below(dir, l.Changed), Reason: client.UnwrittenChanged, Fetch: fetch})
+	}
+	if len(l.Failed) > 0 {
+		all = append(all, client.Unwritten{Paths: below(dir, l.Failed), Reason: client.UnwrittenError, Fetch: fetch})
+	}
+	return all
+}
+
+// Withheld describes the outputs of a build that gave none to write. report is nil if no build has ended.
+func (d Declared) Withheld(dir string, report *client.Report, fetch string) []client.Unwritten {
+	if len(d.Outputs) == 0 {
+		return nil
+	}
+	u := client.Unwritten{Paths: below(dir, d.Outputs)}
+	switch {
+	case report == nil:
+		u.Reason = client.UnwrittenNotBuilt
+	case report.Failed():
+		u.Reason = client.UnwrittenFailed
+	case !report.Delivered, report.Contradicted, report.WithdrawnBy != "":
+		u.Reason = client.UnwrittenNotBuilt
+	case report.ExitStatus(false) == client.ExitUnverified:
+		u.Reason, u.Fetch = client.UnwrittenUnverified, fetch
+	case report.ExitStatus(false) != client.ExitDone:
+		u.Reason, u.Fetch = client.UnwrittenFailed, fetch
+	default:
+		u.Reason, u.Fetch = client.UnwrittenError, fetch
+	}
+	return []client.Unwritten{u}
+}
+
+// FetchCommand returns the command that downloads a build's result. It is "" without a report.
+func FetchCommand(farm *client.Farm, report *client.Report) string {
+	if report == nil {
+		return ""
+	}
+	return fmt.Sprintf("gavel download %s%s -o DIR", client.ShortID(report.Build), farm.Again())
+}
+
+func below(dir string, paths []string) (joined []string) {
+	for _, p := range paths {
+		joined = append(joined, path.Join(dir, p))
+	}
+	return joined
+}
+
+var reasonWords = map[string]string{
+	client.UnwrittenChanged:    "changed while gavel ran; the change is kept",
+	client.UnwrittenUnverified: "not verified",
+	client.UnwrittenFailed:     "the build failed",
+	client.UnwrittenNotBuilt:   "no result",
+	client.UnwrittenError:      "downloading or writing failed",
+}
+
+// Describe names outputs that were not written, with the reason and the way to get them.
+func Describe(u client.Unwritten) string {
+	text := fmt.Sprintf("not written: %s (%s)", words.Paths(u.Paths), reasonWords[u.Reason])
+	switch {
+	case u.Fetch == "":
+		return text + ". Repair the cause, and build again"
+	case u.Reason == client.UnwrittenUnverified:
+		return text + ". Get the result with `" + u.Fetch + "`, or accept it with --on-unverified warn"
+	}
+	return text + ". Get the result with `" + u.Fetch + "`"
+}
+
+// Lines describes the outputs that ChangedError leaves out. Outputs that cannot be fetched share a line for each reason.
+func Lines(all []client.Unwritten) (lines []string) {
+	merged := map[string][]string{}
+	for _, u := range all {
+		switch {
+		case u.Reason == client.UnwrittenChanged:
+		case u.Fetch == "":
+			merged[u.Reason] = append(merged[u.Reason], u.Paths...)
+		default:
+			lines = append(lines, Describe(u))
+		}
+	}
+	for _, reason := range []string{client.UnwrittenFailed, client.UnwrittenNotBuilt} {
+		if paths := merged[reason]; len(paths) > 0 {
+			lines = append(lines, Describe(client.Unwritten{Paths: paths, Reason: reason}))
+		}
+	}
+	return lines
+}
+
+// ChangedError returns an error if a changed file was kept. The command then fails although its builds have passed,
+// because a script would take that file for the output.
+func ChangedError(all []client.Unwritten) error {
+	var kept []error
+	for _, u := range all {
+		if u.Reason == client.UnwrittenChanged {
+			kept = append(kept, errors.New(Describe(u)))
+		}
+	}
+	return errors.Join(kept...)
+}
