@@ -103,12 +103,17 @@ func keyMissing() build.Outcome {
 
 // Prospect is CheckSubmit for no requester in particular, and also says whether the build could begin. It visits all
 // workers of the pool, and changes nothing.
-func (s *State) Prospect(t *build.Terms) build.Prospect {
+func (s *State) Prospect(t *build.Terms) build.Prospect { return s.ProspectAfter(build.Departure{}, t) }
+
+// ProspectAfter is Prospect for the farm as it would be after a departure. It changes nothing.
+func (s *State) ProspectAfter(d build.Departure, t *build.Terms) build.Prospect {
 	pool, out := s.openPool(t.Pool)
 	if out.Code != build.Done {
 		return build.Prospect{Obstacle: out}
 	}
-	p := s.reading(pool).Prospect(t)
+	e := s.reading(pool)
+	d.Suppose(e)
+	p := e.Prospect(t)
 	switch full := s.roomForBuild(); {
 	case !s.groupKeys.ready():
 		p.Obstacle, p.WaitMillis = keyMissing(), 0

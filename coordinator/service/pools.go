@@ -17,7 +17,8 @@ import (
 // Pools lists pools with their rules and markets. The current epoch's ask prices are hidden, because
 // they would help workers that have not submitted an ask yet.
 func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.PoolsResponse, error) {
-	if _, err := s.Caller(ctx); err != nil {
+	caller, err := s.Caller(ctx)
+	if err != nil {
 		return nil, err
 	}
 	var wanted map[string]uint64
@@ -25,6 +26,11 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 		wanted = s.SlotsWanted(ctx)
 	}
 	out := &gavelv1.PoolsResponse{}
+	if r.Departure != nil {
+		if out.Forecast, err = s.forecast(ctx, caller, r.Departure); err != nil {
+			return nil, err
+		}
+	}
 	older := !build.Rules(r.ReadsRules).Has(build.RuleRates)
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.FarmMillis = s.Clock.Now(st)

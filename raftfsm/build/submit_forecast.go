@@ -1,6 +1,10 @@
 package build
 
-import "slices"
+import (
+	"slices"
+
+	"gavel/raftfsm/escrow"
+)
 
 // Prospect is what would become of terms that were submitted now, by a requester who has the credits and owns no
 // worker. It is no part of the farm state.
@@ -14,6 +18,43 @@ type Prospect struct {
 	// Domains counts the domains from which the builder, the validators and a panel would come. If classes of tools
 	// build apart, it counts the smallest. Suspended of these domains have only suspended workers.
 	Domains, Suspended int
+	// AcrossClasses says that no class of tools is large enough, so the build would be compared across classes.
+	AcrossClasses bool
+}
+
+// Departure is a change that takes a worker out of its pools. The zero value changes nothing.
+type Departure struct {
+	Worker ID
+	// Unstaked, if above 0, is the stake that the worker withdraws. Otherwise the worker takes no more work.
+	Unstaked escrow.Credits
+}
+
+// Suppose makes an environment that is only read look as it would after the departure. The farm state stays as it is.
+func (d Departure) Suppose(e *Env) {
+	if d.Unstaked > 0 {
+		unbonding := e.Unbonding
+		e.Unbonding = func(worker ID) escrow.Credits {
+			if worker == d.Worker {
+				return unbonding(worker) + d.Unstaked
+			}
+			return unbonding(worker)
+		}
+	} else if d.Worker != (ID{}) {
+		e.Workers, e.ByDomain = d.drained(e.Workers), d.drained(e.ByDomain)
+	}
+}
+
+// drained returns a list of workers in which a draining copy stands for the departing worker.
+func (d Departure) drained(list func() []*Worker) func() []*Worker {
+	workers := slices.Clone(list())
+	for i, w := range workers {
+		if w.ID == d.Worker {
+			draining := *w
+			draining.Draining = true
+			workers[i] = &draining
+		}
+	}
+	return func() []*Worker { return workers }
 }
 
 // Prospect asks the rules of Acceptable about terms. It changes nothing.
@@ -24,6 +65,7 @@ func (e *Env) Prospect(t *Terms) Prospect {
 	f, out := e.Field(t, ID{}, "", e.wholeStake)
 	p := Prospect{Obstacle: out, WaitMillis: min(e.patience(t, "", out), t.DeadlineMillis-e.Now)}
 	p.Domains, p.Suspended = e.countDomains(&f)
+	p.AcrossClasses = f.Classes.across()
 	if out.Code != Done {
 		return p
 	}

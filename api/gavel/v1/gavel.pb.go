@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -987,8 +987,9 @@ type PoolsRequest struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: all
 	// The newest rules whose records the caller can decode. Below 9 the answer has no rate pools,
 	// settings, deposits or offers for resale.
-	ReadsRules    uint32 `protobuf:"varint,2,opt,name=reads_rules,json=readsRules,proto3" json:"reads_rules,omitempty"`
-	SlotsWanted   bool   `protobuf:"varint,240,opt,name=slots_wanted,json=slotsWanted,proto3" json:"slots_wanted,omitempty"` // also count these, for which all coordinators are asked
+	ReadsRules    uint32     `protobuf:"varint,2,opt,name=reads_rules,json=readsRules,proto3" json:"reads_rules,omitempty"`
+	SlotsWanted   bool       `protobuf:"varint,240,opt,name=slots_wanted,json=slotsWanted,proto3" json:"slots_wanted,omitempty"` // also count these, for which all coordinators are asked
+	Departure     *Departure `protobuf:"bytes,880,opt,name=departure,proto3" json:"departure,omitempty"`                         // also say what this would do to the pools; nothing is changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1044,17 +1045,124 @@ func (x *PoolsRequest) GetSlotsWanted() bool {
 	return false
 }
 
+func (x *PoolsRequest) GetDeparture() *Departure {
+	if x != nil {
+		return x.Departure
+	}
+	return nil
+}
+
+// Departure is a change that takes a worker out of its pools.
+type Departure struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Worker []byte                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	// If above 0, the worker stays and withdraws so many micro-credits of its stake. Only the worker may ask that.
+	Unstaked      int64 `protobuf:"varint,2,opt,name=unstaked,proto3" json:"unstaked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Departure) Reset() {
+	*x = Departure{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Departure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Departure) ProtoMessage() {}
+
+func (x *Departure) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Departure.ProtoReflect.Descriptor instead.
+func (*Departure) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Departure) GetWorker() []byte {
+	if x != nil {
+		return x.Worker
+	}
+	return nil
+}
+
+func (x *Departure) GetUnstaked() int64 {
+	if x != nil {
+		return x.Unstaked
+	}
+	return 0
+}
+
+// DepartureForecast says which pools a departure would take below their minimum.
+type DepartureForecast struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Warnings      []string               `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"` // for people, one for each such pool
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DepartureForecast) Reset() {
+	*x = DepartureForecast{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DepartureForecast) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DepartureForecast) ProtoMessage() {}
+
+func (x *DepartureForecast) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DepartureForecast.ProtoReflect.Descriptor instead.
+func (*DepartureForecast) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DepartureForecast) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type PoolsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pools         []*PoolView            `protobuf:"bytes,1,rep,name=pools,proto3" json:"pools,omitempty"` // sorted by name
 	FarmMillis    int64                  `protobuf:"varint,2,opt,name=farm_millis,json=farmMillis,proto3" json:"farm_millis,omitempty"`
+	Forecast      *DepartureForecast     `protobuf:"bytes,880,opt,name=forecast,proto3" json:"forecast,omitempty"` // if a departure was given; earlier releases leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PoolsResponse) Reset() {
 	*x = PoolsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1174,7 @@ func (x *PoolsResponse) String() string {
 func (*PoolsResponse) ProtoMessage() {}
 
 func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1187,7 @@ func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsResponse.ProtoReflect.Descriptor instead.
 func (*PoolsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{12}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PoolsResponse) GetPools() []*PoolView {
@@ -1094,6 +1202,13 @@ func (x *PoolsResponse) GetFarmMillis() int64 {
 		return x.FarmMillis
 	}
 	return 0
+}
+
+func (x *PoolsResponse) GetForecast() *DepartureForecast {
+	if x != nil {
+		return x.Forecast
+	}
+	return nil
 }
 
 // PoolView is a pool as anybody may see it: what an epoch under way was asked
@@ -1113,7 +1228,7 @@ type PoolView struct {
 
 func (x *PoolView) Reset() {
 	*x = PoolView{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1240,7 @@ func (x *PoolView) String() string {
 func (*PoolView) ProtoMessage() {}
 
 func (x *PoolView) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1253,7 @@ func (x *PoolView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolView.ProtoReflect.Descriptor instead.
 func (*PoolView) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PoolView) GetIsDefault() bool {
@@ -1203,7 +1318,7 @@ type Coordinator struct {
 
 func (x *Coordinator) Reset() {
 	*x = Coordinator{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1330,7 @@ func (x *Coordinator) String() string {
 func (*Coordinator) ProtoMessage() {}
 
 func (x *Coordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1343,7 @@ func (x *Coordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coordinator.ProtoReflect.Descriptor instead.
 func (*Coordinator) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{14}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Coordinator) GetName() string {
@@ -1275,7 +1390,7 @@ type SendRequest struct {
 
 func (x *SendRequest) Reset() {
 	*x = SendRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1402,7 @@ func (x *SendRequest) String() string {
 func (*SendRequest) ProtoMessage() {}
 
 func (x *SendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1415,7 @@ func (x *SendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRequest.ProtoReflect.Descriptor instead.
 func (*SendRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{15}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SendRequest) GetCommand() []byte {
@@ -1327,7 +1442,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1454,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1467,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{16}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Receipt) GetCommandDigest() []byte {
@@ -1413,7 +1528,7 @@ type GetBuildRequest struct {
 
 func (x *GetBuildRequest) Reset() {
 	*x = GetBuildRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1540,7 @@ func (x *GetBuildRequest) String() string {
 func (*GetBuildRequest) ProtoMessage() {}
 
 func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1553,7 @@ func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBuildRequest.ProtoReflect.Descriptor instead.
 func (*GetBuildRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{17}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetBuildRequest) GetBuild() []byte {
@@ -1544,7 +1659,7 @@ type Build struct {
 
 func (x *Build) Reset() {
 	*x = Build{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1671,7 @@ func (x *Build) String() string {
 func (*Build) ProtoMessage() {}
 
 func (x *Build) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1684,7 @@ func (x *Build) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Build.ProtoReflect.Descriptor instead.
 func (*Build) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Build) GetId() []byte {
@@ -2199,7 +2314,7 @@ type Scoring struct {
 
 func (x *Scoring) Reset() {
 	*x = Scoring{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2211,7 +2326,7 @@ func (x *Scoring) String() string {
 func (*Scoring) ProtoMessage() {}
 
 func (x *Scoring) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2224,7 +2339,7 @@ func (x *Scoring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scoring.ProtoReflect.Descriptor instead.
 func (*Scoring) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Scoring) GetFalls() bool {
@@ -2258,7 +2373,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2385,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2398,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Waiting) GetReasons() []string {
@@ -2303,7 +2418,7 @@ type RowChecks struct {
 
 func (x *RowChecks) Reset() {
 	*x = RowChecks{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +2430,7 @@ func (x *RowChecks) String() string {
 func (*RowChecks) ProtoMessage() {}
 
 func (x *RowChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +2443,7 @@ func (x *RowChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks.ProtoReflect.Descriptor instead.
 func (*RowChecks) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RowChecks) GetRows() []*RowChecks_Row {
@@ -2353,7 +2468,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2480,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2493,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Contest) GetBuild() []byte {
@@ -2435,7 +2550,7 @@ type Dependence struct {
 
 func (x *Dependence) Reset() {
 	*x = Dependence{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2562,7 @@ func (x *Dependence) String() string {
 func (*Dependence) ProtoMessage() {}
 
 func (x *Dependence) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2575,7 @@ func (x *Dependence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependence.ProtoReflect.Descriptor instead.
 func (*Dependence) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Dependence) GetDimension() string {
@@ -2495,7 +2610,7 @@ type Expected struct {
 
 func (x *Expected) Reset() {
 	*x = Expected{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2507,7 +2622,7 @@ func (x *Expected) String() string {
 func (*Expected) ProtoMessage() {}
 
 func (x *Expected) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2520,7 +2635,7 @@ func (x *Expected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expected.ProtoReflect.Descriptor instead.
 func (*Expected) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Expected) GetPath() string {
@@ -2553,7 +2668,7 @@ type Bid struct {
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2680,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2693,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Bid) GetWorker() string {
@@ -2668,7 +2783,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2795,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2808,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Attempt) GetRound() string {
@@ -2912,7 +3027,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3039,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3052,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -2987,7 +3102,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2999,7 +3114,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3012,7 +3127,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListBuildsRequest) GetLimit() uint32 {
@@ -3052,7 +3167,7 @@ type ListBuildsResponse struct {
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +3179,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3192,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -3096,7 +3211,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3223,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3236,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AccountsRequest) GetAdmissions() bool {
@@ -3147,7 +3262,7 @@ type AccountsResponse struct {
 
 func (x *AccountsResponse) Reset() {
 	*x = AccountsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3274,7 @@ func (x *AccountsResponse) String() string {
 func (*AccountsResponse) ProtoMessage() {}
 
 func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3287,7 @@ func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsResponse.ProtoReflect.Descriptor instead.
 func (*AccountsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AccountsResponse) GetAccounts() []*Account {
@@ -3242,7 +3357,7 @@ type Admissions struct {
 
 func (x *Admissions) Reset() {
 	*x = Admissions{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3254,7 +3369,7 @@ func (x *Admissions) String() string {
 func (*Admissions) ProtoMessage() {}
 
 func (x *Admissions) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3267,7 +3382,7 @@ func (x *Admissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admissions.ProtoReflect.Descriptor instead.
 func (*Admissions) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Admissions) GetOperators() [][]byte {
@@ -3302,7 +3417,7 @@ type UnlistedWorker struct {
 
 func (x *UnlistedWorker) Reset() {
 	*x = UnlistedWorker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3314,7 +3429,7 @@ func (x *UnlistedWorker) String() string {
 func (*UnlistedWorker) ProtoMessage() {}
 
 func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3327,7 +3442,7 @@ func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedWorker.ProtoReflect.Descriptor instead.
 func (*UnlistedWorker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UnlistedWorker) GetName() string {
@@ -3364,7 +3479,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3491,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3504,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Account) GetId() []byte {
@@ -3477,7 +3592,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3604,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3617,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 type SelfResponse struct {
@@ -3518,7 +3633,7 @@ type SelfResponse struct {
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3645,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3658,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -3590,7 +3705,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3602,7 +3717,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3615,7 +3730,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -3634,7 +3749,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3761,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3774,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -3683,7 +3798,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3695,7 +3810,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3708,7 +3823,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -3769,7 +3884,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +3896,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +3909,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -3863,7 +3978,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3875,7 +3990,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3888,7 +4003,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ClusterRequest) GetAbilities() bool {
@@ -3918,7 +4033,7 @@ type ClusterResponse struct {
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3930,7 +4045,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3943,7 +4058,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -3995,7 +4110,7 @@ type Unadmitted struct {
 
 func (x *Unadmitted) Reset() {
 	*x = Unadmitted{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4122,7 @@ func (x *Unadmitted) String() string {
 func (*Unadmitted) ProtoMessage() {}
 
 func (x *Unadmitted) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4135,7 @@ func (x *Unadmitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unadmitted.ProtoReflect.Descriptor instead.
 func (*Unadmitted) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Unadmitted) GetStrangers() []string {
@@ -4077,7 +4192,7 @@ type PoolAbility struct {
 
 func (x *PoolAbility) Reset() {
 	*x = PoolAbility{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4204,7 @@ func (x *PoolAbility) String() string {
 func (*PoolAbility) ProtoMessage() {}
 
 func (x *PoolAbility) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4217,7 @@ func (x *PoolAbility) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolAbility.ProtoReflect.Descriptor instead.
 func (*PoolAbility) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PoolAbility) GetPool() string {
@@ -4165,7 +4280,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4292,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4305,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatusRequest) GetConnected() bool {
@@ -4239,7 +4354,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4366,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4379,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4429,7 +4544,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4441,7 +4556,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4454,7 +4569,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 type WorkersResponse struct {
@@ -4466,7 +4581,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4593,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4606,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -4539,7 +4654,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4551,7 +4666,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4564,7 +4679,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Worker) GetId() []byte {
@@ -4788,7 +4903,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +4915,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +4928,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Sandbox) GetProfiles() []string {
@@ -4843,7 +4958,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4855,7 +4970,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4868,7 +4983,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -4909,7 +5024,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4921,7 +5036,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4934,7 +5049,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WorkRequest) GetTakesInputs() bool {
@@ -4980,7 +5095,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4992,7 +5107,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5005,7 +5120,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -5151,7 +5266,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5163,7 +5278,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5176,7 +5291,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Standing) GetIndex() uint64 {
@@ -5254,7 +5369,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5266,7 +5381,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5279,7 +5394,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -5367,7 +5482,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5379,7 +5494,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5392,7 +5507,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -5456,7 +5571,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5468,7 +5583,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5596,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -5579,7 +5694,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5591,7 +5706,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5604,7 +5719,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -5736,7 +5851,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5748,7 +5863,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +5876,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -5818,7 +5933,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +5945,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5843,7 +5958,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -6084,7 +6199,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6096,7 +6211,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6109,7 +6224,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -6159,7 +6274,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6171,7 +6286,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6184,7 +6299,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -6224,7 +6339,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6351,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6364,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -6270,7 +6385,7 @@ type GiveReasonRequest struct {
 
 func (x *GiveReasonRequest) Reset() {
 	*x = GiveReasonRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6282,7 +6397,7 @@ func (x *GiveReasonRequest) String() string {
 func (*GiveReasonRequest) ProtoMessage() {}
 
 func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6295,7 +6410,7 @@ func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
 func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GiveReasonRequest) GetBuild() []byte {
@@ -6327,7 +6442,7 @@ type GiveReasonResponse struct {
 
 func (x *GiveReasonResponse) Reset() {
 	*x = GiveReasonResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6339,7 +6454,7 @@ func (x *GiveReasonResponse) String() string {
 func (*GiveReasonResponse) ProtoMessage() {}
 
 func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6352,7 +6467,7 @@ func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
 func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 type ReadLogRequest struct {
@@ -6366,7 +6481,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6493,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6506,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -6427,7 +6542,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6439,7 +6554,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6452,7 +6567,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -6496,7 +6611,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6508,7 +6623,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6521,7 +6636,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -6568,7 +6683,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6580,7 +6695,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6593,7 +6708,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -6617,7 +6732,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6629,7 +6744,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +6757,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -6696,7 +6811,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6708,7 +6823,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6721,7 +6836,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -6742,7 +6857,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6754,7 +6869,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6767,7 +6882,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -6799,7 +6914,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6811,7 +6926,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6824,7 +6939,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 type AttestationsResponse struct {
@@ -6847,7 +6962,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6859,7 +6974,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6872,7 +6987,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -6958,7 +7073,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6970,7 +7085,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6983,7 +7098,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Attestation) GetName() string {
@@ -7045,7 +7160,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7057,7 +7172,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7070,7 +7185,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Image) GetNames() []string {
@@ -7174,7 +7289,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7186,7 +7301,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7199,7 +7314,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -7230,7 +7345,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7242,7 +7357,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7255,7 +7370,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -7309,7 +7424,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7321,7 +7436,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7334,7 +7449,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -7353,7 +7468,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7365,7 +7480,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7378,7 +7493,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -7397,7 +7512,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7409,7 +7524,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7422,7 +7537,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -7441,7 +7556,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7453,7 +7568,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7466,7 +7581,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -7489,7 +7604,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7501,7 +7616,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7514,7 +7629,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -7543,7 +7658,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7555,7 +7670,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7568,7 +7683,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -7594,7 +7709,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7606,7 +7721,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7619,7 +7734,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -7640,7 +7755,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7652,7 +7767,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7665,7 +7780,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -7698,7 +7813,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7710,7 +7825,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7723,7 +7838,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -7743,7 +7858,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7755,7 +7870,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7768,7 +7883,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -7797,7 +7912,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7809,7 +7924,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7822,7 +7937,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -7866,7 +7981,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7878,7 +7993,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7891,7 +8006,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -7937,7 +8052,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8064,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8077,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
 }
 
 type VouchRequest struct {
@@ -7978,7 +8093,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7990,7 +8105,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8003,7 +8118,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -8052,7 +8167,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8064,7 +8179,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8077,7 +8192,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -8110,7 +8225,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8122,7 +8237,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8135,7 +8250,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -8156,7 +8271,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8168,7 +8283,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8181,7 +8296,7 @@ func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks_Row.ProtoReflect.Descriptor instead.
 func (*RowChecks_Row) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23, 0}
 }
 
 func (x *RowChecks_Row) GetVerdict() uint32 {
@@ -8293,16 +8408,23 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"cpu_millis\x18\x02 \x01(\rR\tcpuMillis\x12!\n" +
 	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\rR\x04rows\"g\n" +
+	"\x04rows\x18\x04 \x01(\rR\x04rows\"\x9b\x01\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vreads_rules\x18\x02 \x01(\rR\n" +
 	"readsRules\x12\"\n" +
-	"\fslots_wanted\x18\xf0\x01 \x01(\bR\vslotsWanted\"Z\n" +
+	"\fslots_wanted\x18\xf0\x01 \x01(\bR\vslotsWanted\x122\n" +
+	"\tdeparture\x18\xf0\x06 \x01(\v2\x13.gavel.v1.DepartureR\tdeparture\"?\n" +
+	"\tDeparture\x12\x16\n" +
+	"\x06worker\x18\x01 \x01(\fR\x06worker\x12\x1a\n" +
+	"\bunstaked\x18\x02 \x01(\x03R\bunstaked\"/\n" +
+	"\x11DepartureForecast\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\x94\x01\n" +
 	"\rPoolsResponse\x12(\n" +
 	"\x05pools\x18\x01 \x03(\v2\x12.gavel.v1.PoolViewR\x05pools\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
-	"farmMillis\"\xb8\x02\n" +
+	"farmMillis\x128\n" +
+	"\bforecast\x18\xf0\x06 \x01(\v2\x1b.gavel.v1.DepartureForecastR\bforecast\"\xb8\x02\n" +
 	"\bPoolView\x12\x1e\n" +
 	"\n" +
 	"is_default\x18\x97\x01 \x01(\bR\tisDefault\x12\"\n" +
@@ -9029,7 +9151,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -9044,222 +9166,226 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*Pool)(nil),                  // 10: gavel.v1.Pool
 	(*Size)(nil),                  // 11: gavel.v1.Size
 	(*PoolsRequest)(nil),          // 12: gavel.v1.PoolsRequest
-	(*PoolsResponse)(nil),         // 13: gavel.v1.PoolsResponse
-	(*PoolView)(nil),              // 14: gavel.v1.PoolView
-	(*Coordinator)(nil),           // 15: gavel.v1.Coordinator
-	(*SendRequest)(nil),           // 16: gavel.v1.SendRequest
-	(*Receipt)(nil),               // 17: gavel.v1.Receipt
-	(*GetBuildRequest)(nil),       // 18: gavel.v1.GetBuildRequest
-	(*Build)(nil),                 // 19: gavel.v1.Build
-	(*Scoring)(nil),               // 20: gavel.v1.Scoring
-	(*Waiting)(nil),               // 21: gavel.v1.Waiting
-	(*RowChecks)(nil),             // 22: gavel.v1.RowChecks
-	(*Contest)(nil),               // 23: gavel.v1.Contest
-	(*Dependence)(nil),            // 24: gavel.v1.Dependence
-	(*Expected)(nil),              // 25: gavel.v1.Expected
-	(*Bid)(nil),                   // 26: gavel.v1.Bid
-	(*Attempt)(nil),               // 27: gavel.v1.Attempt
-	(*Transfer)(nil),              // 28: gavel.v1.Transfer
-	(*ListBuildsRequest)(nil),     // 29: gavel.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),    // 30: gavel.v1.ListBuildsResponse
-	(*AccountsRequest)(nil),       // 31: gavel.v1.AccountsRequest
-	(*AccountsResponse)(nil),      // 32: gavel.v1.AccountsResponse
-	(*Admissions)(nil),            // 33: gavel.v1.Admissions
-	(*UnlistedWorker)(nil),        // 34: gavel.v1.UnlistedWorker
-	(*Account)(nil),               // 35: gavel.v1.Account
-	(*SelfRequest)(nil),           // 36: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 37: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 38: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 39: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 40: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 41: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 42: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 43: gavel.v1.ClusterResponse
-	(*Unadmitted)(nil),            // 44: gavel.v1.Unadmitted
-	(*PoolAbility)(nil),           // 45: gavel.v1.PoolAbility
-	(*StatusRequest)(nil),         // 46: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 47: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 48: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 49: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 50: gavel.v1.Worker
-	(*Sandbox)(nil),               // 51: gavel.v1.Sandbox
-	(*SmallKind)(nil),             // 52: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 53: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 54: gavel.v1.Assignments
-	(*Standing)(nil),              // 55: gavel.v1.Standing
-	(*Loss)(nil),                  // 56: gavel.v1.Loss
-	(*Attendance)(nil),            // 57: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 58: gavel.v1.AskDuty
-	(*Auction)(nil),               // 59: gavel.v1.Auction
-	(*ValueStep)(nil),             // 60: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 61: gavel.v1.Lease
-	(*Upload)(nil),                // 62: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 63: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 64: gavel.v1.AppendLogResponse
-	(*GiveReasonRequest)(nil),     // 65: gavel.v1.GiveReasonRequest
-	(*GiveReasonResponse)(nil),    // 66: gavel.v1.GiveReasonResponse
-	(*ReadLogRequest)(nil),        // 67: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 68: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 69: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 70: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 71: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 72: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 73: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 74: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 75: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 76: gavel.v1.Attestation
-	(*Image)(nil),                 // 77: gavel.v1.Image
-	(*ImageLayer)(nil),            // 78: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 79: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 80: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 81: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 82: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 83: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 84: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 85: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 86: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 87: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 88: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 89: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 90: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 91: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 92: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 93: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 94: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 95: gavel.v1.ArchivedResponse
-	nil,                           // 96: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 97: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 98: gavel.v1.RowChecks.Row
-	nil,                           // 99: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 100: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 101: gavel.v1.ValidatorDraw
+	(*Departure)(nil),             // 13: gavel.v1.Departure
+	(*DepartureForecast)(nil),     // 14: gavel.v1.DepartureForecast
+	(*PoolsResponse)(nil),         // 15: gavel.v1.PoolsResponse
+	(*PoolView)(nil),              // 16: gavel.v1.PoolView
+	(*Coordinator)(nil),           // 17: gavel.v1.Coordinator
+	(*SendRequest)(nil),           // 18: gavel.v1.SendRequest
+	(*Receipt)(nil),               // 19: gavel.v1.Receipt
+	(*GetBuildRequest)(nil),       // 20: gavel.v1.GetBuildRequest
+	(*Build)(nil),                 // 21: gavel.v1.Build
+	(*Scoring)(nil),               // 22: gavel.v1.Scoring
+	(*Waiting)(nil),               // 23: gavel.v1.Waiting
+	(*RowChecks)(nil),             // 24: gavel.v1.RowChecks
+	(*Contest)(nil),               // 25: gavel.v1.Contest
+	(*Dependence)(nil),            // 26: gavel.v1.Dependence
+	(*Expected)(nil),              // 27: gavel.v1.Expected
+	(*Bid)(nil),                   // 28: gavel.v1.Bid
+	(*Attempt)(nil),               // 29: gavel.v1.Attempt
+	(*Transfer)(nil),              // 30: gavel.v1.Transfer
+	(*ListBuildsRequest)(nil),     // 31: gavel.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),    // 32: gavel.v1.ListBuildsResponse
+	(*AccountsRequest)(nil),       // 33: gavel.v1.AccountsRequest
+	(*AccountsResponse)(nil),      // 34: gavel.v1.AccountsResponse
+	(*Admissions)(nil),            // 35: gavel.v1.Admissions
+	(*UnlistedWorker)(nil),        // 36: gavel.v1.UnlistedWorker
+	(*Account)(nil),               // 37: gavel.v1.Account
+	(*SelfRequest)(nil),           // 38: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 39: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 40: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 41: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 42: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 43: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 44: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 45: gavel.v1.ClusterResponse
+	(*Unadmitted)(nil),            // 46: gavel.v1.Unadmitted
+	(*PoolAbility)(nil),           // 47: gavel.v1.PoolAbility
+	(*StatusRequest)(nil),         // 48: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 49: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 50: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 51: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 52: gavel.v1.Worker
+	(*Sandbox)(nil),               // 53: gavel.v1.Sandbox
+	(*SmallKind)(nil),             // 54: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 55: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 56: gavel.v1.Assignments
+	(*Standing)(nil),              // 57: gavel.v1.Standing
+	(*Loss)(nil),                  // 58: gavel.v1.Loss
+	(*Attendance)(nil),            // 59: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 60: gavel.v1.AskDuty
+	(*Auction)(nil),               // 61: gavel.v1.Auction
+	(*ValueStep)(nil),             // 62: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 63: gavel.v1.Lease
+	(*Upload)(nil),                // 64: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 65: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 66: gavel.v1.AppendLogResponse
+	(*GiveReasonRequest)(nil),     // 67: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 68: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 69: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 70: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 71: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 72: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 73: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 74: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 75: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 76: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 77: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 78: gavel.v1.Attestation
+	(*Image)(nil),                 // 79: gavel.v1.Image
+	(*ImageLayer)(nil),            // 80: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 81: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 82: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 83: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 84: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 85: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 86: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 87: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 88: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 89: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 90: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 91: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 92: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 93: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 94: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 95: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 96: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 97: gavel.v1.ArchivedResponse
+	nil,                           // 98: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 99: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 100: gavel.v1.RowChecks.Row
+	nil,                           // 101: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 102: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 103: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,   // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10,  // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
-	15,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	96,  // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
-	14,  // 4: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
-	10,  // 5: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	97,  // 6: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	27,  // 7: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	28,  // 8: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	26,  // 9: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	24,  // 10: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	25,  // 11: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	23,  // 12: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	22,  // 13: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
-	11,  // 14: gavel.v1.Build.size:type_name -> gavel.v1.Size
-	21,  // 15: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
-	20,  // 16: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	101, // 17: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
-	60,  // 18: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	98,  // 19: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	19,  // 20: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	35,  // 21: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	33,  // 22: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
-	34,  // 23: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
-	40,  // 24: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	41,  // 25: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	47,  // 26: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	45,  // 27: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
-	44,  // 28: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
-	34,  // 29: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
-	99,  // 30: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	100, // 31: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
-	50,  // 32: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	52,  // 33: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	56,  // 34: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	51,  // 35: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	51,  // 36: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	59,  // 37: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	61,  // 38: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	62,  // 39: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	58,  // 40: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	57,  // 41: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	51,  // 42: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	55,  // 43: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	56,  // 44: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	60,  // 45: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11,  // 46: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11,  // 47: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	76,  // 48: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	78,  // 49: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	78,  // 50: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	77,  // 51: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	77,  // 52: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	90,  // 53: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,   // 54: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	51,  // 55: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,   // 56: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	16,  // 57: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	18,  // 58: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	18,  // 59: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	29,  // 60: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	31,  // 61: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	42,  // 62: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	48,  // 63: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12,  // 64: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	53,  // 65: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	63,  // 66: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	67,  // 67: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	69,  // 68: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	71,  // 69: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	65,  // 70: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
-	36,  // 71: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	38,  // 72: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	18,  // 73: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	79,  // 74: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	80,  // 75: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	82,  // 76: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	84,  // 77: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	86,  // 78: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	88,  // 79: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	91,  // 80: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	93,  // 81: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	73,  // 82: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	46,  // 83: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	18,  // 84: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,   // 85: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,   // 86: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,   // 87: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,   // 88: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	17,  // 89: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	19,  // 90: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	19,  // 91: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	30,  // 92: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	32,  // 93: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	43,  // 94: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	49,  // 95: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	13,  // 96: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	54,  // 97: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	64,  // 98: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	68,  // 99: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	70,  // 100: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	72,  // 101: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	66,  // 102: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
-	37,  // 103: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	39,  // 104: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	75,  // 105: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	77,  // 106: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	81,  // 107: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	83,  // 108: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	85,  // 109: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	87,  // 110: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	89,  // 111: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	92,  // 112: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	94,  // 113: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	74,  // 114: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	47,  // 115: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	95,  // 116: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,   // 117: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,   // 118: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,   // 119: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	88,  // [88:120] is the sub-list for method output_type
-	56,  // [56:88] is the sub-list for method input_type
-	56,  // [56:56] is the sub-list for extension type_name
-	56,  // [56:56] is the sub-list for extension extendee
-	0,   // [0:56] is the sub-list for field type_name
+	17,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
+	98,  // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	13,  // 4: gavel.v1.PoolsRequest.departure:type_name -> gavel.v1.Departure
+	16,  // 5: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
+	14,  // 6: gavel.v1.PoolsResponse.forecast:type_name -> gavel.v1.DepartureForecast
+	10,  // 7: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
+	99,  // 8: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	29,  // 9: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	30,  // 10: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	28,  // 11: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	26,  // 12: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	27,  // 13: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	25,  // 14: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	24,  // 15: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	11,  // 16: gavel.v1.Build.size:type_name -> gavel.v1.Size
+	23,  // 17: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
+	22,  // 18: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
+	103, // 19: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	62,  // 20: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	100, // 21: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	21,  // 22: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	37,  // 23: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	35,  // 24: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
+	36,  // 25: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
+	42,  // 26: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	43,  // 27: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	49,  // 28: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	47,  // 29: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
+	46,  // 30: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
+	36,  // 31: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
+	101, // 32: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	102, // 33: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	52,  // 34: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	54,  // 35: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	58,  // 36: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	53,  // 37: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	53,  // 38: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	61,  // 39: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	63,  // 40: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	64,  // 41: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	60,  // 42: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	59,  // 43: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	53,  // 44: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	57,  // 45: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	58,  // 46: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	62,  // 47: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11,  // 48: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11,  // 49: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	78,  // 50: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	80,  // 51: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	80,  // 52: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	79,  // 53: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	79,  // 54: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	92,  // 55: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,   // 56: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	53,  // 57: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,   // 58: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	18,  // 59: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	20,  // 60: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	20,  // 61: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	31,  // 62: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	33,  // 63: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	44,  // 64: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	50,  // 65: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12,  // 66: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	55,  // 67: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	65,  // 68: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	69,  // 69: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	71,  // 70: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	73,  // 71: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	67,  // 72: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	38,  // 73: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	40,  // 74: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	20,  // 75: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	81,  // 76: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	82,  // 77: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	84,  // 78: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	86,  // 79: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	88,  // 80: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	90,  // 81: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	93,  // 82: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	95,  // 83: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	75,  // 84: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	48,  // 85: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	20,  // 86: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,   // 87: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,   // 88: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,   // 89: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,   // 90: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	19,  // 91: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	21,  // 92: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	21,  // 93: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	32,  // 94: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	34,  // 95: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	45,  // 96: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	51,  // 97: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	15,  // 98: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	56,  // 99: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	66,  // 100: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	70,  // 101: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	72,  // 102: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	74,  // 103: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	68,  // 104: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	39,  // 105: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	41,  // 106: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	77,  // 107: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	79,  // 108: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	83,  // 109: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	85,  // 110: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	87,  // 111: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	89,  // 112: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	91,  // 113: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	94,  // 114: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	96,  // 115: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	76,  // 116: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	49,  // 117: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	97,  // 118: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,   // 119: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,   // 120: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,   // 121: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	90,  // [90:122] is the sub-list for method output_type
+	58,  // [58:90] is the sub-list for method input_type
+	58,  // [58:58] is the sub-list for extension type_name
+	58,  // [58:58] is the sub-list for extension extendee
+	0,   // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -9268,15 +9394,15 @@ func file_gavel_v1_gavel_proto_init() {
 		return
 	}
 	file_gavel_v1_draw_proto_init()
-	file_gavel_v1_gavel_proto_msgTypes[25].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[57].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[27].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[59].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   100,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -9,6 +9,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/departure"
 	"gavel/raftfsm/build"
 )
 
@@ -26,6 +27,9 @@ func Manage(ctx context.Context, term *cli.Terminal, farm, key, name string, act
 	id, err := f.WorkerID(ctx, name)
 	if err != nil {
 		return notOwner
+	}
+	if act != build.ManageUndrain {
+		departure.Warn(ctx, f, term, name, build.Departure{Worker: id})
 	}
 	if _, err := f.Do(ctx, build.TypeManage, &build.Manage{Worker: id, Act: act}); err != nil {
 		return cli.NotDone("nothing was changed", err)

@@ -16,8 +16,10 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/departure"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
 )
 
@@ -137,6 +139,13 @@ func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHis
 	return answer.Keys[0], nil
 }
 
+// warnOfWorker warns if a key is that of a worker without which a pool falls below its minimum.
+func warnOfWorker(ctx context.Context, f *client.Farm, term *cli.Terminal, h *gavelv1.KeyHistory) {
+	if h.Role == escrow.Worker.String() {
+		departure.Warn(ctx, f, term, h.Name, build.Departure{Worker: build.ID(h.Account)})
+	}
+}
+
 const keyReasonUsage = "why the key changes, a sentence for the log"
 
 // connectToChange checks the reason for a change of keys, and connects as the owner of --key, or as the admin.
@@ -199,6 +208,7 @@ A coordinator's key cannot be revoked if too few coordinators would be left.`,
 		if err != nil {
 			return err
 		}
+		warnOfWorker(ctx, f, call.Term, h)
 		revocation := admission.BeforeRevocation(ctx, f, h)
 		if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: reason}); err != nil {
 			return cli.NotDone("the key was not revoked", err)
@@ -284,6 +294,7 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 	if err != nil {
 		return err
 	}
+	warnOfWorker(ctx, f, call.Term, h) // it is away until it starts with the new key
 	m := &build.Rotate{Account: [32]byte(h.Account), OldKey: build.AccountID(h.Key), NewKey: fresh.Public, Reason: reason}
 	msg := build.RotationBytes(f.Cluster(), m.Account, m.OldKey, fresh.ID)
 	if m.Possession, err = fresh.Sign(msg); err != nil {

@@ -16,6 +16,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/departure"
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/slashes"
 	"gavel/cmd/gavel/internal/table"
@@ -140,7 +141,10 @@ Give the key of another worker with --key.
 
   gavel worker drain NAME --farm gavel-worker
 
-The admin's key works too. Then only the admin can undo the drain.`,
+The admin's key works too. Then only the admin can undo the drain.
+
+If a pool falls below its minimum without the worker, the command first prints a
+warning. It drains the worker all the same.`,
 		Args: cli.Wants("NAME"),
 	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		if stake.Given && !undo {
@@ -168,8 +172,8 @@ The admin's key works too. Then only the admin can undo the drain.`,
 			term.Say("%s takes work again", w.Name)
 			return nil
 		}
-		if err := f.Drain(ctx, w, true); err != nil {
-			return cli.NotDone("nothing was changed", err)
+		if err := drainItself(ctx, f, term, w); err != nil {
+			return err
 		}
 		if w.Sick != "" && len(w.Platforms) == 0 {
 			term.Say("%s is sick and offers no platform. Until it recovers, only gavel worker list --all shows it, and the drain cannot be undone", w.Name)
@@ -188,6 +192,19 @@ The admin's key works too. Then only the admin can undo the drain.`,
 	c.Flags().Var(&stake, "stake", "with --undo: the stake that it puts up anew, in credits, if it was removed")
 	c.Flags().BoolVar(&detach, "detach", false, "do not wait until its builds have ended")
 	return c
+}
+
+// drainItself drains the worker whose key f has.
+func drainItself(ctx context.Context, f *client.Farm, term *cli.Terminal, w *client.Worker) error {
+	id, err := f.Account(ctx)
+	if err == nil {
+		departure.Warn(ctx, f, term, w.Name, build.Departure{Worker: id})
+		err = f.Drain(ctx, w, true)
+	}
+	if err != nil {
+		return cli.NotDone("nothing was changed", err)
+	}
+	return nil
 }
 
 // letWork has a worker take work again, and then puts up more stake: if the former is refused, nothing
@@ -219,7 +236,8 @@ account.
   gavel worker remove worker-3 --farm farm
 
 Stop its process then. Its key and its account stay, with all its credits. This
-uses the worker's key, as gavel worker drain does.
+uses the worker's key, and warns of a pool that falls below its minimum, as
+gavel worker drain does.
 
 If you want it back, start its process, and let it work with a new stake:
 
@@ -234,10 +252,10 @@ back to the sponsor, and it can only come back with an invitation.`,
 		if err != nil {
 			return joining.Manage(ctx, call.Term, call.Farm, call.Key, call.Args[0], build.ManageRemove, true, err)
 		}
-		if err := f.Drain(ctx, w, true); err != nil {
-			return cli.NotDone("nothing was changed", err)
-		}
 		term := call.Term
+		if err := drainItself(ctx, f, term, w); err != nil {
+			return err
+		}
 		if err := awaitIdle(ctx, f, term, w); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/departure"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -83,6 +84,13 @@ func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits
 	case -more > escrow.Credits(own.FreeStake):
 		return cli.Refused(fmt.Errorf("%s has %s credits of stake locked by builds and open offers: nothing was changed. Use --keep %[2]s or more, or run gavel worker drain %[1]s first", name, escrow.Credits(own.Stake-own.FreeStake)))
 	case more != 0:
+		if more < 0 {
+			id, err := f.Account(ctx)
+			if err != nil {
+				return cli.NotDone("nothing was changed", err)
+			}
+			departure.Warn(ctx, f, term, name, build.Departure{Worker: id, Unstaked: -more})
+		}
 		if _, err := f.Do(ctx, build.TypeStake, &build.Stake{Amount: more}); err != nil {
 			return cli.NotDone("nothing was changed", err)
 		}

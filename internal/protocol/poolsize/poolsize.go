@@ -14,6 +14,9 @@ import (
 // UsualValidators is how many validators a build has unless its requester asks for others.
 const UsualValidators = 2
 
+// panel is how many parties a build with the usual validators and a panel of three needs.
+const panel = 1 + UsualValidators + 3
+
 // Decides says what a pool can decide if the results of a build with the usual validators differ.
 type Decides struct {
 	Pool string `json:"pool"`
@@ -26,7 +29,6 @@ type Decides struct {
 
 // Of says what a pool of this size can and cannot decide under a version of the rules.
 func Of(p *gavelv1.Pool, rules build.Rules) Decides {
-	const panel = 1 + UsualValidators + 3
 	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
 	d := Decides{Pool: p.Name, Independent: n}
 	const none = "too few to verify a build"
