@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	engine "github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
@@ -43,13 +42,14 @@ func (r *Runner) labels(run string) map[string]string {
 }
 
 // containerConfig returns a config that replaces everything in the image's own config that
-// would have an effect.
+// would have an effect, except volumes. The image must have none.
 func (r *Runner) containerConfig(run string, s sandbox.Spec, facts imageFacts) *engine.Config {
 	v := s.Surroundings()
 	return &engine.Config{
 		Image:       facts.id,
 		Entrypoint:  strslice.StrSlice{pid1.Path},
 		Cmd:         strslice.StrSlice{}, // PID 1 receives the command on standard input
+		Env:         facts.variables,     // a name without a value removes the variable, which would reach PID 1
 		User:        fmt.Sprintf("%d:%d", v.UID, v.UID),
 		Hostname:    v.Hostname,
 		WorkingDir:  "/",
@@ -64,7 +64,7 @@ func (r *Runner) containerConfig(run string, s sandbox.Spec, facts imageFacts) *
 }
 
 // hostConfig returns the settings that isolate the container. s.Limits must be complete.
-func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f files) *engine.HostConfig {
+func (r *Runner) hostConfig(run string, s sandbox.Spec, f files) *engine.HostConfig {
 	pids := container.Pids(s)
 	filter := r.seccomp
 	if s.Variation.Clock != nil {
@@ -80,7 +80,7 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 		IpcMode:        "private",
 		CgroupnsMode:   engine.CgroupnsModePrivate, // hides the host's cgroup paths
 		LogConfig:      engine.LogConfig{Type: "none"},
-		Mounts:         r.mounts(run, s, facts, f),
+		Mounts:         r.mounts(run, s, f),
 		Tmpfs: map[string]string{
 			"/tmp":     fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", s.Limits.DiskBytes),
 			"/dev/shm": fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", container.SharedMemoryBytes), // the engine's own is noexec
@@ -115,10 +115,8 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, facts imageFacts, f file
 }
 
 // mounts returns the mounts of PID 1's program, the build directory, the CPU files and the
-// NameFiles. For each volume that the image declares, it adds a read-only copy of the
-// image's files there, because the engine would otherwise mount a volume with no limit on
-// its size.
-func (r *Runner) mounts(run string, s sandbox.Spec, facts imageFacts, f files) []mount.Mount {
+// NameFiles.
+func (r *Runner) mounts(run string, s sandbox.Spec, f files) []mount.Mount {
 	work := s.Surroundings().WorkRoot
 	mounts := []mount.Mount{
 		{Type: mount.TypeBind, Source: r.initPath, Target: pid1.Path, ReadOnly: true},
@@ -132,25 +130,6 @@ func (r *Runner) mounts(run string, s sandbox.Spec, facts imageFacts, f files) [
 			continue // the engine shows the machine's own file
 		}
 		mounts = append(mounts, mount.Mount{Type: mount.TypeBind, Source: f.scratch.Name(name), Target: "/etc/" + name, ReadOnly: true})
-	}
-	for i, dir := range facts.volumes {
-		switch {
-		case dir == work || dir == "/tmp":
-			// the runner's own mount replaces the volume
-		case strings.HasPrefix(work, strings.TrimSuffix(dir, "/")+"/"):
-			// The volume must be writable, because the mount point of the build directory
-			// is made in it. Only root can write to it, and the command is not root.
-			mounts = append(mounts, mount.Mount{
-				Type: mount.TypeTmpfs, Target: dir, TmpfsOptions: &mount.TmpfsOptions{SizeBytes: 1 << 20, Mode: 0o755},
-			})
-		default:
-			mounts = append(mounts, mount.Mount{
-				// It has a name because engines accept no unnamed read-only volume. The
-				// sweep removes it.
-				Type: mount.TypeVolume, Source: fmt.Sprintf("%s-%d", containerName(run), i), Target: dir, ReadOnly: true,
-				VolumeOptions: &mount.VolumeOptions{Labels: r.labels(run)},
-			})
-		}
 	}
 	return mounts
 }

@@ -97,7 +97,7 @@ func TestWeaknesses(t *testing.T) {
 func TestHostConfig(t *testing.T) {
 	r := &Runner{config: Config{Owner: "me", Runtime: "runsc"}, cpus: 4, seccomp: "{}", initPath: "/scratch/init-1"}
 	s := sandbox.Spec{Limits: sandbox.Limits{MemoryBytes: 64 << 20, CPUMillis: 1500, Pids: 20, DiskBytes: 1 << 20}}
-	h := r.hostConfig("abc", s, imageFacts{volumes: []string{"/data", "/tmp", "/build"}}, files{container.Scratch{Dir: "/scratch/runs/abc"}, "/scratch/cpus/2"})
+	h := r.hostConfig("abc", s, files{container.Scratch{Dir: "/scratch/runs/abc"}, "/scratch/cpus/2"})
 	if h.NetworkMode != "none" || h.Runtime != "runsc" || !h.ReadonlyRootfs || h.Privileged || h.UsernsMode != "" ||
 		!slices.Equal(h.CapDrop, []string{"ALL"}) || len(h.CapAdd) != 0 || !slices.Equal(h.SecurityOpt, []string{"no-new-privileges", "seccomp={}"}) {
 		t.Errorf("isolation: %+v", h)
@@ -110,7 +110,7 @@ func TestHostConfig(t *testing.T) {
 	}
 	checkMounts(t, h)
 	s.Limits.CPUMillis, s.Network, r.remapped = 64_000, true, true
-	h = r.hostConfig("abc", s, imageFacts{}, files{})
+	h = r.hostConfig("abc", s, files{})
 	if h.NanoCPUs != 4_000_000_000 || h.NetworkMode != "host" || h.UsernsMode != "host" {
 		t.Errorf("CPUs beyond the engine's %d, network %q, user namespace %q", h.NanoCPUs, h.NetworkMode, h.UsernsMode)
 	}
@@ -118,7 +118,7 @@ func TestHostConfig(t *testing.T) {
 
 func checkMounts(t *testing.T, h *engine.HostConfig) {
 	t.Helper()
-	if len(h.Binds) != 0 || len(h.Mounts) != 9 {
+	if len(h.Binds) != 0 || len(h.Mounts) != 8 {
 		t.Fatalf("mounts: %+v %+v", h.Binds, h.Mounts)
 	}
 	if m := h.Mounts[0]; m.Type != mount.TypeBind || m.Source != "/scratch/init-1" || m.Target != pid1.Path || !m.ReadOnly {
@@ -143,26 +143,6 @@ func checkMounts(t *testing.T, h *engine.HostConfig) {
 		if m := h.Mounts[5+i]; m.Type != mount.TypeBind || m.Source != "/scratch/runs/abc/names/"+name || m.Target != "/etc/"+name || !m.ReadOnly {
 			t.Errorf("names: %+v", m)
 		}
-	}
-	if m := h.Mounts[8]; m.Target != "/data" || !m.ReadOnly || m.VolumeOptions.Labels[ownerLabel] != "me" {
-		t.Errorf("a volume of the image: %+v", m)
-	}
-}
-
-// If the build directory's mount point is made in a volume of the image, that volume cannot
-// be read-only. It is a small file system of root instead.
-func TestVolumeAboveTheBuildDirectory(t *testing.T) {
-	r := &Runner{config: Config{Owner: "me"}, initPath: "/scratch/init-1"}
-	s := sandbox.Spec{Variation: sandbox.Variation{WorkRoot: "/build/v3/tree"}}
-	mounts := r.mounts("abc", s, imageFacts{volumes: []string{"/build", "/build/v3/tree", "/buildings"}}, files{})
-	if len(mounts) != 10 || mounts[1].Target != "/build/v3/tree" {
-		t.Fatalf("mounts: %+v", mounts)
-	}
-	if m := mounts[8]; m.Type != mount.TypeTmpfs || m.Target != "/build" || m.TmpfsOptions.Mode != 0o755 {
-		t.Errorf("/build: %+v", m)
-	}
-	if m := mounts[9]; m.Type != mount.TypeVolume || m.Target != "/buildings" || !m.ReadOnly {
-		t.Errorf("/buildings: %+v", m)
 	}
 }
 

@@ -2,7 +2,7 @@ package docker
 
 import (
 	"context"
-	"slices"
+	"strings"
 
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/image"
@@ -12,12 +12,13 @@ import (
 
 // imageFacts are the parts of an image's config that affect a run.
 type imageFacts struct {
-	// id is the engine's id of the image. It equals the image's name unless the engine
-	// keeps images in containerd.
+	// id is the engine's id of the image. For an image that the runner took, it differs from the image's name.
 	id string
-	// volumes are directories that the engine would make writable and keep.
-	volumes []string
-	// copyBytes is the size of the copy for one user, if that was made and did not fit.
+	// hasVolumes says that the config declares volumes. The engine would mount them in every container.
+	hasVolumes bool
+	// variables are the names of the config's environment variables.
+	variables []string
+	// copyBytes is the size of the last copy, if that was made and did not fit.
 	copyBytes int64
 }
 
@@ -34,10 +35,11 @@ func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 		}
 		facts = imageFacts{id: found.ID}
 		if found.Config != nil {
-			for dir := range found.Config.Volumes {
-				facts.volumes = append(facts.volumes, dir)
+			facts.hasVolumes = len(found.Config.Volumes) > 0
+			for _, variable := range found.Config.Env {
+				name, _, _ := strings.Cut(variable, "=")
+				facts.variables = append(facts.variables, name)
 			}
-			slices.Sort(facts.volumes)
 		}
 		return nil
 	})

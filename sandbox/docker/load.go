@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"strconv"
+	"strings"
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -33,16 +35,16 @@ func (r *Runner) load(ctx context.Context, img sandbox.Image, tag string) (id st
 	case loading.Err() != nil:
 		return "", cmp.Or(ctx.Err(), context.Cause(loading))
 	case loadErr != nil:
-		return "", container.Unavailable(fmt.Errorf("loading image %s into the Docker engine: %w", img.Root(), loadErr))
+		return "", container.Unavailable(fmt.Errorf("loading image %s into the Docker engine: %w", tag, loadErr))
 	case err != nil && !errors.Is(err, errLoaded):
-		return "", container.Unavailable(fmt.Errorf("reading image %s: %w", img.Root(), err))
+		return "", container.Unavailable(fmt.Errorf("reading image %s: %w", tag, err))
 	}
 	found, err := r.engine.ImageInspect(loading, tag)
 	if err != nil {
 		return "", container.Unavailable(fmt.Errorf("looking for the image that was loaded: %w", err))
 	}
 	if found.ID != img.Root() && !r.containerd {
-		err := fmt.Errorf("the Docker engine changed the config of image %s while loading it, so the image's id is now %s", img.Root(), found.ID)
+		err := fmt.Errorf("the Docker engine changed the config of image %s while loading it, so the image's id is now %s", tag, found.ID)
 		return "", container.Unavailable(errors.Join(err, r.untag(loading, tag)))
 	}
 	return found.ID, nil
@@ -74,8 +76,20 @@ func (r *Runner) send(ctx context.Context, archive io.Reader) error {
 	}
 }
 
-// imageOf returns an image of one layer for this machine, whose config sets nothing.
-func imageOf(layer sandbox.Layer) sandbox.Image {
-	const config = `{"architecture":%q,"os":"linux","created":"1970-01-01T00:00:00Z","config":{},"rootfs":{"type":"layers","diff_ids":[%q]}}`
-	return sandbox.Image{Config: fmt.Appendf(nil, config, runtime.GOARCH, layer.DiffID), Layers: []sandbox.Layer{layer}}
+// imageOf returns an image of some layers for this machine, whose config sets nothing.
+func imageOf(layers ...sandbox.Layer) sandbox.Image {
+	const config = `{"architecture":%q,"os":"linux","created":"1970-01-01T00:00:00Z","config":{},"rootfs":{"type":"layers","diff_ids":[%s]}}`
+	var ids []string
+	for _, l := range layers {
+		ids = append(ids, strconv.Quote(l.DiffID.String()))
+	}
+	return sandbox.Image{Config: fmt.Appendf(nil, config, runtime.GOARCH, strings.Join(ids, ",")), Layers: layers}
+}
+
+// archiveBytes returns the size of an image's layers as archives.
+func archiveBytes(img sandbox.Image) (size int64) {
+	for _, l := range img.Layers {
+		size += max(l.Size, 0)
+	}
+	return size
 }

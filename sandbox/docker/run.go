@@ -124,6 +124,7 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 		p.command(order, course)
 	case cerrdefs.IsNotFound(err):
 		r.images.Remove(s.Root)
+		r.images.Remove(s.Root + noVolumesSuffix)
 		r.images.Remove(imageName(s.Root, s.Profile))
 		return unknownImage(s.Root)
 	case cerrdefs.IsInvalidArgument(err):
@@ -137,7 +138,7 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 // answer was lost, that container is replaced.
 func (r *Runner) create(ctx context.Context, run string, s sandbox.Spec, facts imageFacts, f files) (string, error) {
 	for {
-		made, err := r.engine.ContainerCreate(ctx, r.containerConfig(run, s, facts), r.hostConfig(run, s, facts, f), nil, nil, containerName(run))
+		made, err := r.engine.ContainerCreate(ctx, r.containerConfig(run, s, facts), r.hostConfig(run, s, f), nil, nil, containerName(run))
 		if !cerrdefs.IsConflict(err) {
 			return made.ID, err
 		}

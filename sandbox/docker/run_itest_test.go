@@ -49,7 +49,7 @@ func TestImageConfigHasNoEffect(t *testing.T) {
 	if want := "kept\n/build\n65534\n"; log.String() != want {
 		t.Errorf("saw %q, want %q", log, want)
 	}
-	noLeftovers(t, r) // the image's volumes among them
+	noLeftovers(t, r)
 }
 
 func TestNothingOfTheEngineInside(t *testing.T) {

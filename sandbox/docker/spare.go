@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 
 	cerrdefs "github.com/containerd/errdefs"
@@ -270,7 +271,7 @@ func (r *Runner) dropSpare() {
 func (r *Runner) dropSpareOf(ctx context.Context, name string) error {
 	r.mu.Lock()
 	s := r.spare
-	if s == nil || imageName(s.kind.root, s.kind.profile) != name {
+	if s == nil || imageName(s.kind.root, s.kind.profile) != strings.TrimSuffix(name, noVolumesSuffix) {
 		r.mu.Unlock()
 		return nil
 	}

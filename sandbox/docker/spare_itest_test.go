@@ -242,7 +242,7 @@ func TestSparesAreGivenUp(t *testing.T) {
 func TestSpareLetsItsImageGo(t *testing.T) {
 	probe := newRunner(t)
 	closing(t, probe)
-	size, err := probe.engine.ImageInspect(context.Background(), take(t, probe, unique(t, "size")))
+	size, err := probe.engine.ImageInspect(context.Background(), probe.tag(take(t, probe, unique(t, "size"))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +254,7 @@ func TestSpareLetsItsImageGo(t *testing.T) {
 	waiting(t, r)
 	r.removals.Wait()
 	take(t, r, unique(t, "2"))
-	if tags(t, r, first) != nil {
+	if tags(t, r, r.tag(first)) != nil {
 		t.Error("the first image is still there")
 	}
 	noLeftovers(t, r)

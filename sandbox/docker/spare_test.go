@@ -61,11 +61,11 @@ func TestSpareIsMadeOfItsKindOnly(t *testing.T) {
 		k, _ := kindOf(c, "/cpus/2")
 		ahead := k.spec()
 		r := &Runner{config: Config{Owner: "me"}, cpus: 4}
-		facts := imageFacts{id: "sha256:00", volumes: []string{"/data"}}
+		facts := imageFacts{id: "sha256:00", variables: []string{"PATH"}}
 		place := files{container.Scratch{Dir: "/runs/abc"}, k.cpus}
 		for _, both := range [][2]any{
 			{r.containerConfig("abc", c, facts), r.containerConfig("abc", ahead, facts)},
-			{r.hostConfig("abc", c, facts, place), r.hostConfig("abc", ahead, facts, place)},
+			{r.hostConfig("abc", c, place), r.hostConfig("abc", ahead, place)},
 		} {
 			if !reflect.DeepEqual(both[0], both[1]) {
 				t.Errorf("%s:\n%+v\nthe spare's:\n%+v", name, both[0], both[1])

@@ -16,17 +16,13 @@ import (
 // is removed.
 const tagPrefix = "gavel-image/"
 
-// foundPrefix begins the tag of an image that a person had in the engine without a tag, when a runner took it. No runner
-// removes this tag, so no runner deletes the person's image.
-const foundPrefix = "gavel-found:"
-
 // repository returns the first part of an owner's tags, before the colon.
 func repository(owner string) string {
 	sum := sha256.Sum256([]byte(owner))
 	return fmt.Sprintf("%s%x", tagPrefix, sum[:6])
 }
 
-// tag returns this owner's tag for an image. name is a root, or the name of its copy for one user.
+// tag returns this owner's tag for an image. name is a root, or the name of a copy.
 func (r *Runner) tag(name string) string {
 	return repository(r.config.Owner) + ":" + strings.TrimPrefix(name, "sha256:")
 }
@@ -35,7 +31,7 @@ func (r *Runner) tag(name string) string {
 func nameOfTag(tag string) string {
 	rest, ours := strings.CutPrefix(tag, tagPrefix)
 	_, name, _ := strings.Cut(rest, ":")
-	if !ours || len(strings.TrimSuffix(name, oneUserSuffix)) != sha256.Size*2 {
+	if !ours || len(originalOf(name)) != sha256.Size*2 {
 		return ""
 	}
 	return "sha256:" + name
@@ -77,7 +73,7 @@ func (r *Runner) Roots(ctx context.Context) ([]string, error) {
 	}
 	var roots []string
 	for _, h := range r.own(all) {
-		if !strings.HasSuffix(h.name, oneUserSuffix) {
+		if originalOf(h.name) == h.name {
 			roots = append(roots, h.name)
 		}
 	}

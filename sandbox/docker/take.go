@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -75,12 +76,13 @@ func (r *Runner) share(ctx context.Context, name string) (bool, error) {
 	return err == nil, err
 }
 
-// add makes room for an image, and loads it under this owner's tag for name.
+// add makes room for an image, and loads its layers under this owner's tag for name. The engine never gets the image's
+// own config, because it would act on fields that other sandboxes ignore.
 func (r *Runner) add(ctx context.Context, name string, img sandbox.Image) error {
-	var size int64
-	for _, l := range img.Layers {
-		size += max(l.Size, 0)
+	if err := img.Validate(runtime.GOARCH); err != nil {
+		return err
 	}
+	size := archiveBytes(img)
 	if r.config.ImageBytes > 0 && size > r.config.ImageBytes {
 		return container.Unavailable(fmt.Errorf("image %s takes %d bytes, but this worker keeps at most %d bytes of images; raise that limit, or use a smaller image", name, size, r.config.ImageBytes))
 	}
@@ -88,31 +90,11 @@ func (r *Runner) add(ctx context.Context, name string, img sandbox.Image) error 
 		return err
 	}
 	r.images.Remove(name + oneUserSuffix) // the copy may have lost its tag too
-	// A known image without a tag is this runner's own: somebody has removed the tag while a container used the image.
-	if known := r.images.Remove(name); !known && name == img.Root() {
-		if err := r.keepFound(ctx, img.Root()); err != nil {
-			return err
-		}
-	}
-	if _, err := r.load(ctx, img, r.tag(name)); err != nil {
+	r.images.Remove(name)
+	if _, err := r.load(ctx, imageOf(img.Layers...), r.tag(name)); err != nil {
 		return err
 	}
 	return r.makeRoom(ctx, 0, name) // the size of the unpacked image is known only now
-}
-
-// keepFound tags an image for good if the engine has it without a tag; see foundPrefix.
-func (r *Runner) keepFound(ctx context.Context, id string) error {
-	err := r.retry(ctx, "looking for image "+id, func(ctx context.Context) error {
-		found, err := r.engine.ImageInspect(ctx, id)
-		if err != nil || len(found.RepoTags) > 0 {
-			return err
-		}
-		return r.engine.ImageTag(ctx, id, foundPrefix+strings.TrimPrefix(id, "sha256:"))
-	})
-	if cerrdefs.IsNotFound(err) {
-		return nil
-	}
-	return err
 }
 
 func (r *Runner) untag(ctx context.Context, tag string) error {
@@ -209,11 +191,11 @@ func (r *Runner) use(root string) (done func()) {
 	}
 }
 
-// letGo forgets an image and returns true, unless the image is in use.
+// letGo forgets an image and returns true, unless the image is in use. A copy without volumes is in use with its original.
 func (r *Runner) letGo(root string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.users[root] > 0 {
+	if r.users[root] > 0 || r.users[strings.TrimSuffix(root, noVolumesSuffix)] > 0 {
 		return false
 	}
 	r.images.Remove(root)

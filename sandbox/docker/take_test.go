@@ -48,10 +48,13 @@ func take(t *testing.T, r *Runner, img sandbox.Image) string {
 	return root
 }
 
-// tags returns the tags of an image that the engine has.
-func tags(t *testing.T, r *Runner, root string) []string {
+// engineID returns the id that the engine gives an image when a runner takes it.
+func engineID(img sandbox.Image) string { return imageOf(img.Layers...).Root() }
+
+// tags returns the tags of an image that the engine has, by its id or by one of these tags.
+func tags(t *testing.T, r *Runner, image string) []string {
 	t.Helper()
-	found, err := r.engine.ImageInspect(context.Background(), root)
+	found, err := r.engine.ImageInspect(context.Background(), image)
 	if cerrdefs.IsNotFound(err) {
 		return nil
 	}
@@ -89,7 +92,7 @@ func TestTakeImage(t *testing.T) {
 	}
 	// The image has one tag of this owner, so that docker image prune keeps it, and others
 	// know who took it.
-	if got := tags(t, r, root); !slices.Equal(got, []string{r.tag(root)}) {
+	if got := tags(t, r, engineID(img)); !slices.Equal(got, []string{r.tag(root)}) {
 		t.Errorf("tags %q", got)
 	}
 	s, log := shell(t, root, "cat /of-this-test; ls /")
@@ -109,7 +112,7 @@ func TestTwoOwnersTakeOneImage(t *testing.T) {
 	if err := a.untag(context.Background(), a.tag(root)); err != nil {
 		t.Fatal(err)
 	}
-	if got := tags(t, b, root); !slices.Equal(got, []string{b.tag(root)}) {
+	if got := tags(t, b, engineID(img)); !slices.Equal(got, []string{b.tag(root)}) {
 		t.Errorf("tags %q", got)
 	}
 	if _, err := a.TakeImage(context.Background(), sandbox.Image{Config: []byte("{}")}); !errors.Is(err, sandbox.ErrRefused) {
@@ -121,7 +124,7 @@ func TestImagesMakeRoom(t *testing.T) {
 	probe := newRunner(t)
 	closing(t, probe)
 	theirs := take(t, probe, unique(t, "another owner's"))
-	size, err := probe.engine.ImageInspect(context.Background(), theirs)
+	size, err := probe.engine.ImageInspect(context.Background(), probe.tag(theirs))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +144,7 @@ func TestImagesMakeRoom(t *testing.T) {
 	fourth := take(t, r, unique(t, "4"))
 	fifth := take(t, r, unique(t, "5"))
 	for root, stays := range map[string]bool{first: true, second: false, third: false, fourth: true, fifth: true, theirs: true} {
-		if has := tags(t, r, root) != nil; has != stays {
+		if has := tags(t, r, r.tag(root)) != nil || tags(t, r, probe.tag(root)) != nil; has != stays {
 			t.Errorf("%s is there: %v, want %v", root, has, stays)
 		}
 	}
@@ -171,7 +174,7 @@ func TestTakingAnImageWithAWrongLayer(t *testing.T) {
 	if _, err := r.TakeImage(context.Background(), img); !errors.Is(err, sandbox.ErrRefused) {
 		t.Errorf("error %v, want a refusal", err)
 	}
-	if got := tags(t, r, img.Root()); got != nil {
+	if got := tags(t, r, engineID(img)); got != nil {
 		t.Errorf("it is there, with tags %q", got)
 	}
 	broken := errors.New("the store is gone")
@@ -222,10 +225,10 @@ func TestImagesAreDroppedWhenAskedFor(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got := tags(t, other, alone.Root()); got != nil {
+	if got := tags(t, other, engineID(alone)); got != nil {
 		t.Errorf("an image is left, as %q", got)
 	}
-	if got := tags(t, other, shared.Root()); !slices.Equal(got, []string{other.tag(shared.Root())}) {
+	if got := tags(t, other, engineID(shared)); !slices.Equal(got, []string{other.tag(shared.Root())}) {
 		t.Errorf("another owner's image has the tags %q", got)
 	}
 }
@@ -235,7 +238,10 @@ func TestAnImageThatAnotherOwnerUsesIsNotDropped(t *testing.T) {
 	worker := newRunner(t)
 	closing(t, worker)
 	r := newRunner(t, func(c *Config) { c.DropImages = true })
-	used, unused := take(t, r, unique(t, "used")), take(t, r, unique(t, "unused"))
+	usedImage, unusedImage := unique(t, "used"), unique(t, "unused")
+	take(t, r, usedImage)
+	take(t, r, unusedImage)
+	used, unused := engineID(usedImage), engineID(unusedImage)
 	t.Cleanup(func() {
 		worker.dropSpare()
 		worker.removals.Wait()
@@ -282,15 +288,15 @@ func TestTakingAnImageThatWasThereAlready(t *testing.T) {
 			if _, err := r.Run(t.Context(), s); !errors.Is(err, sandbox.ErrRefused) {
 				t.Errorf("before it is taken: %v", err)
 			}
-			if _, err := r.TakeImage(t.Context(), img); err != nil || !slices.Contains(tags(t, r, img.Root()), r.tag(img.Root())) {
-				t.Errorf("tags %q, %v", tags(t, r, img.Root()), err)
+			if _, err := r.TakeImage(t.Context(), img); err != nil || !slices.Contains(tags(t, r, engineID(img)), r.tag(img.Root())) {
+				t.Errorf("tags %q, %v", tags(t, r, engineID(img)), err)
 			}
 			mustRun(t, r, s)
 			if err := r.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if got := tags(t, person, img.Root()); len(got) != 1 || got[0] == r.tag(img.Root()) {
-				t.Errorf("the person's image is left with the tags %q", got)
+			if found, err := person.engine.ImageInspect(t.Context(), img.Root()); err != nil || slices.Contains(found.RepoTags, r.tag(img.Root())) {
+				t.Errorf("the person's image is left with the tags %q, %v", found.RepoTags, err)
 			}
 		})
 	}

@@ -4,12 +4,14 @@ package docker
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"gavel/sandbox"
+	"gavel/sandbox/container"
 )
 
-// withVolumes returns an image whose config declares these volumes.
+// withVolumes returns an image whose config declares these volumes. Its variable would make PID 1 print.
 func withVolumes(t *testing.T, img sandbox.Image, dirs ...string) sandbox.Image {
 	t.Helper()
 	var config map[string]any
@@ -20,7 +22,7 @@ func withVolumes(t *testing.T, img sandbox.Image, dirs ...string) sandbox.Image 
 	for _, d := range dirs {
 		volumes[d] = map[string]any{}
 	}
-	config["config"] = map[string]any{"Volumes": volumes}
+	config["config"] = map[string]any{"Volumes": volumes, "Env": []string{"GODEBUG=inittrace=1"}}
 	var err error
 	if img.Config, err = json.Marshal(config); err != nil {
 		t.Fatal(err)
@@ -38,4 +40,48 @@ func TestVariedPathBelowAVolume(t *testing.T) {
 		t.Errorf("%+v, log %q", res, log)
 	}
 	noLeftovers(t, r)
+}
+
+// An honest Docker worker was convicted, because the engine made the directory of one volume and changed the time of another.
+func TestConfigOfAnImageInTheEngineHasNoEffect(t *testing.T) {
+	for name, c := range map[string]struct {
+		listed  bool
+		volumes []string
+	}{
+		"loaded by an earlier release": {false, []string{"/bin", "/absent"}},
+		"listed":                       {true, []string{"/bin", "/absent"}},
+		"listed with variables only":   {true, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRunner(t, func(c *Config) { c.DropImages, c.NoSpare, c.Images = true, true, "" })
+			closing(t, r)
+			plain := unique(t, name)
+			img := withVolumes(t, plain, c.volumes...)
+			tag := r.tag(img.Root())
+			if c.listed {
+				tag, r.config.Images = "gavel-test:"+container.NewRunID(), img.Root()
+			}
+			if _, err := r.load(t.Context(), img, tag); err != nil {
+				t.Fatal(err)
+			}
+			defer func() {
+				noLeftovers(t, r)
+				if err := r.untag(t.Context(), tag); err != nil {
+					t.Error(err)
+				}
+			}()
+			see := func(root string) string {
+				s, log := shell(t, root, "ls /; stat -c %Y /bin; grep -c . /proc/self/mountinfo")
+				mustRun(t, r, s)
+				return log.String()
+			}
+			got := see(img.Root())
+			if roots, err := r.Roots(t.Context()); err != nil || !slices.Equal(roots, []string{img.Root()}) {
+				t.Errorf("roots %q, %v", roots, err)
+			}
+			if want := see(take(t, r, plain)); got != want {
+				t.Errorf("the build sees %q, want %q", got, want)
+			}
+		})
+	}
 }

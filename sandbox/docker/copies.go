@@ -1,0 +1,177 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	engineimage "github.com/docker/docker/api/types/image"
+
+	"gavel/sandbox"
+	"gavel/sandbox/container"
+	"gavel/sandbox/image"
+	"gavel/sandbox/rootfs"
+)
+
+// If the engine cannot show an image as the native sandbox does, commands run in a copy of that image. A copy counts
+// against Config.ImageBytes.
+
+// These suffixes end the names of copies.
+const (
+	oneUserSuffix = "-one-user"
+	// Only an image that a person or an earlier release has loaded can have volumes. Its copy has the same layers.
+	noVolumesSuffix = "-no-volumes"
+)
+
+// originalOf returns the name of the image that a copy was made from. It returns other names unchanged.
+func originalOf(name string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(name, oneUserSuffix), noVolumesSuffix)
+}
+
+// copyKind says how an image is copied.
+type copyKind struct {
+	suffix  string
+	purpose string // for messages
+	// provide calls load with the copy of the engine's image id. It may leave files in copyDir.
+	provide func(ctx context.Context, id string, load func(sandbox.Image) error) error
+}
+
+// PrepareImage makes the copy of an image that a profile needs, if it needs one. Run does that too, but copying takes about
+// as long as taking the image, and a caller may not want to count that as the command's time.
+func (r *Runner) PrepareImage(ctx context.Context, root string, p sandbox.Profile) error {
+	if err := r.enter(); err != nil {
+		return err
+	}
+	defer r.running.Done()
+	defer r.use(root)()
+	_, err := r.imageFor(ctx, root, p)
+	return err
+}
+
+// imageFor returns the image in which commands of a root and profile run. The caller must use root.
+func (r *Runner) imageFor(ctx context.Context, root string, p sandbox.Profile) (imageFacts, error) {
+	original, err := r.image(ctx, root)
+	switch {
+	case err != nil:
+		return imageFacts{}, err
+	case p.OneUser:
+		return r.copyOf(ctx, root, original.id, copyKind{oneUserSuffix, "for a sandbox with one user", r.withCopyForOneUser})
+	case original.hasVolumes:
+		return r.copyOf(ctx, root, original.id, copyKind{noVolumesSuffix, "without its volumes", r.withSaved}) // add drops the config
+	}
+	return original, nil
+}
+
+// copyOf returns a copy of the image root, which has the engine's id. It makes the copy if the engine lacks it.
+func (r *Runner) copyOf(ctx context.Context, root, id string, kind copyKind) (imageFacts, error) {
+	name := root + kind.suffix
+	defer r.use(name)()
+	if facts, known := r.images.Get(name); known {
+		return facts, nil
+	}
+	err := r.take(ctx, name, func(load func(sandbox.Image) error) error { return r.copyIfItFits(ctx, root, id, kind, load) })
+	if errors.Is(err, errCopyTooLarge) {
+		return imageFacts{}, err
+	}
+	if err != nil {
+		r.images.Remove(root) // it may have left the engine
+		if _, gone := r.image(ctx, root); errors.Is(gone, sandbox.ErrRefused) {
+			return imageFacts{}, gone
+		}
+		return imageFacts{}, fmt.Errorf("copying image %s %s: %w", root, kind.purpose, err)
+	}
+	return r.image(ctx, name)
+}
+
+// errCopyTooLarge means that an image's copy does not fit, even if all other images are removed.
+var errCopyTooLarge = container.Refuse("the image's copy exceeds this worker's limit for images")
+
+// copyIfItFits is copyImage for the image root, which has the engine's id. It first assumes that the copy is as large as
+// the original. If the copy turns out larger and does not fit, the original's facts keep its size for the next call.
+func (r *Runner) copyIfItFits(ctx context.Context, root, id string, kind copyKind, load func(sandbox.Image) error) error {
+	all, err := r.list(ctx)
+	if err != nil {
+		return err
+	}
+	var expected, kept int64 // a listed original does not count against the limit
+	if i := slices.IndexFunc(all, func(i engineimage.Summary) bool { return i.ID == id }); i >= 0 {
+		expected = all[i].Size
+		if slices.Contains(all[i].RepoTags, r.tag(root)) {
+			kept = expected
+		}
+	}
+	check := func(copyBytes int64) error {
+		if limit := r.config.ImageBytes; limit > 0 && kept+copyBytes > limit {
+			return fmt.Errorf("%w: image %s needs %d bytes with its copy %s, but the limit is %d; raise image_bytes, or use a smaller image", errCopyTooLarge, root, kept+copyBytes, kind.purpose, limit)
+		}
+		return nil
+	}
+	facts, known := r.images.Get(root)
+	if err := check(cmp.Or(facts.copyBytes, expected)); err != nil {
+		return err
+	}
+	return r.copyImage(ctx, id, kind, func(copied sandbox.Image) error {
+		facts.copyBytes = archiveBytes(copied)
+		err := check(facts.copyBytes)
+		if err == nil {
+			return load(copied)
+		}
+		if known {
+			r.images.Add(root, facts)
+		}
+		return err
+	})
+}
+
+// copyDir has the temporary files of the one copy that is being made.
+func (r *Runner) copyDir() string { return filepath.Join(r.config.ScratchDir, "copying") }
+
+// copyImage calls load with the copy of the engine's image id.
+func (r *Runner) copyImage(ctx context.Context, id string, kind copyKind, load func(sandbox.Image) error) error {
+	err := kind.provide(ctx, id, load)
+	err = errors.Join(err, rootfs.Remove(r.copyDir()))
+	if err == nil || ctx.Err() != nil || errors.Is(err, sandbox.ErrRefused) || errors.Is(err, sandbox.ErrUnavailable) {
+		return err
+	}
+	return container.Unavailable(err)
+}
+
+// withSaved calls use with the engine's image id, which it keeps in copyDir meanwhile.
+func (r *Runner) withSaved(ctx context.Context, id string, use func(sandbox.Image) error) error {
+	if err := os.MkdirAll(r.copyDir(), 0o700); err != nil {
+		return err
+	}
+	archive := filepath.Join(r.copyDir(), "saved.tar")
+	if err := r.save(ctx, id, archive); err != nil {
+		return fmt.Errorf("reading the image from the Docker engine: %w", err)
+	}
+	saved, err := image.Open(ctx, "docker-archive:"+archive, image.Options{TempDir: r.copyDir()})
+	if err != nil {
+		return err
+	}
+	err = use(saved.Image)
+	return errors.Join(err, saved.Close(), os.Remove(archive))
+}
+
+// save writes the engine's image id to a file, as docker save does.
+func (r *Runner) save(ctx context.Context, id, path string) error {
+	saving, stop := r.whileAnswering(ctx)
+	defer stop()
+	archive, err := r.engine.ImageSave(saving, []string{id})
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, archive)
+	return errors.Join(err, file.Close())
+}
