@@ -180,6 +180,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	r.Gauge("gavel_deferred_rebuilds", "Rebuilds behind provisional answers that are no ordinary assignments yet, by pool: idle ones wait for idle time, due ones are next.", []string{"pool", "state"}, n.backlogByPool)
 	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining and sick ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
 	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
+	r.Inodes("gavel_store", "the disk of the farm's store", n.config.StoreDir())
 	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set watch.Set) {
 		if n.stores.Trouble() != nil {
 			set(1)

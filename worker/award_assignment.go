@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -98,6 +99,7 @@ type workshop struct {
 	id, farm   build.ID
 	cluster    Farm
 	disk       *diskprobe.Probe
+	freeRoom   func(ctx context.Context, failures int) // see worker.freeForBuild
 	trials     *trials
 	slash      *slashStop
 	stateDB    records
@@ -299,6 +301,9 @@ func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
 		}
 		if n == runTries {
 			return nil, fmt.Errorf("%w: all %d tries failed: %w", errUnfit, n, err)
+		}
+		if errors.Is(err, syscall.ENOSPC) && !cas.StoreFailed(err) {
+			w.freeRoom(ctx, n)
 		}
 		w.log.Warn("the build failed, trying again", "build", full(j.Build), "lease", short(j.Lease), "why", err)
 		if !retry.Pause(ctx, wait) {

@@ -1,13 +1,17 @@
 package worker
 
-import "time"
+import (
+	"time"
+
+	"gavel/internal/node/diskprobe"
+)
 
 // These are the worker's limits on sizes, counts and waits.
 const (
 	// diskSpareBytes is the free space below which a worker takes no work. diskHungLimit is how long a small
 	// write without a sync may take before the worker is sick. healthLookEvery is how often the worker
 	// looks at its health.
-	diskSpareBytes  = 16 << 20
+	diskSpareBytes  = diskprobe.WorkerSpare
 	diskHungLimit   = 3 * time.Second
 	healthLookEvery = 250 * time.Millisecond
 

@@ -3,8 +3,10 @@ package worker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"syscall"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
@@ -53,7 +55,7 @@ func (w *worker) watchHealth(ctx context.Context) {
 			w.measureRoom() // a full disk had left room for no build
 		} else {
 			w.log.Error("this worker takes no work", "why", now.why)
-			w.freeRoom(ctx)
+			w.freeFullDisk(ctx)
 		}
 		before = now.sickness
 	}
@@ -109,11 +111,30 @@ func (f diskBound) Do(ctx context.Context, kind build.Type, payload wire.Record)
 	return f.Farm.Do(ctx, kind, payload)
 }
 
-// freeRoom frees space if the disk is full: it removes the warm caches and empties the input cache.
-func (w *worker) freeRoom(ctx context.Context) {
-	if w.disk.Failure() == nil {
-		return
+// freeFullDisk frees bytes and inodes if the worker's disk or its engine's disk is full. Images go last, because they
+// take longest to fetch again.
+func (w *worker) freeFullDisk(ctx context.Context) {
+	full := errors.Is(w.trials.health().why, syscall.ENOSPC)
+	if w.disk.Failure() != nil {
+		w.emptyCaches(ctx)
+		full = full || w.disk.Check() != nil
 	}
+	if full {
+		w.images.dropUnused(ctx)
+	}
+}
+
+// freeForBuild frees bytes and inodes for a build that has found no room so many times. A disk that is not full can
+// still be too full for a large build.
+func (w *worker) freeForBuild(ctx context.Context, failures int) {
+	w.emptyCaches(ctx)
+	if failures > 1 {
+		w.images.dropUnused(ctx)
+	}
+}
+
+// emptyCaches removes the warm caches and empties the input cache.
+func (w *worker) emptyCaches(ctx context.Context) {
 	if w.caches != nil {
 		if err := w.caches.Empty(); err != nil {
 			w.log.Warn("the warm caches were not removed", "why", err)

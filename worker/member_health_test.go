@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -127,5 +128,34 @@ func TestAWorkerWithAFullDiskOffersAndRenewsNothing(t *testing.T) {
 	_, err := diskBound{b.farm, &b.w.disk}.Do(t.Context(), build.TypeHeartbeat, &build.LeaseRef{})
 	if err == nil || !strings.Contains(err.Error(), "is full") {
 		t.Errorf("a heartbeat ends with %v", err)
+	}
+}
+
+// fullTaker is a sandbox whose images fill the disk until they are dropped.
+type fullTaker struct {
+	sandbox.ImageTaker
+	dropped atomic.Bool
+}
+
+func (f *fullTaker) DropUnusedImages(context.Context) error {
+	f.dropped.Store(true)
+	return nil
+}
+
+// A worker whose disk was not yet full gave up each large build, while its caches held the room.
+func TestABuildThatFindsNoRoomGetsThatOfTheCaches(t *testing.T) {
+	b, taker := newBench(t, nil), new(fullTaker)
+	b.w.images = &imageFetcher{taker: taker}
+	b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) {
+		if !taker.dropped.Load() {
+			return sandbox.Result{}, fmt.Errorf("%w: %w", sandbox.ErrUnavailable, syscall.ENOSPC)
+		}
+		return sandbox.Result{Status: sandbox.Exited, ExitCode: 1}, nil
+	}
+	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
+		t.Fatal(err)
+	}
+	if b.runner.count() != runTries || len(b.farm.of(build.TypeAbandon)) > 0 {
+		t.Errorf("after %d runs the worker has given up %d times", b.runner.count(), len(b.farm.of(build.TypeAbandon)))
 	}
 }

@@ -31,6 +31,7 @@ func newMetrics(c *Config) (m metrics) {
 	r.Process()
 	r.Version(c.Host.Version)
 	r.Free("gavel_worker_disk_free_bytes", "Free space on the disk of the worker's directory.", c.Dir)
+	r.Inodes("gavel_worker_disk", "the disk of the worker's directory", c.Dir)
 	r.Gauge("gavel_worker_slots", "Builds that the worker runs at once.", nil, func(set watch.Set) { set(float64(c.Slots)) })
 	m = metrics{
 		registry: r,

@@ -303,7 +303,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		class:   func() string { return w.toolbox.look().class(w.rules()) },
 	}
 	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, trials: &w.trials, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
+		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, freeRoom: w.freeForBuild, trials: &w.trials, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(c.answerBytes()), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}

@@ -55,6 +55,20 @@ func (f *imageFetcher) room() int64 {
 	return build.MaxRoomBytes
 }
 
+// dropUnused removes the images that no build uses. The next build in such an image fetches it again.
+func (f *imageFetcher) dropUnused(ctx context.Context) {
+	if f == nil {
+		return
+	}
+	dropper, ok := f.taker.(interface{ DropUnusedImages(context.Context) error })
+	if !ok {
+		return
+	}
+	if err := dropper.DropUnusedImages(ctx); err != nil && ctx.Err() == nil {
+		f.log.Warn("the unused images were not removed", "why", err)
+	}
+}
+
 // lacks reports whether root is an image that must be fetched first.
 func (f *imageFetcher) lacks(ctx context.Context, root string) (bool, error) {
 	if f == nil || root == sandbox.HostRoot {

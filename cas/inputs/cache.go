@@ -59,6 +59,8 @@ type Cache struct {
 	trim    sync.Mutex   // held by whoever trims blobs
 	fetched atomic.Int64 // bytes since the last trim
 
+	promisedInodes atomic.Int64 // what the writes under way may take
+
 	removal    sync.Mutex // held while trees are removed in the background
 	removalErr error      // of that removal, until the next eviction or Close returns it; guarded by removal
 

@@ -39,7 +39,17 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	if err := c.reserve(t, bytes); err != nil {
 		return err
 	}
-	if err = through.ensure(ctx, loaded.Files()); err != nil {
+	files := loaded.Files()
+	inodes := blobInodes(files)
+	if !volume {
+		inodes += loaded.Totals.Entries
+	}
+	done, err := c.reserveInodes(ctx, inodes)
+	defer done()
+	if err != nil {
+		return err
+	}
+	if err = through.ensure(ctx, files); err != nil {
 		return err
 	}
 	if volume {
@@ -102,6 +112,11 @@ func (c *Cache) Prefetch(ctx context.Context, root cas.Digest, from cas.Fetcher)
 		if room -= d.Size; room < 0 {
 			return nil
 		}
+	}
+	done, err := c.reserveInodes(ctx, blobInodes(files))
+	defer done()
+	if err != nil {
+		return err
 	}
 	return c.through(from).ensure(ctx, files)
 }

@@ -73,6 +73,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The store of {{ $labels.instance }} has less than 10 GB free."
+      - alert: GavelStoreFewInodes
+        expr: gavel_store_free_inodes < 0.1 * gavel_store_inodes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of the store of {{ $labels.instance }} has less than 10 % of its inodes free."
       - alert: GavelStoreTooSmall
         expr: gavel_store_staying_bytes > 0.8 * gavel_store_budget_bytes
         for: 2m
@@ -133,6 +139,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has less than 5 GB free."
+      - alert: GavelWorkerDiskFewInodes
+        expr: gavel_worker_disk_free_inodes < 0.1 * gavel_worker_disk_inodes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has less than 10 % of its inodes free."
       - alert: GavelWorkerTwins
         expr: max by (job, pool) (gavel_worker_twins) > 0
         labels: {severity: warning}

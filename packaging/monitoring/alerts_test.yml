@@ -148,6 +148,19 @@ tests:
             exp_annotations: {summary: "The store of a has less than 10 GB free."}
   - interval: 1m
     input_series:
+      - {series: 'gavel_store_inodes{job="gavel",instance="a"}', values: 1000x20}
+      - {series: 'gavel_store_free_inodes{job="gavel",instance="a"}', values: 110x4 90x15}
+      - {series: 'gavel_store_inodes{job="gavel",instance="btrfs"}', values: 0x20}
+      - {series: 'gavel_store_free_inodes{job="gavel",instance="btrfs"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: GavelStoreFewInodes, eval_time: 14m}
+      - alertname: GavelStoreFewInodes
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a}
+            exp_annotations: {summary: "The disk of the store of a has less than 10 % of its inodes free."}
+  - interval: 1m
+    input_series:
       - {series: 'gavel_store_budget_bytes{job="gavel",instance="a"}', values: 1000x10}
       - {series: 'gavel_store_staying_bytes{job="gavel",instance="a"}', values: 700+25x10}
       - {series: 'gavel_store_budget_bytes{job="gavel",instance="cache"}', values: 1000x10}
@@ -226,6 +239,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: gavel, instance: a}
             exp_annotations: {summary: "The disk of a has less than 5 GB free."}
+  - interval: 1m
+    input_series:
+      - {series: 'gavel_worker_disk_inodes{job="gavel",instance="a"}', values: 1000x20}
+      - {series: 'gavel_worker_disk_free_inodes{job="gavel",instance="a"}', values: 110x4 90x15}
+      - {series: 'gavel_worker_disk_inodes{job="gavel",instance="btrfs"}', values: 0x20}
+      - {series: 'gavel_worker_disk_free_inodes{job="gavel",instance="btrfs"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: GavelWorkerDiskFewInodes, eval_time: 14m}
+      - alertname: GavelWorkerDiskFewInodes
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, instance: a}
+            exp_annotations: {summary: "The disk of a has less than 10 % of its inodes free."}
   - interval: 1m
     input_series:
       - {series: 'gavel_worker_twins{job="gavel",instance="a",pool="default"}', values: 0x4 1x15}

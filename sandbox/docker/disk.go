@@ -17,6 +17,9 @@ func (r *Runner) ImageRoom() (bytes int64, known bool) {
 // checkDisk returns an error that wraps syscall.ENOSPC if the engine's disk is nearly full. The trial's
 // image is tiny, so loading it does not show that.
 func (r *Runner) checkDisk() error {
+	if inodes := hostos.InodesOf(r.dataDir); inodes.Full() {
+		return container.Unavailable(fmt.Errorf("the Docker engine has fewer than %d inodes free in %s; delete images or files there: %w", inodes.Spare(), r.dataDir, syscall.ENOSPC))
+	}
 	if room, known := r.ImageRoom(); room > 0 || !known {
 		return nil
 	}

@@ -15,11 +15,12 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
+	"gavel/sandbox/internal/imageroom"
 	"gavel/sandbox/rootfs"
 )
 
-// TakeImage loads an image into the engine and tags it as this owner's. If Config.ImageBytes
-// needs that, it removes other images that this owner took, those first that were not used
+// TakeImage loads an image into the engine and tags it as this owner's. If Config.ImageBytes or the inodes
+// of the engine's disk need that, it removes other images that this owner took, those first that were not used
 // for the longest time.
 //
 // It reads the layers even if a person has put the same image into the engine. Otherwise the
@@ -105,44 +106,57 @@ func (r *Runner) untag(ctx context.Context, tag string) error {
 	return err
 }
 
-// makeRoom removes images of this owner until more bytes fit, those first that were not
-// used for the longest time. It never removes keep and images in use. If these leave too
-// little room, it returns an error.
+// makeRoom removes images of this owner until more bytes fit, and the engine's disk has the inodes for them. It never
+// removes keep and images in use. If these leave too few bytes, it returns an error.
 func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
-	if r.config.ImageBytes == 0 {
-		return nil
+	exceeds := func(held int64) bool { return r.config.ImageBytes > 0 && held+more > r.config.ImageBytes }
+	held, err := r.dropWhile(ctx, keep, func(held int64) bool { return exceeds(held) || imageroom.Short(r.dataDir, more) })
+	if err == nil && more > 0 && exceeds(held) {
+		return container.Unavailable(fmt.Errorf("the image needs %d bytes, but the images in use leave too little room within this worker's image limit of %d bytes; try again later", more, r.config.ImageBytes))
 	}
-	all, err := r.list(ctx)
-	if err != nil {
+	return err
+}
+
+// DropUnusedImages removes the images that the runner took and that no command uses. It is for a full disk.
+func (r *Runner) DropUnusedImages(ctx context.Context) error {
+	if err := r.enter(); err != nil {
 		return err
 	}
+	defer r.running.Done()
+	_, err := r.dropWhile(ctx, "", func(int64) bool { return true })
+	return err
+}
+
+// dropWhile removes unused images of this owner except keep, the least recently used first, while needed returns true.
+// needed gets the bytes of the owner's images, and dropWhile returns the bytes that are left.
+func (r *Runner) dropWhile(ctx context.Context, keep string, needed func(held int64) bool) (total int64, _ error) {
+	all, err := r.list(ctx)
+	if err != nil {
+		return 0, err
+	}
 	mine := r.own(all)
-	total := more
 	for _, h := range mine {
 		total += h.bytes
 	}
 	slices.SortFunc(mine, func(a, b held) int { return cmp.Compare(r.lastUse(a.name), r.lastUse(b.name)) })
 	for _, h := range mine {
-		if total <= r.config.ImageBytes {
-			return nil
+		if !needed(total) {
+			break
 		}
 		if h.name == keep || !r.letGo(h.name) {
 			continue
 		}
 		if err := r.dropSpareOf(ctx, h.name); err != nil {
-			return container.Unavailable(err)
+			return 0, container.Unavailable(err)
 		}
 		err := r.retry(ctx, "removing image "+h.name, func(ctx context.Context) error { return r.untag(ctx, r.tag(h.name)) })
 		if err == nil {
 			total -= h.bytes
 		} else if !cerrdefs.IsConflict(err) { // another container needs the image
-			return err
+			return 0, err
 		}
 	}
-	if more > 0 && total > r.config.ImageBytes {
-		return container.Unavailable(fmt.Errorf("the image needs %d bytes, but the images in use leave too little room within this worker's image limit of %d bytes; try again later", more, r.config.ImageBytes))
-	}
-	return nil
+	return total, nil
 }
 
 // dropImages removes this owner's tags from all images. The engine refuses to remove the last

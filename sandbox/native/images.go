@@ -44,6 +44,19 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (root string,
 	return root, blameMachine(ctx, err)
 }
 
+// DropUnusedImages removes the images that the runner took and that no command uses. It is for a full disk.
+func (r *Runner) DropUnusedImages(context.Context) error {
+	leave, err := r.enter()
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if r.shelf == nil {
+		return nil
+	}
+	return r.shelf.DropUnused()
+}
+
 // blameMachine wraps an error of the shelf in ErrUnavailable, unless its cause is known.
 func blameMachine(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, sandbox.ErrRefused) || errors.Is(err, sandbox.ErrUnavailable) {

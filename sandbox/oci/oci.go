@@ -188,6 +188,15 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, erro
 	return root, err
 }
 
+// DropUnusedImages removes the images that the runner took and that no command uses. It is for a full disk.
+func (r *Runner) DropUnusedImages(context.Context) error {
+	if err := r.enter(); err != nil {
+		return err
+	}
+	defer r.running.Done()
+	return r.shelf.DropUnused()
+}
+
 // Describe returns the owner that inputs must have, and notes on the runtime.
 func (r *Runner) Describe() sandbox.Description { return r.description }
 

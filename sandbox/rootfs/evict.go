@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"gavel/sandbox"
+	"gavel/sandbox/internal/imageroom"
 )
 
 // reserve makes room for more bytes and reserves it for the caller.
@@ -54,12 +55,7 @@ func (s *Shelf) makeRoom(more int64) (doomed []*staging, err error) {
 		return nil, nil
 	}
 	for s.held()+s.reserved+more > s.maxBytes {
-		oldest := ""
-		for name, held := range s.images {
-			if held.users == 0 && !held.foreign && (oldest == "" || held.lastUse < s.images[oldest].lastUse) {
-				oldest = name
-			}
-		}
+		oldest := s.oldestUnused()
 		if oldest == "" {
 			break
 		}
@@ -70,6 +66,49 @@ func (s *Shelf) makeRoom(more int64) (doomed []*staging, err error) {
 		doomed = append(doomed, st)
 	}
 	return doomed, nil
+}
+
+// oldestUnused returns the least recently used image that may be removed, or "". The caller holds mu.
+func (s *Shelf) oldestUnused() (oldest string) {
+	for name, held := range s.images {
+		if held.users == 0 && !held.foreign && (oldest == "" || held.lastUse < s.images[oldest].lastUse) {
+			oldest = name
+		}
+	}
+	return oldest
+}
+
+// DropUnused removes the images that are not in use, except those that a person put there. It is for a full disk.
+func (s *Shelf) DropUnused() error { return s.dropWhile(func() bool { return true }) }
+
+// freeInodes removes unused images until the disk has the inodes for an image of more bytes.
+func (s *Shelf) freeInodes(more int64) error {
+	return s.dropWhile(func() bool { return imageroom.Short(s.dir, more) })
+}
+
+// dropWhile removes unused images one by one, the least recently used first, while needed returns true.
+func (s *Shelf) dropWhile(needed func() bool) error {
+	for needed() {
+		st, err := s.unshelveOldest()
+		if err != nil || st == nil {
+			return err
+		}
+		if err := st.discard(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unshelveOldest is unshelve for oldestUnused. It returns nil if there is no such image.
+func (s *Shelf) unshelveOldest() (*staging, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	oldest := s.oldestUnused()
+	if oldest == "" {
+		return nil, nil
+	}
+	return s.unshelve(oldest)
 }
 
 // unshelve takes away an image's final name, so that nobody sees it while it is being

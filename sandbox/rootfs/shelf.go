@@ -247,12 +247,18 @@ func (s *Shelf) shelve(name string, expected int64, fill func(*staging) error) (
 		return err
 	}
 	defer func() { s.giveBack(reserved) }()
+	if err := s.freeInodes(expected); err != nil {
+		return err
+	}
 	st, err := stage(s.dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, st.discard()) }()
 	if err := fill(st); err != nil {
+		return err
+	}
+	if err := s.freeInodes(0); err != nil { // the image may have more files than estimated
 		return err
 	}
 	taken, err := diskBytes(st.root())

@@ -220,6 +220,9 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 		if b.started && d.total > 0 && d.free-b.owed.Load()-bytes < d.reserve() {
 			return noRoom(fmt.Sprintf("%v, and no more blobs may be evicted: free room on that disk", syscall.ENOSPC))
 		}
+		if b.started && d.outOfInodes() {
+			return noRoom(fmt.Sprintf("%v: the disk has too few free inodes, and no more blobs may be evicted: delete files on that disk", syscall.ENOSPC))
+		}
 		if b.started && b.over(mostPercent, bytes) > 0 && bytes > tinyBytes {
 			if 2*bytes <= b.config.Bytes && !lastuse.IsRoutine(ctx) {
 				b.starved = max(b.starved, bytes)
@@ -327,10 +330,14 @@ func (b *Budget) excess(percent, margins int64) int64 {
 	d := b.disk()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if d.total == 0 {
-		return b.over(percent, 0)
+	excess := b.over(percent, 0)
+	if d.total > 0 {
+		excess = max(excess, margins*d.margin()+b.owed.Load()-d.free)
 	}
-	return max(b.over(percent, 0), margins*d.margin()+b.owed.Load()-d.free)
+	if forInodes := d.inodeExcess(margins); forInodes > 0 {
+		excess = max(excess, forInodes)
+	}
+	return excess
 }
 
 // pressed reports whether the store or its disk is so full that eviction begins.

@@ -13,8 +13,11 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// disk is the room of a file system, in bytes. Both are 0 if it does not tell.
-type disk struct{ total, free int64 }
+// disk is the room of a file system.
+type disk struct {
+	total, free int64 // bytes; both are 0 if it does not tell
+	inodes      hostos.Inodes
+}
 
 // diskOf looks at the file system on which dir is, or would be made.
 func diskOf(dir string) (disk, error) {
@@ -25,11 +28,21 @@ func diskOf(dir string) (disk, error) {
 	if err != nil {
 		return disk{}, fmt.Errorf("checking the disk of %s: %w", dir, err)
 	}
-	return disk{total, free}, nil
+	return disk{total, free, hostos.InodesOf(dir)}, nil
 }
 
 func (d disk) reserve() int64 { return min(d.total/diskParts, reserveBytes) }
 func (d disk) margin() int64  { return min(d.total/diskParts, marginBytes) }
+
+// outOfInodes reports whether the free inodes are needed for Raft and the engine.
+func (d disk) outOfInodes() bool { return d.inodes.Free < min(d.inodes.Total/diskParts, reserveInodes) }
+
+// inodeExcess returns how many bytes of blobs must go at least, until the disk has so many margins of inodes free. Only
+// a blob of more than smallBytes has an inode.
+func (d disk) inodeExcess(margins int64) int64 {
+	wanted := margins * min(d.inodes.Total/diskParts, marginInodes)
+	return max(0, wanted-d.inodes.Free) * smallBytes
+}
 
 // Directories of a store that are no part of its files. BackupDir has a backup's copy of the engine, which is mostly
 // hard links, and does not count. DamagedDir has an engine that was set aside. No eviction can remove it, so it does not

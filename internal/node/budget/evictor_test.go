@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
+	"gavel/internal/base/hostos"
 )
 
 // world is a store in memory, on a disk that it shares with another file.
@@ -34,6 +35,7 @@ type world struct {
 	mu           sync.Mutex
 	used         map[cas.Digest]time.Time
 	total, other int64
+	inodes       int64 // of the disk; 0 means no limit
 	made         int
 }
 
@@ -45,7 +47,7 @@ func newWorld(bytes, diskBytes int64, lease time.Duration) *world {
 	b.files.measure = func(context.Context) (int64, error) { return w.costs().large, nil }
 	b.engine.measure = func(context.Context) (int64, error) { return w.costs().small, nil }
 	b.logs.measure = func(context.Context) (int64, error) { return 0, nil }
-	b.disk = func() disk { return disk{w.total, w.total - w.other - w.bytes()} }
+	b.disk = w.disk
 	w.Evictor = &Evictor{
 		Budget: b, Store: w, Log: slog.New(slog.DiscardHandler),
 		Needs: func(context.Context) (Needs, error) {
@@ -63,6 +65,19 @@ func (w *world) blobs() map[cas.Digest]time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.used)
+}
+
+func (w *world) disk() disk {
+	d := disk{total: w.total, free: w.total - w.other - w.bytes(), inodes: hostos.Inodes{Total: w.inodes, Free: w.inodes}}
+	if w.inodes == 0 {
+		return d
+	}
+	for blob := range w.blobs() {
+		if blob.Size > smallBytes {
+			d.inodes.Free--
+		}
+	}
+	return d
 }
 
 func (w *world) costs() split { return w.Budget.costs(slices.Collect(maps.Keys(w.blobs()))) }

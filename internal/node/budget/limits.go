@@ -53,6 +53,9 @@ const (
 	diskParts    = 32
 	reserveBytes = 32 << 20
 	marginBytes  = 1 << 30
+	// The same holds for inodes, up to reserveInodes and marginInodes. No file holds them back.
+	reserveInodes = 1024
+	marginInodes  = 16384
 	// For the engine a reserve grows up to one part in engineParts of its disk.
 	engineParts = 3
 	// refillAfter is how long released room stays free. A compaction that has failed gives its room back for a moment.

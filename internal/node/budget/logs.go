@@ -86,9 +86,29 @@ func (e *Evictor) trimLogs(ctx context.Context, pressed bool) (removed int64, er
 	if err := e.Logs.Each(ctx, func(bytes int64, written time.Time) { all.add(written, b.logCost(bytes)) }); err != nil {
 		return 0, err
 	}
+	return e.cutLogs(ctx, all, b.share(logsPercent))
+}
+
+// trimLogsForInodes removes the oldest logs down to their share of the disk's inodes, if these are short. Each log has one.
+func (e *Evictor) trimLogsForInodes(ctx context.Context) (removed int64, err error) {
+	b := e.Budget
+	d := b.disk()
+	if b.config.Bytes == 0 || b.config.KeepsLogs() || d.inodeExcess(3) == 0 {
+		return 0, nil
+	}
+	all := newAges()
+	if err := e.Logs.Each(ctx, func(_ int64, written time.Time) { all.add(written, 1) }); err != nil {
+		return 0, err
+	}
+	return e.cutLogs(ctx, all, d.inodes.Total/100*logsPercent)
+}
+
+// cutLogs removes the oldest logs until the others fit into room, which has the unit of all.
+func (e *Evictor) cutLogs(ctx context.Context, all *ages, room int64) (removed int64, err error) {
+	b := e.Budget
 	var n int
-	age, _ := all.cut(b.share(logsPercent))
-	if all.total > b.share(logsPercent) {
+	age, _ := all.cut(room)
+	if all.total > room {
 		before := all.now.Add(time.Nanosecond - max(age, min(b.config.Lease(), logLease)))
 		if n, err = e.Logs.RemoveBefore(ctx, before); n > 0 {
 			e.logHorizon.Store(max(e.logHorizon.Load(), before.UnixMilli()))

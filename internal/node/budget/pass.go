@@ -38,6 +38,8 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 	}
 	lacking := func() int64 { return b.excess(100, 1) + q.wanted }
 	logs, untrimmed := e.trimLogs(ctx, q.all || b.excess(lowPercent, 3) > 0 || lacking() > 0)
+	moreLogs, failed := e.trimLogsForInodes(ctx)
+	logs, untrimmed = logs+moreLogs, errors.Join(untrimmed, failed)
 	goal := b.excess(lowPercent, 3)
 	// Nothing goes for a write that will not fit anyway.
 	if q.wanted > 0 && lacking() <= max(e.dueBytes(before), b.evictableBytes()) {
@@ -46,7 +48,7 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 	if q.all {
 		goal = math.MaxInt64
 	}
-	freed, newest, err := e.remove(ctx, needs, before, goal, func(string) bool { return false })
+	freed, newest, err := e.evict(ctx, needs, before, goal)
 	freed.Logs = logs
 	if freed.Blobs > 0 {
 		e.blobs.Add(freed.Blobs)
@@ -73,6 +75,20 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 		kept = e.reclaim(ctx, true)
 	}
 	return freed, dry, errors.Join(err, stuck, untrimmed, untidy, kept)
+}
+
+// evict is remove for a pass. It goes on beyond goal while the disk lacks inodes, because their excess is only a lower bound.
+func (e *Evictor) evict(ctx context.Context, needs Needs, before time.Time, goal int64) (freed Amount, newest time.Time, _ error) {
+	for {
+		more, used, err := e.remove(ctx, needs, before, goal, func(string) bool { return false })
+		if more.Blobs > 0 {
+			freed.Blobs, freed.Bytes, newest = freed.Blobs+more.Blobs, freed.Bytes+more.Bytes, used
+		}
+		goal = e.Budget.disk().inodeExcess(3)
+		if err != nil || more.Blobs == 0 || goal == 0 {
+			return freed, newest, err
+		}
+	}
 }
 
 func (e *Evictor) reclaim(ctx context.Context, needed bool) error {

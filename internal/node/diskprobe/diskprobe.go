@@ -20,10 +20,14 @@ import (
 // every is the pause between two probes.
 const every = 500 * time.Millisecond
 
+// WorkerSpare is the free space below which a worker takes no work.
+const WorkerSpare = 16 << 20
+
 // Probe watches one directory. It is safe for concurrent use.
 type Probe struct {
-	Dir   string
-	Spare uint64 // with fewer free bytes the disk counts as full
+	Dir string
+	// Spare, unless 0, makes the disk count as full before writes fail: with fewer free bytes, or with few free inodes.
+	Spare uint64
 
 	mu      sync.Mutex // guards what follows
 	began   time.Time  // of the probe under way; zero between two
@@ -35,7 +39,7 @@ func (p *Probe) Run(ctx context.Context) {
 	for {
 		p.note(time.Now(), nil)
 		done := make(chan error, 1)
-		go func() { done <- p.write() }()
+		go func() { done <- p.Check() }()
 		select {
 		case err := <-done:
 			p.note(time.Time{}, err)
@@ -74,8 +78,8 @@ func (p *Probe) Hung(limit time.Duration) error {
 	return fmt.Errorf("the disk of %s does not answer", p.Dir)
 }
 
-// write returns only errors of the disk. A lack of file descriptors, for example, is none.
-func (p *Probe) write() error {
+// Check probes once, and waits for the disk. It returns only errors of the disk. A lack of file descriptors, for example, is none.
+func (p *Probe) Check() error {
 	f, err := os.OpenFile(p.Dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
 	if errors.Is(err, unix.EOPNOTSUPP) { // as on NFS
 		if f, err = os.CreateTemp(p.Dir, ".probe-"); err == nil {
@@ -90,9 +94,15 @@ func (p *Probe) write() error {
 		if total, free, _ := hostos.Room(p.Dir); total > 0 && uint64(free) < p.Spare {
 			return fmt.Errorf("the disk of %s is full: less than %d MiB are free", p.Dir, p.Spare>>20)
 		}
+		if inodes := hostos.InodesOf(p.Dir); inodes.Full() {
+			return fmt.Errorf("the disk of %s is full: fewer than %d inodes are free", p.Dir, inodes.Spare())
+		}
 	}
 	switch errno, _ := errors.AsType[unix.Errno](err); errno {
 	case unix.ENOSPC, unix.EDQUOT:
+		if inodes := hostos.InodesOf(p.Dir); inodes.Total > 0 && inodes.Free == 0 {
+			return fmt.Errorf("the disk of %s is full, because it has no free inodes: %w", p.Dir, errno)
+		}
 		return fmt.Errorf("the disk of %s is full: %w", p.Dir, errno)
 	case unix.EROFS, unix.EIO:
 		return fmt.Errorf("the disk of %s cannot be written: %w", p.Dir, errno)

@@ -21,6 +21,7 @@ import (
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/sandboxnote"
 	"gavel/internal/base/userns"
+	"gavel/internal/node/diskprobe"
 	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
@@ -97,9 +98,13 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 				return err
 			}
 		}
+		fault := (&diskprobe.Probe{Dir: config.Dir, Spare: diskprobe.WorkerSpare}).Check()
 		r, err := examine(ctx, config)
 		if err != nil {
-			return err
+			return errors.Join(err, fault)
+		}
+		if fault != nil {
+			r.Notes = append(r.Notes, fault.Error()+". A worker with its directory on that disk takes no work")
 		}
 		unknown := errors.Join(r.tryFallback(ctx, config.Dir), r.foretell(ctx, farm))
 		if call.JSON {

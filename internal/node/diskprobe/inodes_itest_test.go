@@ -1,0 +1,28 @@
+//go:build itest
+
+package diskprobe
+
+import (
+	"strings"
+	"testing"
+
+	"gavel/internal/testkit/smalldisk"
+)
+
+func TestADiskWithoutInodesIsFull(t *testing.T) {
+	if err := (&Probe{Dir: smalldisk.WithInodes(t, 0), Spare: WorkerSpare}).Check(); err != nil {
+		t.Errorf("a disk that reports no inodes: %v", err)
+	}
+	dir := smalldisk.WithInodes(t, 800)
+	for _, c := range []struct {
+		free  int64
+		spare uint64
+		full  bool
+	}{{100, WorkerSpare, false}, {99, WorkerSpare, true}, {1, 0, false}, {0, 0, true}} {
+		smalldisk.LeaveInodes(t, dir, c.free)
+		err := (&Probe{Dir: dir, Spare: c.spare}).Check()
+		if (err != nil) != c.full || c.full && !strings.Contains(err.Error(), " inodes") {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -1,0 +1,12 @@
+//go:build linux
+
+// Package imageroom estimates whether a disk has the inodes for an image, before the image is unpacked.
+package imageroom
+
+import "gavel/internal/base/hostos"
+
+// bytesPerInode is half of the mean size of a file in an image of Debian, so the estimate is seldom too low.
+const bytesPerInode = 8 << 10
+
+// Short reports whether images must leave the disk of dir before it takes an image of so many bytes.
+func Short(dir string, bytes int64) bool { return hostos.InodesOf(dir).Short(bytes / bytesPerInode) }
