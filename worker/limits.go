@@ -14,6 +14,8 @@ const (
 	diskSpareBytes  = diskprobe.WorkerSpare
 	diskHungLimit   = 3 * time.Second
 	healthLookEvery = 250 * time.Millisecond
+	// freeDiskEvery is how often a worker whose disk stays full removes what has become unused.
+	freeDiskEvery = 5 * time.Second
 
 	// The engine is asked every pingEvery, and has pingTimeout to answer. So the farm hears of a hung engine within 10 s.
 	pingEvery   = 2 * time.Second

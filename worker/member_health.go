@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 	"syscall"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
@@ -40,9 +41,14 @@ func (w *worker) watchHealth(ctx context.Context) {
 	defer probing.Wait()
 	probing.Go(func() { w.disk.Run(ctx) })
 	probing.Go(func() { w.trials.watch(ctx) })
+	var freed time.Time
 	for before := build.Healthy; retry.Pause(ctx, healthLookEvery); {
 		w.updateOffer()
 		now := w.health()
+		if now.sickness == before && before != build.Healthy && time.Since(freed) >= freeDiskEvery {
+			w.freeFullDisk(ctx) // the inputs and the image that filled the disk may be unused by now
+			freed = time.Now()
+		}
 		if now.sickness == before {
 			continue
 		}
@@ -56,6 +62,7 @@ func (w *worker) watchHealth(ctx context.Context) {
 		} else {
 			w.log.Error("this worker takes no work", "why", now.why)
 			w.freeFullDisk(ctx)
+			freed = time.Now()
 		}
 		before = now.sickness
 	}
