@@ -328,14 +328,20 @@ func (b *Budget) remeasure(ctx context.Context, parts ...*part) error {
 // excess returns how many bytes must go until the store has a percentage of the budget, and the disk so many margins free.
 func (b *Budget) excess(percent, margins int64) int64 {
 	d := b.disk()
+	excess := b.byteExcess(d, percent, margins)
+	if forInodes := d.inodeExcess(margins); forInodes > 0 {
+		excess = max(excess, forInodes)
+	}
+	return excess
+}
+
+// byteExcess is excess without regard to inodes.
+func (b *Budget) byteExcess(d disk, percent, margins int64) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	excess := b.over(percent, 0)
 	if d.total > 0 {
 		excess = max(excess, margins*d.margin()+b.owed.Load()-d.free)
-	}
-	if forInodes := d.inodeExcess(margins); forInodes > 0 {
-		excess = max(excess, forInodes)
 	}
 	return excess
 }

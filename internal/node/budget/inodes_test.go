@@ -20,6 +20,7 @@ func TestTheStoreEvictsAndRefusesForInodes(t *testing.T) {
 		for range 280 {
 			w.add(1<<20, 0)
 		}
+		w.add(smallBytes, 3*time.Hour) // it has no inode, so it stays
 		for i := range 25 {
 			w.add(1<<20, 2*time.Hour+time.Duration(i)*time.Second)
 		}
@@ -39,6 +40,9 @@ func TestTheStoreEvictsAndRefusesForInodes(t *testing.T) {
 		}
 		if free, evicted := w.disk().inodes.Free, w.Evicted().Blobs; free != 9 || evicted != 25 {
 			t.Errorf("%d inodes are free, and %d blobs were evicted", free, evicted)
+		}
+		if first, next := w.Budget.AdmitLog(0, 100), w.Budget.AdmitLog(100, 200); first == nil || next != nil {
+			t.Errorf("without inodes a new log gets %v, and one that has its file %v", first, next)
 		}
 	})
 }

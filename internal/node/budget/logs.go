@@ -39,6 +39,10 @@ func (b *Budget) LogBytes() int64 {
 // AdmitLog counts that a log grows from one size to another, or refuses that at once. After RESOURCE_EXHAUSTED the writer
 // should try again, and after FAILED_PRECONDITION drop the rest.
 func (b *Budget) AdmitLog(from, to int64) error {
+	if from == 0 && b.disk().outOfInodes() {
+		retry.Wake(b.wake)
+		return status.Error(codes.ResourceExhausted, "the farm's disk has no free inode for the log yet")
+	}
 	bytes, percent := b.logCost(to)-b.logCost(from), int64(100)
 	if b.config.Bytes == 0 || bytes == 0 {
 		return nil

@@ -36,11 +36,11 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 			return freed, false, err
 		}
 	}
-	lacking := func() int64 { return b.excess(100, 1) + q.wanted }
-	logs, untrimmed := e.trimLogs(ctx, q.all || b.excess(lowPercent, 3) > 0 || lacking() > 0)
+	lacking := func() int64 { return b.byteExcess(b.disk(), 100, 1) + q.wanted }
+	logs, untrimmed := e.trimLogs(ctx, q.all || b.byteExcess(b.disk(), lowPercent, 3) > 0 || lacking() > 0)
 	moreLogs, failed := e.trimLogsForInodes(ctx)
 	logs, untrimmed = logs+moreLogs, errors.Join(untrimmed, failed)
-	goal := b.excess(lowPercent, 3)
+	goal := b.byteExcess(b.disk(), lowPercent, 3)
 	// Nothing goes for a write that will not fit anyway.
 	if q.wanted > 0 && lacking() <= max(e.dueBytes(before), b.evictableBytes()) {
 		goal = max(goal, lacking())
@@ -77,18 +77,20 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 	return freed, dry, errors.Join(err, stuck, untrimmed, untidy, kept)
 }
 
-// evict is remove for a pass. It goes on beyond goal while the disk lacks inodes, because their excess is only a lower bound.
-func (e *Evictor) evict(ctx context.Context, needs Needs, before time.Time, goal int64) (freed Amount, newest time.Time, _ error) {
-	for {
-		more, used, err := e.remove(ctx, needs, before, goal, func(string) bool { return false })
-		if more.Blobs > 0 {
-			freed.Blobs, freed.Bytes, newest = freed.Blobs+more.Blobs, freed.Bytes+more.Bytes, used
+// evict is remove for a pass. After goal bytes it goes on while the disk lacks inodes. It then spares the small blobs,
+// which have no inode.
+func (e *Evictor) evict(ctx context.Context, needs Needs, before time.Time, goal int64) (freed Amount, newest time.Time, err error) {
+	freed, newest, err = e.remove(ctx, needs, before, goal, func(cas.Digest) bool { return false })
+	for err == nil {
+		var more Amount
+		var used time.Time
+		more, used, err = e.remove(ctx, needs, before, e.Budget.disk().inodeExcess(3), func(d cas.Digest) bool { return d.Size <= smallBytes })
+		if more.Blobs == 0 {
+			break
 		}
-		goal = e.Budget.disk().inodeExcess(3)
-		if err != nil || more.Blobs == 0 || goal == 0 {
-			return freed, newest, err
-		}
+		freed.Blobs, freed.Bytes, newest = freed.Blobs+more.Blobs, freed.Bytes+more.Bytes, used
 	}
+	return freed, newest, err
 }
 
 func (e *Evictor) reclaim(ctx context.Context, needed bool) error {
@@ -116,7 +118,7 @@ func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash st
 	if err != nil {
 		return 0, 0, err
 	}
-	freed, _, err := e.remove(ctx, needs, before, math.MaxInt64, keep)
+	freed, _, err := e.remove(ctx, needs, before, math.MaxInt64, func(d cas.Digest) bool { return keep(d.Hash) })
 	if freed.Blobs > 0 {
 		err = errors.Join(err, e.reclaim(ctx, false))
 	}
@@ -125,7 +127,7 @@ func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash st
 
 // remove removes the oldest blobs that were last used before a time, until goal bytes are free. It returns the newest
 // last use among them.
-func (e *Evictor) remove(ctx context.Context, needs Needs, before time.Time, goal int64, keep func(hash string) bool) (freed Amount, newest time.Time, err error) {
+func (e *Evictor) remove(ctx context.Context, needs Needs, before time.Time, goal int64, keep func(cas.Digest) bool) (freed Amount, newest time.Time, err error) {
 	for atSurvey := int64(-1); goal > 0 && ctx.Err() == nil; {
 		due := e.last.due(before)
 		if len(due) == 0 {
@@ -141,7 +143,7 @@ func (e *Evictor) remove(ctx context.Context, needs Needs, before time.Time, goa
 		var batch []cas.Digest
 		var used time.Time
 		for left := goal; len(due) > 0 && left > 0 && len(batch) < evictBatch; due, e.last.oldest = due[1:], e.last.oldest[1:] {
-			if d := cas.OfSum(due[0].sum, due[0].size); !needs.Builds[d] && !e.Evidence(d) && !keep(d.Hash) {
+			if d := cas.OfSum(due[0].sum, due[0].size); !needs.Builds[d] && !e.Evidence(d) && !keep(d) {
 				batch, used, left = append(batch, d), time.Unix(0, due[0].used), left-e.Budget.Cost(d)
 			}
 		}
