@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"gavel/sandbox"
 	"gavel/sandbox/internal/imageroom"
@@ -116,6 +117,9 @@ func (s *Shelf) unshelveOldest() (*staging, error) {
 // the shelf yet.
 func (s *Shelf) unshelve(name string) (*staging, error) {
 	st, err := stage(s.dir)
+	if errors.Is(err, syscall.ENOSPC) && os.Remove(s.recordPath(name)) == nil { // the record gives its inode and its block
+		st, err = stage(s.dir)
+	}
 	if err != nil {
 		return nil, err
 	}
