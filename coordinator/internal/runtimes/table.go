@@ -1,5 +1,5 @@
 // Package runtimes keeps the run times that front ends have measured, so that a team's next proxy starts from them. The
-// times are no part of the farm's state, and no verdict or payment reads them. A lost time costs one action a second
+// times are no part of the farm's state. A front end declares them for its builds, within its order's caps. A lost time costs one action a second
 // start. An account learns only the times of its own team, and a time is named by a hash.
 package runtimes
 

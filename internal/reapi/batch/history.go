@@ -27,7 +27,7 @@ type Times struct {
 	AloneUntil   time.Time // see Estimator.Avoid
 }
 
-func (t Times) mean() mean { return mean{t.Mean, t.Spread, t.Runs} }
+func (t Times) mean() mean { return mean{took: t.Mean, spread: t.Spread, runs: t.Runs, recalled: true} }
 
 // History carries the knowledge of an Estimator and of Means from one process to the next.
 type History struct {
@@ -46,7 +46,7 @@ func NewHistory(e *Estimator, m *Means) *History {
 func (h *History) Start(earlier map[TimesID]Times) { h.earlier = earlier }
 
 // Recall gives the Estimator and the Means the earlier times of an action and of its kind. Call it before the action is queued.
-func (h *History) Recall(k Key) {
+func (h *History) Recall(k Key, now time.Time) {
 	if len(h.earlier) == 0 {
 		return
 	}
@@ -65,8 +65,8 @@ func (h *History) Recall(k Key) {
 		if t.Runs > 0 {
 			h.means.names.Add(k, t.mean())
 		}
-		if !t.AloneUntil.IsZero() {
-			h.estimator.apart.Add(k, t.AloneUntil)
+		if left := t.AloneUntil.Sub(now); left > 0 {
+			h.estimator.apart.Add(k, now.Add(min(left, apartFor))) // the other process's clock may be wrong
 		}
 	}
 }

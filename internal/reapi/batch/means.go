@@ -25,12 +25,14 @@ const (
 type mean struct {
 	took, spread time.Duration
 	runs         int
+	recalled     bool // an earlier process has measured all runs
 }
 
 func (m mean) with(took time.Duration, most int) mean {
 	if m.runs = min(m.runs+1, most); m.runs > 1 {
 		m.spread += ((took - m.took).Abs() - m.spread) / time.Duration(m.runs-1)
 	}
+	m.recalled = false
 	m.took += (took - m.took) / time.Duration(m.runs)
 	return m
 }
@@ -89,4 +91,13 @@ func (m *Means) Mean(k Key) (_ time.Duration, sure bool) {
 	}
 	kind, ok := m.kinds.Peek(k.Kind)
 	return kind.took, ok && (kind.took < cheap || kind.runs >= fewRuns && kind.spread < kind.took)
+}
+
+// Recalled reports whether Mean returns a time that only earlier processes have measured.
+func (m *Means) Recalled(k Key) bool {
+	if own, ok := m.names.Peek(k); ok {
+		return own.recalled
+	}
+	kind, _ := m.kinds.Peek(k.Kind)
+	return kind.recalled
 }

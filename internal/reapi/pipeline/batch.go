@@ -152,7 +152,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 		Group: groupOf(a, b.order.limitsOf(a)), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
 	}
 	b.change(func() {
-		b.history.Recall(queued.Key)
+		b.history.Recall(queued.Key, time.Now())
 		o.err = b.queue.Add(queued, time.Now())
 		b.count(r, o.err == nil)
 	})
@@ -209,11 +209,12 @@ func (b *batcher) start(queued []*batch.Row) {
 		b.count(rows[i], false)
 	}
 	expected := b.expect(rows)
+	recalled := slices.ContainsFunc(rows, func(r *row) bool { return r.outran == 0 && b.means.Recalled(keyOf(r.Action)) })
 	b.tasks.run(func() {
 		defer cancel(nil)
 		var whole Answer
 		a, err := shiftOf(rows)
-		a.expected = expected
+		a.expected, a.recalled = expected, recalled
 		if err == nil {
 			whole, err = b.next.Execute(ctx, a)
 		}

@@ -62,6 +62,7 @@ type Action struct {
 
 	rows     []*action.Action // the rows, if the action is a shift
 	expected sizing.Estimate  // how long the build is expected to run
+	recalled bool             // expected rests on times that another pipeline has measured
 	outran   time.Duration    // if not 0, an earlier run was stopped after this time
 }
 

@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/reapi/pipeline"
+	"gavel/raftfsm/escrow"
 )
 
 // ciJob builds 30 actions of one kind that take 1 to 30 s, all with a new input. It returns how often each action was
@@ -93,4 +94,14 @@ func TestLostOrWrongRunTimesStopNoAction(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No command clears the coordinators' times. So a wrong one must not keep an action above the order's cap for ever.
+func TestARecalledTimeAboveTheCapRefusesNoAction(t *testing.T) {
+	onFarm(t, atARate, func(r *rig) {
+		r.right(r.run(job{Name: "generate", Takes: 5 * time.Minute}))
+		r.config.Order.Caps.Price = new(escrow.One) // a credit buys 50 s
+		r.restart()
+		r.right(r.run(job{Name: "of the same kind", Takes: time.Second}))
+	})
 }

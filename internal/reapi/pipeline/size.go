@@ -115,7 +115,12 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 		caps.Budget = &o.Total
 	}
 	t.Size = build.Size{}
-	if err := sizing.Declare(t, pool, sizing.Of(a.Action, a.rows), a.expected, caps); err != nil {
+	size := sizing.Of(a.Action, a.rows)
+	err := sizing.Declare(t, pool, size, a.expected, caps)
+	if err != nil && a.recalled { // the time may be wrong, and only a run can correct it
+		err = sizing.Declare(t, pool, size, sizing.Estimate{Millis: unknownTakes.Milliseconds(), Guess: true}, caps)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: run gavel proxy or gavel keys token with a larger --max-price, --budget or --total", err)
 	}
 	return nil
