@@ -19,6 +19,8 @@ type LogPart struct {
 	Text  []byte
 	First bool // true for the first part of a builder's log
 	Anew  bool // another builder has taken over, so this part starts a new log
+	// Superseded is true if this builder had lost the build when the part was read.
+	Superseded bool
 	// Assignment is the id of the builder's assignment, and Offset is the part's sequence number in that builder's log.
 	Assignment [32]byte
 	Offset     uint64
@@ -41,7 +43,7 @@ func (f *Farm) OpenLog(ctx context.Context, id [32]byte, followIt bool) iter.Seq
 			}
 			part := LogPart{
 				First: chunk.Offset == 0, Anew: assignment != nil && !bytes.Equal(assignment, chunk.Lease),
-				Assignment: [32]byte(chunk.Lease), Offset: chunk.Offset,
+				Assignment: [32]byte(chunk.Lease), Offset: chunk.Offset, Superseded: chunk.Superseded,
 			}
 			if assignment == nil { // the first chunk
 				for i := range keys {

@@ -199,6 +199,14 @@ func (j *logJournal) append(record []byte) (*os.File, error) {
 // empty syncs the journal's log files, and then removes the journal. If a power cut brings the journal back, the next
 // start only writes the same bytes again.
 func (j *logJournal) empty() error {
+	j.mu.Lock()
+	many := len(j.synced) > maxSyncedOneByOne
+	j.mu.Unlock()
+	if many { // this sync holds no lock, so logs wait only for the short one below
+		if err := j.syncFileSystem(); err != nil {
+			return err
+		}
+	}
 	j.emptying.Lock()
 	defer j.emptying.Unlock()
 	j.mu.Lock()
@@ -218,9 +226,13 @@ func (j *logJournal) empty() error {
 	return nil
 }
 
+func (j *logJournal) syncFileSystem() error {
+	return syncOpened(j.logs.dir, func(f *os.File) error { return unix.Syncfs(int(f.Fd())) })
+}
+
 func (j *logJournal) syncLogs() error {
 	if len(j.synced) > maxSyncedOneByOne {
-		return syncOpened(j.logs.dir, func(f *os.File) error { return unix.Syncfs(int(f.Fd())) })
+		return j.syncFileSystem()
 	}
 	dirs := map[string]string{} // one of the logs in each directory
 	for path := range j.synced {

@@ -244,7 +244,7 @@ func (f *follower) sendNew(send func(*gavelv1.LogChunk) error) (sent bool, err e
 				break
 			}
 			sent = true
-			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(assignment), Order: orderOf(f.build)}); err != nil {
+			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(assignment), Order: orderOf(f.build), Superseded: a != f.build.Builder()}); err != nil {
 				return sent, err
 			}
 		}

@@ -56,7 +56,7 @@ func (l *buildLog) Send(c *gavelv1.LogChunk) error {
 	if err != nil {
 		return status.Error(codes.FailedPrecondition, "the log key of this login does not decrypt the log")
 	}
-	l.marks.See(c.Offset, text)
+	l.marks.See(c.Offset, text, c.Superseded)
 	if !known && len(l.next) > 0 {
 		text = append([]byte("\n[the builder gave up; the log of the next one follows]\n"), text...)
 	}

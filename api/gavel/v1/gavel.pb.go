@@ -6534,8 +6534,9 @@ type LogChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Offset        uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	Lease         []byte                 `protobuf:"bytes,3,opt,name=lease,proto3" json:"lease,omitempty"`   // whose log; a successor begins a new one
-	Order         []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"` // as in Build; the log is encrypted to the order's key
+	Lease         []byte                 `protobuf:"bytes,3,opt,name=lease,proto3" json:"lease,omitempty"`              // whose log; a successor begins a new one
+	Order         []byte                 `protobuf:"bytes,100,opt,name=order,proto3" json:"order,omitempty"`            // as in Build; the log is encrypted to the order's key
+	Superseded    bool                   `protobuf:"varint,881,opt,name=superseded,proto3" json:"superseded,omitempty"` // this builder has lost the build, so the result is not of this run
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6596,6 +6597,13 @@ func (x *LogChunk) GetOrder() []byte {
 		return x.Order
 	}
 	return nil
+}
+
+func (x *LogChunk) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
 }
 
 type DeliverRequest struct {
@@ -8968,12 +8976,15 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x0eReadLogRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
-	"\x04team\x18\x03 \x01(\bR\x04team\"b\n" +
+	"\x04team\x18\x03 \x01(\bR\x04team\"\x83\x01\n" +
 	"\bLogChunk\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\fR\x05lease\x12\x14\n" +
-	"\x05order\x18d \x01(\fR\x05order\"\x87\x01\n" +
+	"\x05order\x18d \x01(\fR\x05order\x12\x1f\n" +
+	"\n" +
+	"superseded\x18\xf1\x06 \x01(\bR\n" +
+	"superseded\"\x87\x01\n" +
 	"\x0eDeliverRequest\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\fR\x05build\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\fR\x05lease\x12\x1b\n" +

@@ -22,13 +22,20 @@ var (
 // Marks are the marks that a reader has seen in the log of the last builder. The zero value has seen no chunk.
 type Marks struct{ some, begun, ended bool }
 
-// See notes the next chunk.
-func (m *Marks) See(offset uint64, text []byte) {
+// See notes the next chunk. A chunk of a builder that has lost the build says nothing about the last builder's log.
+func (m *Marks) See(offset uint64, text []byte, superseded bool) {
+	if superseded {
+		*m = Marks{}
+		return
+	}
 	if offset == 0 {
 		m.begun = len(text) == 0
 	}
 	m.some, m.ended = true, offset > 0 && len(text) == 0
 }
+
+// Some reports whether a chunk was seen.
+func (m Marks) Some() bool { return m.some }
 
 // Whole reports whether no chunk is known to be missing. The log of an early release has no marks, and counts as whole.
 func (m Marks) Whole() bool { return m.some && (m.ended || !m.begun) }

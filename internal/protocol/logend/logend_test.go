@@ -29,10 +29,20 @@ func TestALogSaysWhatItLacks(t *testing.T) {
 	} {
 		var m Marks
 		for i, text := range c.chunks {
-			m.See(uint64(i), []byte(text))
+			m.See(uint64(i), []byte(text), false)
 		}
 		if got := m.Lack(c.build); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestAFormerBuildersLogHidesNoLoss(t *testing.T) {
+	var m Marks
+	for i, text := range []string{"", "it gave up", ""} {
+		m.See(uint64(i), []byte(text), true)
+	}
+	if got := m.Lack(&gavelv1.Build{Verdict: "agreed", CommittedMillis: 1}); got != ErrLost {
+		t.Errorf("%v, want %v", got, ErrLost)
 	}
 }

@@ -9,13 +9,21 @@ import (
 	"iter"
 	"os"
 	"strings"
+	"time"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/redact"
+	"gavel/internal/base/retry"
 	"gavel/internal/protocol/logend"
+)
+
+// A log that has not begun is asked for lateLogTries times. A worker sends a refused chunk again after 200 ms.
+const (
+	lateLogTries = 5
+	lateLogPause = 300 * time.Millisecond
 )
 
 // Log writes a build's log. A pipe gets the bytes as they are.
@@ -130,8 +138,8 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 	if err == nil && !l.marks.Whole() {
 		b, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}) // without it, the log counts as unfinished
 	}
-	if !follow && missing(l.marks.Lack(b)) { // the build may have ended after the log was read
-		err = l.read(f.OpenLog(ctx, id, false), func(part client.LogPart) error { return l.show(part, false) })
+	if missing(l.marks.Lack(b)) {
+		err = l.readLate(ctx, f, id, follow)
 	}
 	if err := cmp.Or(err, l.endLine()); err != nil {
 		return err
@@ -144,6 +152,17 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 		l.remark(lack.Error())
 	}
 	return nil
+}
+
+// readLate reads the parts that came after the first reading. The build may have ended meanwhile, and the verdict of a quick
+// build can come before its log. The coordinator waits for the end of a log that has begun, and readLate for its beginning.
+func (l *Log) readLate(ctx context.Context, f *client.Farm, id [32]byte, follow bool) error {
+	for tries := 1; ; tries++ {
+		err := l.read(f.OpenLog(ctx, id, false), func(part client.LogPart) error { return l.show(part, follow) })
+		if err != nil || l.marks.Some() || tries == lateLogTries || !retry.Pause(ctx, lateLogPause) {
+			return cmp.Or(err, ctx.Err())
+		}
+	}
 }
 
 func missing(lack error) bool {
@@ -175,7 +194,7 @@ func (l *Log) read(parts iter.Seq2[client.LogPart, error], use func(client.LogPa
 		}
 		part.Anew = len(l.next) > 0 && part.Assignment != l.builder
 		l.builder, l.next[part.Assignment] = part.Assignment, part.Offset+1
-		l.marks.See(part.Offset, part.Text)
+		l.marks.See(part.Offset, part.Text, part.Superseded)
 		if err := use(part); err != nil {
 			return err
 		}
