@@ -76,6 +76,8 @@ var reasonWords = map[string]string{
 func Describe(u client.Unwritten) string {
 	text := fmt.Sprintf("not written: %s (%s)", words.Paths(u.Paths), reasonWords[u.Reason])
 	switch {
+	case u.Reason == client.UnwrittenNotBuilt:
+		return text + ". Run the command again to get it"
 	case u.Fetch == "":
 		return text + ". Repair the cause, and build again"
 	case u.Reason == client.UnwrittenUnverified:
