@@ -98,8 +98,8 @@ func TestDroppedMemberSharesNothingWithItsTeam(t *testing.T) {
 	}
 
 	f.admitTo("op-000", stays)
-	if m := mate(leaves); m.Team != "" || m.Logs || f.state().ListedTeam(leaves, "") != "web" {
-		t.Errorf("a stranger is %+v, and is listed in %q", m, f.state().ListedTeam(leaves, ""))
+	if m := mate(leaves); m.Team != "" || m.Logs || f.state().ListedTeam(leaves) != "web" {
+		t.Errorf("a stranger is %+v, and is listed in %q", m, f.state().ListedTeam(leaves))
 	}
 
 	f.must(f.makePool("spare", build.LaneSpot, "pool"))

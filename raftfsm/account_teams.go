@@ -153,9 +153,9 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 }
 
 // ListedTeam returns the name of the team that the admin has put an account into, or "". Unlike Teammate it also
-// answers for a stranger, so it gives no access. `rule` is as for Teammate.
-func (s *State) ListedTeam(account ID, rule string) string {
-	if t, _ := s.teams.listing(account, rule); t != nil {
+// answers for a stranger, so it gives no access.
+func (s *State) ListedTeam(account ID) string {
+	if t, _ := s.teams.listing(account, ""); t != nil {
 		return t.Name
 	}
 	return ""

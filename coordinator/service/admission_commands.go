@@ -113,7 +113,7 @@ func checkNamedAccounts(st *raftfsm.State, m *build.Command) build.Outcome {
 	}
 	for _, id := range named {
 		if a, opened := st.Account(id); opened && st.ShutsOut(id) {
-			return build.Refuse(build.CodeNotAllowed, "the account %s is not admitted, and anybody could have opened it under that name: leave it out, or get the key from its owner and admit that key first (gavel account admit OPERATOR --add KEY.pub)", a.Name)
+			return build.Refuse(build.CodeRefused, "the account %s is not admitted, and anybody could have opened it under that name: leave it out, or get the key from its owner and admit that key first (gavel account admit OPERATOR --add KEY.pub)", a.Name)
 		}
 	}
 	return build.Outcome{}

@@ -113,7 +113,7 @@ func TestAdminCannotNameAStrangerInATeamOrARule(t *testing.T) {
 	}
 	for kind, payload := range commands {
 		_, err := admin.Do(t.Context(), kind, payload)
-		wantRefusal(t, err, build.CodeNotAllowed, "second is not admitted")
+		wantRefusal(t, err, build.CodeRefused, "second is not admitted")
 	}
 	f.listUsers("second")
 	for kind, payload := range commands {

@@ -35,13 +35,12 @@ func (s *Server) Teams(ctx context.Context, _ *gavelv1.TeamsRequest) (*gavelv1.T
 			}
 		}
 		for _, a := range st.Accounts() {
-			_, isJob := st.Job(a.ID)
-			if t := byName[st.ListedTeam(a.ID, "")]; t != nil && !isJob {
-				t.Accounts = append(t.Accounts, a.Name)
+			if m := st.Teammate(a.ID, ""); byName[m.Team] != nil && m.Rule == "" {
+				byName[m.Team].Accounts = append(byName[m.Team].Accounts, a.Name)
 			}
 		}
 		for _, r := range st.CIRules() {
-			if t := byName[st.ListedTeam(build.ID{}, r.Name)]; t != nil {
+			if t := byName[st.Teammate(build.ID{}, r.Name).Team]; t != nil {
 				t.Rules = append(t.Rules, r.Name)
 			}
 		}

@@ -171,7 +171,7 @@ func (b *Books) count(s *raftfsm.State, l *line, sum *Account) (team string, err
 	if record, ok := s.Build(l.build); ok {
 		requester = record.Requester // a CI job may be in another team than its payer
 	}
-	if team = s.ListedTeam(requester, ""); team == "" {
+	if team = s.ListedTeam(requester); team == "" {
 		return "", sum.Usage.add(l)
 	}
 	if b.teams[team] == nil {

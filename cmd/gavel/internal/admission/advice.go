@@ -75,7 +75,7 @@ func OpenedToCustomers(term *cli.Terminal, before *gavelv1.InfoResponse, pool *b
 		if pool.Lane == build.LaneLease || pool.Lane == build.LaneLottery {
 			term.Say("a pool with leases or tickets cannot be closed")
 		} else {
-			term.Say("to close the farm again: gavel pool set %s --close", pool.Name)
+			term.Say("to close the farm again: gavel pool set %s --close. An account that holds credits then stays a customer until its key is revoked", pool.Name)
 		}
 	}
 }

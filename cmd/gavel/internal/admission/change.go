@@ -121,12 +121,12 @@ func (r *roll) planDrop(e *edit, operator string, p party) error {
 	name := r.name(id)
 	_, listed := r.entry(list, id)
 	switch a := r.accounts[id]; {
-	case r.workers[id] != nil && !r.revoked[id] && a.Founder:
-		return fmt.Errorf("%s is a worker of the farm's genesis, and would go on building. First run: gavel keys revoke %[1]s", name)
-	case r.workers[id] != nil && !r.revoked[id]:
-		return fmt.Errorf("%s is a registered worker, and would go on building. With the admin's key, this command removes it and drops its key: gavel worker remove %[1]s", name)
 	case !listed && a.GetOperator() != "":
 		return fmt.Errorf("%s belongs to operator %s, not to %s", name, a.Operator, operator)
+	case r.workers[id] != nil && !r.revoked[id] && a.Founder:
+		return fmt.Errorf("%s is a worker of the farm's genesis, and would stay a member. First run: gavel keys revoke %[1]s", name)
+	case r.workers[id] != nil && !r.revoked[id]:
+		return fmt.Errorf("%s is a registered worker, and would go on building. With the admin's key, this command removes it and drops its key: gavel worker remove %[1]s", name)
 	case !listed:
 		return fmt.Errorf("operator %s does not list %s. %s", operator, name, r.describe(list))
 	case e.adds(id):
