@@ -290,7 +290,9 @@ func (c *company) newCommand() (script, text string) {
 func (c *company) submit(program string, env []string, flags ...string) (r client.Report, text string) {
 	c.T.Helper()
 	script, text := c.newCommand()
-	out := c.must(program, env, slices.Concat([]string{"submit", "--json", "--output", "out"}, flags, []string{c.T.TempDir(), "--", "sh", "-c", script})...)
+	source := c.T.TempDir()
+	save(c.T, filepath.Join(source, "input"), strings.Repeat(text, 100_000)) // so large that each worker must fetch it
+	out := c.must(program, env, slices.Concat([]string{"submit", "--json", "--output", "out"}, flags, []string{source, "--", "sh", "-c", script})...)
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Verdict != "agreed" {
 		c.T.Fatalf("gavel submit %v printed %s (%v)", flags, out, err)
 	}
