@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -170,8 +171,13 @@ func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte)
 	return unwritten, err
 }
 
+// declaredBy returns an order's paths as the result spells them. The order's outputs are clean already.
 func declaredBy(order *client.Order) placing.Declared {
-	return placing.Declared{Outputs: order.Action.Outputs, Reports: order.Reports}
+	var reports []string
+	for _, p := range order.Reports {
+		reports = append(reports, path.Clean(filepath.ToSlash(p)))
+	}
+	return placing.Declared{Outputs: order.Action.Outputs, Reports: reports}
 }
 
 // placeResult writes a build's reports into the directory that was uploaded, and its outputs if the build has passed.

@@ -51,3 +51,19 @@ func TestFlagsBecomeAnOrder(t *testing.T) {
 		t.Errorf("the order is %+v", o)
 	}
 }
+
+// --download once wrote nothing for --report ./junit.xml.
+func TestDownloadTakesEverySpellingOfAPath(t *testing.T) {
+	f, set := NewSubmitFlags()
+	if err := set.Parse([]string{"--output=./app", "--output=dist/", "--report=./junit.xml", "--report=logs/"}); err != nil {
+		t.Fatal(err)
+	}
+	order, err := f.Order(t.TempDir(), []string{"make"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := declaredBy(order)
+	if got := slices.Concat(d.Outputs, d.Reports); !slices.Equal(got, []string{"app", "dist", "junit.xml", "logs"}) {
+		t.Errorf("the declared paths are %q", got)
+	}
+}
