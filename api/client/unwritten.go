@@ -14,6 +14,6 @@ type Unwritten struct {
 	// Paths are relative to the directory of the command. For gavel run that is the project's top directory.
 	Paths  []string `json:"paths"`
 	Reason string   `json:"reason"`
-	// Fetch is the command that downloads the result into a directory DIR. It is empty if there is no result to use.
+	// Fetch is the command that downloads the result into a new directory NEW_DIR. It is empty if there is no result to use.
 	Fetch string `json:"fetch,omitempty"`
 }

@@ -54,7 +54,7 @@ func FetchCommand(farm *client.Farm, report *client.Report) string {
 	if report == nil {
 		return ""
 	}
-	return fmt.Sprintf("gavel download %s%s -o DIR", client.ShortID(report.Build), farm.Again())
+	return fmt.Sprintf("gavel download %s%s -o NEW_DIR", client.ShortID(report.Build), farm.Again())
 }
 
 func below(dir string, paths []string) (joined []string) {
@@ -75,15 +75,18 @@ var reasonWords = map[string]string{
 // Describe names outputs that were not written, with the reason and the way to get them.
 func Describe(u client.Unwritten) string {
 	text := fmt.Sprintf("not written: %s (%s)", words.Paths(u.Paths), reasonWords[u.Reason])
+	download := ". Download the result into a new directory with `" + u.Fetch + "`"
 	switch {
 	case u.Reason == client.UnwrittenNotBuilt:
 		return text + ". Run the command again to get it"
 	case u.Fetch == "":
 		return text + ". Repair the cause, and build again"
 	case u.Reason == client.UnwrittenUnverified:
-		return text + ". Get the result with `" + u.Fetch + "`, or accept it with --on-unverified warn"
+		return text + download + ", or accept it with --on-unverified warn"
+	case u.Reason == client.UnwrittenChanged:
+		return text + download + ", or run again"
 	}
-	return text + ". Get the result with `" + u.Fetch + "`"
+	return text + download
 }
 
 // Lines describes the outputs that ChangedError leaves out. Outputs that cannot be fetched share a line for each reason.
