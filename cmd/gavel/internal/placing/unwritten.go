@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 
 	"gavel/api/client"
 	"gavel/api/words"
@@ -112,11 +113,17 @@ func Lines(all []client.Unwritten) (lines []string) {
 // ChangedError returns an error if a changed file was kept. The command then fails although its builds have passed,
 // because a script would take that file for the output.
 func ChangedError(all []client.Unwritten) error {
-	var kept []error
+	var lines []string
 	for _, u := range all {
 		if u.Reason == client.UnwrittenChanged {
-			kept = append(kept, errors.New(Describe(u)))
+			lines = append(lines, Describe(u))
 		}
 	}
-	return errors.Join(kept...)
+	switch len(lines) {
+	case 0:
+		return nil
+	case 1:
+		return errors.New(lines[0])
+	}
+	return fmt.Errorf("files of %d jobs have changed:\n  %s", len(lines), strings.Join(lines, "\n  "))
 }

@@ -169,6 +169,7 @@ func (r *run) finish(ctx context.Context) error {
 		}
 		result.Jobs, result.ExitStatus = append(result.Jobs, j), builds.Worst(result.ExitStatus, t.code)
 	}
+	problems = append(problems, placing.ChangedError(r.unwritten()))
 	if r.release != nil && result.ExitStatus == client.ExitDone {
 		problems = append(problems, r.publish(ctx))
 		result.Release = r.release.result
@@ -286,6 +287,13 @@ func (r *run) total() string {
 		}
 	}
 	took := r.lasted()
+	var unwritten []string
+	for _, u := range r.unwritten() {
+		unwritten = append(unwritten, u.Paths...)
+	}
+	if count[passed] == len(r.tasks) && len(unwritten) > 0 {
+		return fmt.Sprintf("Failed to write %s. %s passed in %s", words.Paths(unwritten), words.Count(len(r.tasks), "job"), took)
+	}
 	if count[passed] == len(r.tasks) {
 		return fmt.Sprintf("Passed: %s in %s, %d from the cache", words.Count(len(r.tasks), "job"), took, count["cached"])
 	}

@@ -16,6 +16,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/ordering"
 	"gavel/internal/release/verifying"
@@ -170,5 +171,18 @@ func TestAPathIsPrintedAsOneWord(t *testing.T) {
 		if got := toType(name); got != want {
 			t.Errorf("%s is printed as %s, want %s", name, got, want)
 		}
+	}
+}
+
+func TestARunThatKeptAFileHasNotPassed(t *testing.T) {
+	r := &run{}
+	for _, p := range []string{"a", "b"} {
+		r.tasks = append(r.tasks, &task{state: passed, unwritten: placing.Left{Changed: []string{p}}.Unwritten("", "fetch")})
+	}
+	if got := r.total(); !strings.HasPrefix(got, "Failed to write a") || !strings.Contains(got, "2 jobs passed") {
+		t.Error(got)
+	}
+	if got := placing.ChangedError(r.unwritten()).Error(); strings.Count(got, "\n  not written: ") != 2 {
+		t.Error(got)
 	}
 }

@@ -243,7 +243,7 @@ func (t *task) place(farm *client.Farm) error {
 	if t.state != passed {
 		t.unwritten = append(t.unwritten, declared.Withheld(t.Dir, t.report, fetch)...)
 	}
-	return errors.Join(err, placing.ChangedError(t.unwritten))
+	return err
 }
 
 // note shows a message of the client, once in a run.
