@@ -42,7 +42,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if brought != nil && !brought.set.Empty() && trial.Farm(d.info) {
 		return 0, refusal.OfOption("lock", refusal.Because(trial.Lacks("packages (vendor them, and give --lock none)")))
 	}
-	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Observer: f.Observer}
+	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Listed: o.Listed, Observer: f.Observer}
 	totals, err := in.Upload(ctx, store, d.pool.Lane != build.LaneHouse.String())
 	if err != nil || brought == nil {
 		return totals.Bytes, err

@@ -22,6 +22,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/internal/protocol/sizing"
 	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/auction"
@@ -64,6 +65,8 @@ type Order struct {
 	// Products are the paths in Dir where builds write their results. Files under these paths are uploaded only if git
 	// tracks them.
 	Products []string
+	// Listed, unless nil, gets the entries that are uploaded from Dir. It is not called for an action with a source.
+	Listed func([]tree.Entry)
 	// Made lists outputs of other builds that this build gets as inputs, in addition to the files in Dir.
 	Made []upload.Made
 	// Upload, if set, replaces the upload of Dir: it stores the action's inputs and returns their size. Action must

@@ -36,6 +36,8 @@ type Inputs struct {
 	Products []string
 	// Made are results that the build gets. They replace what the directory has at their paths.
 	Made []Made
+	// Listed, unless nil, gets the entries that are uploaded. It is not called for an action with a source.
+	Listed func([]tree.Entry)
 	Observer
 }
 
@@ -77,6 +79,9 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 	}
 	if err != nil {
 		return tree.Totals{}, refusal.Unsubmitted(err)
+	}
+	if o.Listed != nil && o.Action.Source == "" {
+		o.Listed(entries)
 	}
 	o.Moved("", "", tree.Progress{})
 	s.reportExcluded(o.Tell, strangers)

@@ -48,7 +48,7 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 	usable := code == client.ExitDone && placing.Usable(report) && len(order.Action.Outputs) > 0
 	var unplaced error
 	if f.download {
-		report.NotWritten, unplaced = f.placeResult(ctx, farm, order, report, usable)
+		report.NotWritten, unplaced = f.placeResult(ctx, term, farm, order, report, usable)
 	}
 	var whereabouts string // of the outputs
 	switch {

@@ -182,7 +182,7 @@ func declaredBy(order *client.Order) placing.Declared {
 
 // placeResult writes a build's reports into the directory that was uploaded, and its outputs if the build has passed.
 // It returns the results that it has not written.
-func (f *SubmitFlags) placeResult(ctx context.Context, farm *client.Farm, order *client.Order, report *client.Report, passed bool) ([]client.Unwritten, error) {
+func (f *SubmitFlags) placeResult(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, report *client.Report, passed bool) ([]client.Unwritten, error) {
 	declared, fetch := declaredBy(order), placing.FetchCommand(farm, report)
 	var result placing.Result
 	var left placing.Left
@@ -190,9 +190,13 @@ func (f *SubmitFlags) placeResult(ctx context.Context, farm *client.Farm, order 
 		if result, err = declared.Fetch(ctx, farm, report, passed, stage); err != nil {
 			return err
 		}
+		result.Uploaded = f.uploaded
 		left, err = declared.Place(order.Dir, f.baseline, result)
 		return err
 	})
+	if line := left.Copies.Line(""); line != "" {
+		term.Say("%s", line)
+	}
 	unwritten := left.Unwritten("", fetch)
 	if !passed || err != nil && len(result.Outputs) == 0 {
 		unwritten = append(unwritten, declared.Withheld("", report, fetch)...)

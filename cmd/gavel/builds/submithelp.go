@@ -29,10 +29,10 @@ The whole manual follows, and then all flags.`
 
 const submitManual = `What COMMAND leaves at each --output is the result. --download writes it into
 DIR, and gavel download fetches it later. The next build with --download does
-not get that result, unless you have changed it or git tracks it. --download
-keeps a file that you change while gavel runs, and names each output that it
-does not write. Without --output the build is a test, and the exit status is
-the result.
+not get that result, unless you have changed it, git tracks it, or it has
+replaced an input. --download keeps a file that you change while gavel runs, and
+names each output that it does not write. Without --output the build is a test,
+and the exit status is the result.
 
 A terminal shows what COMMAND prints, and then at most six lines: outcome,
 trust, time and cost, outputs, link, and the error. With -v it shows each step on

@@ -96,6 +96,28 @@ func TestOutputsThatAreNotWrittenAreNamed(t *testing.T) {
 	}
 }
 
+// A formatter's second run once removed an untracked source, and gavel run emptied one.
+func TestUntrackedSourcesAreNotLost(t *testing.T) {
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private")
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := projectWith(t, map[string]string{"gavel.toml": "[jobs.a]\ncommand = 'touch notes'\noutputs = 'notes'\n", "src/a": "a\n"})
+	files.Write(t, dir, map[string]string{"src/new": "a\n", "notes": "mine\n"})
+	for range 2 {
+		code, _, said := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--download", "--output", "src/", "--report", "./log", dir, "--", "sh", "-c", "sed -i s/a/A/ src/*; echo done >log")
+		if code != client.ExitDone {
+			t.Fatalf("exit status %d\n%s", code, said)
+		}
+		has(t, filepath.Join(dir, "src", "new"), "A")
+		has(t, filepath.Join(dir, "log"), "done")
+	}
+	code, _, said := farmtest.Call(t.Context(), "run", "--farm", f.Dir, "-f", filepath.Join(dir, "gavel.toml"))
+	saved := regexp.MustCompile(`replaced notes, .* saved in (.*)`).FindStringSubmatch(said)
+	if code != client.ExitDone || saved == nil {
+		t.Fatalf("exit status %d\n%s", code, said)
+	}
+	has(t, filepath.Join(saved[1], "notes"), "mine")
+}
+
 // notWritten reads the JSON of gavel run or gavel submit.
 func notWritten(t *testing.T, printed string) []client.Unwritten {
 	t.Helper()

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -28,11 +29,13 @@ import (
 type placer struct {
 	dir      string
 	baseline Baseline // follows the placer's own changes
+	origins  origins
+	unsaved  map[string]bool // files to save before they are replaced
 	left     Left
 }
 
 // replace writes results. Of the files that an earlier call with the same declared paths wrote, it removes those
-// that are no longer results and that nobody has changed. All other files stay.
+// that are no longer results, that nobody has changed, and that the build did not get. All other files stay.
 func (pl *placer) replace(declared []string, results []upload.Made) error {
 	root, err := os.OpenRoot(pl.dir) // no link leads a result out of the project
 	if err != nil {
@@ -47,9 +50,11 @@ func (pl *placer) replace(declared []string, results []upload.Made) error {
 		}
 	}
 	record := recordOf(pl.dir, declared)
+	earlier := readRecord(record)
+	own := pl.claim(now, earlier)
 	var unremoved error
-	for p, was := range readRecord(record) {
-		if now[p] == "" && pl.baseline[p] == was && found(root, p) == was {
+	for p, was := range earlier {
+		if now[p] == "" && pl.baseline[p] == was && found(root, p) == was && !pl.origins.isInput(p) {
 			if err := root.Remove(p); err != nil {
 				unremoved = err
 				continue
@@ -63,10 +68,37 @@ func (pl *placer) replace(declared []string, results []upload.Made) error {
 	if err := errors.Join(unremoved, pl.putAll(root, results)); err != nil {
 		return err
 	}
-	if raw, err := json.Marshal(now); err == nil && record != "" && os.MkdirAll(filepath.Dir(record), 0o700) == nil {
+	maps.DeleteFunc(own, func(p, _ string) bool { return Within(p, pl.left.Changed) })
+	if raw, err := json.Marshal(own); err == nil && record != "" && os.MkdirAll(filepath.Dir(record), 0o700) == nil {
 		_ = durable.File{Temp: ".record-*", Sync: durable.SyncNothing}.Write(record, raw) // without a record old results stay
 	}
 	return nil
+}
+
+// claim returns the results that a later build may leave out and remove, and notes the files that must be saved first.
+// The maps have fingerprints by path.
+func (pl *placer) claim(results, earlier map[string]string) (own map[string]string) {
+	own, pl.unsaved = map[string]string{}, map[string]bool{}
+	for p, result := range results {
+		switch before := pl.baseline[p]; {
+		case before != "" && pl.origins.isInput(p): // it stays the user's
+		case before == "", before == earlier[p], pl.origins.isIgnored(p):
+			own[p] = result
+		case before != result:
+			own[p], pl.unsaved[p] = result, true
+		}
+	}
+	return own
+}
+
+// saveAndPut writes one result. It first saves the file there if that has no other copy.
+func (pl *placer) saveAndPut(root *os.Root, m upload.Made) error {
+	if pl.unsaved[m.Path] && !pl.baseline.changed(root, m.Path) {
+		if err := pl.left.Copies.save(root, m.Path); err != nil {
+			return fmt.Errorf("the file there stays, because no copy of it can be saved: %w", err)
+		}
+	}
+	return put(root, m, pl.baseline.changed)
 }
 
 // Add writes a download into dir. It replaces unchanged files of the same names, and removes none. A result that no
@@ -100,7 +132,7 @@ func (pl *placer) putAll(root *os.Root, results []upload.Made) (first error) {
 		if Within(m.Path, blocked) {
 			continue
 		}
-		err := put(root, m, pl.baseline.changed)
+		err := pl.saveAndPut(root, m)
 		switch {
 		case err == nil && m.Type != tree.Dir:
 			pl.baseline[m.Path] = fingerprint(m.Entry)

@@ -39,7 +39,10 @@ func Stage(ctx context.Context, farm *client.Farm, id [32]byte, stage string) ([
 type Declared struct{ Outputs, Reports []string }
 
 // Result has the files of a build that wait in a stage. Their paths are relative to the directory that was uploaded.
-type Result struct{ Outputs, Reports []upload.Made }
+type Result struct {
+	Outputs, Reports []upload.Made
+	Uploaded         Uploaded // what the build got
+}
 
 // Fetch downloads a build's reports into a new directory, and its outputs if the build has passed.
 func (d Declared) Fetch(ctx context.Context, farm *client.Farm, report *client.Report, passed bool, stage string) (Result, error) {
@@ -70,9 +73,10 @@ func (d Declared) Fetch(ctx context.Context, farm *client.Farm, report *client.R
 }
 
 // Place writes a result into dir. Earlier outputs stay if the result has none. Earlier reports are always replaced.
-// A file that differs from the baseline stays.
+// A file that differs from the baseline stays. A file that exists nowhere else is saved before it is replaced.
 func (d Declared) Place(dir string, baseline Baseline, r Result) (Left, error) {
-	pl := placer{dir: dir, baseline: baseline}
+	removeOldCopies()
+	pl := placer{dir: dir, baseline: baseline, origins: originsIn(dir, r.Uploaded)}
 	var problems []error
 	if len(r.Outputs) > 0 {
 		problems = append(problems, pl.replace(d.Outputs, r.Outputs))
@@ -84,6 +88,7 @@ func (d Declared) Place(dir string, baseline Baseline, r Result) (Left, error) {
 }
 
 // Earlier returns the declared paths in dir that have only an earlier result, which Place wrote and nobody has changed.
+// A file that a build got as an input is no earlier result.
 func (d Declared) Earlier(dir string) []string {
 	return slices.Concat(untouched(dir, d.Outputs), untouched(dir, d.Reports))
 }

@@ -14,6 +14,7 @@ import (
 type Left struct {
 	Changed []string // the file there has changed since the command began
 	Failed  []string // writing has failed
+	Copies  Copies   // of the files that written results have replaced
 }
 
 // Unwritten describes the results that were left. dir goes before each path, and fetch is the result of FetchCommand.

@@ -161,7 +161,7 @@ func (r *run) finish(ctx context.Context) error {
 	result := Result{}
 	for _, t := range r.tasks {
 		if r.release == nil {
-			problems = append(problems, t.place(r.farm))
+			problems = append(problems, t.place(r.term, r.farm))
 		}
 		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report, NotWritten: t.unwritten}
 		if t.err != nil {

@@ -58,6 +58,7 @@ type task struct {
 	err              error
 	code             int // its exit status
 	took             time.Duration
+	uploaded         placing.Uploaded
 	outputs, reports []upload.Made      // relative to its Dir
 	unwritten        []client.Unwritten // set when the results are placed
 }
@@ -205,6 +206,7 @@ func (t *task) nextOrder() (*client.Order, error) {
 		return t.finishedOrder()
 	}
 	order := *t.order
+	order.Listed = t.uploaded.Note
 	for _, need := range t.needs {
 		for _, m := range need.outputs {
 			if seen, ok := t.Sees(need.Job, m.Path); ok {
@@ -232,12 +234,15 @@ func (t *task) download(ctx context.Context, dir string) error {
 }
 
 // place writes a task's results into the project, and notes those that it does not write.
-func (t *task) place(farm *client.Farm) error {
+func (t *task) place(term *cli.Terminal, farm *client.Farm) error {
 	declared, fetch := t.declared(), placing.FetchCommand(farm, t.report)
 	var left placing.Left
 	var err error
 	if t.report != nil {
-		left, err = declared.Place(t.order.Dir, t.baseline, placing.Result{Outputs: t.outputs, Reports: t.reports})
+		left, err = declared.Place(t.order.Dir, t.baseline, placing.Result{Outputs: t.outputs, Reports: t.reports, Uploaded: t.uploaded})
+	}
+	if line := left.Copies.Line(t.Dir); line != "" {
+		term.Say("%s", line)
 	}
 	t.unwritten = left.Unwritten(t.Dir, fetch)
 	if t.state != passed {
