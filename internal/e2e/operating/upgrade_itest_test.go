@@ -291,7 +291,7 @@ func (c *company) submit(program string, env []string, flags ...string) (r clien
 	c.T.Helper()
 	script, text := c.newCommand()
 	source := c.T.TempDir()
-	save(c.T, filepath.Join(source, "input"), strings.Repeat(text, 100_000)) // so large that each worker must fetch it
+	save(c.T, filepath.Join(source, "input"), strings.Repeat(text, 200_000)) // above the 1 MiB that come with an assignment, so each worker must fetch it
 	out := c.must(program, env, slices.Concat([]string{"submit", "--json", "--output", "out"}, flags, []string{source, "--", "sh", "-c", script})...)
 	if err := json.Unmarshal([]byte(out), &r); err != nil || r.Verdict != "agreed" {
 		c.T.Fatalf("gavel submit %v printed %s (%v)", flags, out, err)
