@@ -1,6 +1,8 @@
 package raftfsm
 
 import (
+	"iter"
+	"maps"
 	"slices"
 
 	"gavel/raftfsm/build"
@@ -39,6 +41,9 @@ func (ps *participants) account(id ID) (*Account, bool) {
 
 // all returns all accounts, sorted by id.
 func (ps *participants) all() []*Account { return sortedValues(ps.accounts) }
+
+// unsorted yields all accounts in no particular order.
+func (ps *participants) unsorted() iter.Seq2[ID, *Account] { return maps.All(ps.accounts) }
 
 // name returns an account's display name.
 func (ps *participants) name(id ID) string {

@@ -80,7 +80,7 @@ func (s *State) ShutsOut(account ID) bool {
 
 // WaitingAccounts counts the strangers' accounts whose keys are not revoked. It stops counting at limit.
 func (s *State) WaitingAccounts(limit int) (waiting int) {
-	for id, a := range s.participants.accounts { // the loop only counts, so the order does not matter
+	for id, a := range s.participants.unsorted() { // the loop only counts, so the order does not matter
 		if waiting == limit {
 			break
 		}

@@ -84,6 +84,14 @@ func (ps *participants) findOwners() {
 	}
 }
 
+// allOperators returns each operator's list of keys, sorted by operator.
+func (ps *participants) allOperators() (all []*build.Admit) {
+	for _, name := range slices.Sorted(maps.Keys(ps.operators)) {
+		all = append(all, ps.operators[name])
+	}
+	return all
+}
+
 // operatorOf returns the operator that the admin listed an account under, or
 // "". For a CI job it returns the payer's operator.
 func (ps *participants) operatorOf(account ID) string {
