@@ -43,9 +43,8 @@ func sickCluster(t *testing.T, first Surroundings) (c *cluster, open func(name s
 	for i := range c.configs {
 		c.ready(i)
 	}
-	reader := newKey(t, filepath.Join(t.TempDir(), "reader.key"))
 	conn, err := grpc.NewClient(c.configs[0].self().Address, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{reader})))
+		grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{c.member})))
 	check(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return c, func(name string) {

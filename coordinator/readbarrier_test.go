@@ -22,11 +22,10 @@ func TestWhatOneCoordinatorConfirmsAllKnow(t *testing.T) {
 		c.start(i)
 	}
 	var farms []gavelv1.FarmClient
-	reader := newKey(t, filepath.Join(t.TempDir(), "reader.key"))
 	for i := range c.configs {
 		c.ready(i)
 		conn, err := grpc.NewClient(c.configs[i].self().Address, grpc.WithTransportCredentials(insecure.NewCredentials()),
-			grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{reader})))
+			grpc.WithPerRPCCredentials(api.NewCredentials(c.genesis.Digest(), api.AudienceFarm, commandKey{c.member})))
 		check(t, err)
 		defer conn.Close()
 		farms = append(farms, gavelv1.NewFarmClient(conn))

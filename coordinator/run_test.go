@@ -44,6 +44,8 @@ type cluster struct {
 	genesis *raftfsm.Genesis
 	stops   []func()
 	in      Surroundings
+
+	admin, member *keys.Signer // the farm is private, and serves only its members
 }
 
 func newKey(t testing.TB, path string) *keys.Signer {
@@ -61,7 +63,7 @@ func newCluster(t testing.TB, n int) *cluster {
 	logKey, err := seal.GenerateKey()
 	check(t, err)
 	check(t, seal.WriteKey(localLog, logKey))
-	c := &cluster{t: t, stops: make([]func(), n), genesis: &raftfsm.Genesis{
+	c := &cluster{t: t, admin: admin, member: local, stops: make([]func(), n), genesis: &raftfsm.Genesis{
 		Name: "test", Currency: "credits", Params: build.DefaultParams(), Drop: 100 * escrow.One,
 		Pools: []build.Pool{{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine}}, AdminKey: admin.Public, ClusterKey: farm.Public,
 		Founders: []raftfsm.Founder{{Key: local.Public, Name: "local", Role: escrow.Requester}},
@@ -145,6 +147,15 @@ func (c *cluster) endpoints() (out []string) {
 	return out
 }
 
+// admit makes a key a member of the running farm.
+func (c *cluster) admit(key *keys.Signer) {
+	client, err := api.Dial(c.t.Context(), api.Options{Endpoints: c.endpoints(), Signer: commandKey{c.admin}})
+	check(c.t, err)
+	defer client.Close()
+	_, err = client.Do(c.t.Context(), build.TypeAdmit, &build.Admit{Operator: "users", Members: []build.Member{{Account: key.ID}}})
+	check(c.t, err)
+}
+
 // A cluster starts, generates its key and accepts commands at any node while one is down.
 // After all nodes restart, it still has everything that it confirmed.
 func TestClusterLife(t *testing.T) {
@@ -156,6 +167,7 @@ func TestClusterLife(t *testing.T) {
 		c.ready(i)
 	}
 	key := newKey(t, filepath.Join(t.TempDir(), "requester.key"))
+	c.admit(key)
 	var coordinatorKeys [][]byte
 	for i := range c.genesis.Coordinators {
 		coordinatorKeys = append(coordinatorKeys, c.genesis.Coordinators[i].Key)
@@ -211,6 +223,7 @@ func TestNodeThatIsBehindAnswersNothing(t *testing.T) {
 	}
 	c.ready(0)
 	key := newKey(t, filepath.Join(t.TempDir(), "requester.key"))
+	c.admit(key)
 	client, err := api.Dial(t.Context(), api.Options{Endpoints: c.endpoints(), Signer: commandKey{key}})
 	check(t, err)
 	defer client.Close()
