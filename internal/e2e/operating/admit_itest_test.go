@@ -66,7 +66,8 @@ func TestJoiningAndLeavingNameWhatTheyAffect(t *testing.T) {
 
 	o.says(done, "account admit --add acme requester")
 	o.says(done, "account admit acme requester --drop", "It stays a member")
-	o.says(refused, "account admit acme --drop worker-1", "gavel keys revoke worker-1")
+	o.says(refused, "account admit acme --drop worker-1", "belongs to operator operator-1")
+	o.says(refused, "account admit operator-1 --drop worker-1", "gavel keys revoke worker-1")
 
 	o.says(done, "pool create shop --lane spot --own", "opens this private farm to customers")
 	o.says(done, "team set web ann ben", "the team has customers, who get no logs or uploads of private pools: ben.")
