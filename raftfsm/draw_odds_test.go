@@ -373,8 +373,8 @@ func TestAnOlderResultOfALargeClassAnswers(t *testing.T) {
 	f.run(id, honest)
 	withLists := f.build(id).Clone()
 	is := f.strictly(f.ends(id, honest))
-	if err := errors.Join(is.Meets(assurance.Strict()), f.state().Meets(withLists, terms.Order())); err != nil || !strings.Contains(is.Draw.Describe(2), "from 4 of 12") {
-		t.Errorf("%s: %v", is.Draw.Describe(2), err)
+	if err := errors.Join(is.Meets(assurance.Strict()), f.state().Meets(withLists, terms.Order())); err != nil || !strings.Contains(is.Draw.Describe(), "from 4 of the pool's 12") {
+		t.Errorf("%s: %v", is.Draw.Describe(), err)
 	}
 }
 

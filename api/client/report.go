@@ -253,7 +253,7 @@ func NewReport(b *gavelv1.Build) *Report {
 	}
 	r.noteWarm(b)
 	if a := assured.Of(b); a.Verdict == assurance.Reproduced && a.Narrowed() {
-		r.Narrowed = a.Draw.Describe(a.Confirmations)
+		r.Narrowed = a.Draw.Describe()
 	}
 	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer

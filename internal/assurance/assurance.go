@@ -47,6 +47,8 @@ type Assurance struct {
 	Warm bool
 	// Draw says from whom the validators were drawn.
 	Draw Draw
+	// Count says who vouches for the result. Only a check of the build's evidence sets it.
+	Count Count
 }
 
 // Narrowed reports whether workers' claims have left too few parties to draw the validators from.
@@ -61,6 +63,8 @@ type Order struct {
 	Validators int
 	// Confirmations is how many machines besides the first must have reproduced the result.
 	Confirmations int
+	// Counted is the reader's --validators: how many parties besides the first must be in the result's Count.
+	Counted int
 	// Succeeded refuses the result of a failed command.
 	Succeeded bool
 	// Cold refuses a result that was only built warm.
@@ -100,6 +104,12 @@ func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true
 // Confirmed is like Strict, but the command may have failed. A result that meets this requirement cannot be refuted by another run.
 func Confirmed() Order { return Order{Confirmations: 1, Cold: true, Unchosen: true} }
 
+// Counting returns the requirement of a reader who also demands so many validators.
+func (o Order) Counting(validators int) Order {
+	o.Counted = validators
+	return o
+}
+
 // Meets wraps these errors. Each text completes a sentence that begins with "the result".
 var (
 	ErrWithdrawn       = errors.New("was withdrawn by a challenge")
@@ -136,7 +146,7 @@ func (a Assurance) Meets(o Order) error {
 	case a.Confirmations < o.Confirmations:
 		return lacks(ErrTooFew, ": %d confirm it, %d required", a.Confirmations, o.Confirmations)
 	case o.Unchosen && a.Narrowed():
-		return lacks(ErrNarrowed, ": %s", a.Draw.Describe(a.Confirmations))
+		return lacks(ErrNarrowed, ": %s", a.Draw.Describe())
 	case a.Warm && o.Cold:
 		return lacks(ErrWarm, "")
 	case o.Pool != "" && a.Pool != o.Pool:
@@ -144,7 +154,7 @@ func (a Assurance) Meets(o Order) error {
 	case o.Tools != nil && a.Image == "" && !slices.ContainsFunc(a.Tools, func(t string) bool { return slices.Contains(o.Tools, t) }):
 		return lacks(ErrTools, "")
 	}
-	return nil
+	return a.Count.Demand(o.Counted)
 }
 
 // contradicted reports whether more machines contradict the result than confirm it. A contradiction needs two machines

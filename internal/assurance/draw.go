@@ -3,7 +3,6 @@ package assurance
 import (
 	"fmt"
 	"math/big"
-	"strings"
 )
 
 // ppm is a chance of 1, in parts per million.
@@ -99,17 +98,12 @@ func chancePPM(n, c, drawn, least int) int {
 	return int(ways.Quo(ways, all).Int64())
 }
 
-// Describe says from how many parties a result's machines came, and which odds follow. It is a sentence without its full stop.
-func (d Draw) Describe(confirmations int) string {
-	text := fmt.Sprintf("the builder and its validators came from %d of %d independent parties", d.Others+1, d.Parties)
+// Describe says from how many parties a result's machines came. It is a sentence without its full stop. It gives no odds, because
+// they hold only for one try, and a forger can try again.
+func (d Draw) Describe() string {
+	text := fmt.Sprintf("the builder and its validators came from %d of the pool's %d present parties", d.Others+1, d.Parties)
 	if passed := min(d.Asked, d.Others) - d.Answered; passed > 0 {
 		text += fmt.Sprintf(", and the draw passed over %d that gave no result", passed)
 	}
-	return fmt.Sprintf("%s. If %d of the %d collude, a forgery had a chance of up to %s", text, d.Accomplices+1, d.Parties, percent(d.OddsPPM(confirmations)))
-}
-
-// percent writes a chance with at most one decimal, rounded up.
-func percent(chancePPM int) string {
-	tenths := (chancePPM + 999) / 1000
-	return strings.TrimSuffix(fmt.Sprintf("%d.%d", tenths/10, tenths%10), ".0") + " %"
+	return text
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/headline"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
@@ -35,16 +36,17 @@ func (r *Report) Confirmed() bool {
 	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == "" && r.FarmNamed
 }
 
-// Headline returns the words that precede the file's name in a report's first line. It returns "verified" only for a file that
-// other machines reproduced. Unlike [Report.Confirmed], it requires neither a complete dossier nor a named farm.
+// Headline returns the words that precede the file's name in a report's first line, with the report's gravest caveats. It begins
+// with "verified" only for a file that is [Report.Confirmed].
 func (r *Report) Headline() string {
-	switch {
-	case !r.Verified() || r.Assurance == nil:
+	if !r.Verified() || r.Assurance == nil {
 		return "NOT verified"
-	case r.Assurance.brief != "":
-		return "genuine, but " + r.Assurance.brief
 	}
-	return "verified"
+	h := headline.Facts{Doubt: r.Assurance.brief, Unnamed: !r.FarmNamed, SHA256: r.SHA256, Count: r.Count}
+	if h.Doubt == "" && r.Assurance.Lacks != "" {
+		h.Doubt = headline.Incomplete
+	}
+	return h.String()
 }
 
 // Weaken makes the file fail --strict for a reason found outside the dossier, such as an unchecked input. brief completes the headline
@@ -80,6 +82,7 @@ func (q *inquiry) assure() {
 	case q.summary != nil:
 		s := q.summary.Summary
 		a, files, names = s.Assurance(), s.Subjects, q.summary.Subjects
+		a.Count = q.count(wholeBuild)
 		if q.recomputed {
 			a.Contradictions = q.record.Transcript.Build.Assurance().Contradictions
 			a.Draw = q.record.Facts.Draw
@@ -94,6 +97,7 @@ func (q *inquiry) assure() {
 			files = append(files, attest.Subject{Name: f.Path, SHA256: f.SHA256})
 		}
 		names, a.Warm = q.bundle.Subjects, recipe.Warm
+		a.Count = q.count(wholeBuild)
 	}
 	row := q.rowFault(files, names)
 	a.Failed = a.Failed || row != nil
@@ -102,7 +106,7 @@ func (q *inquiry) assure() {
 		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
 	}
 	if a.Draw.Parties > 0 && a.Verdict == assurance.Reproduced && !a.Narrowed() {
-		q.report.proven("%s", a.Draw.Describe(a.Confirmations))
+		q.report.proven("%s", a.Draw.Describe())
 	}
 	if err := a.Meets(assurance.Strict()); err != nil {
 		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
@@ -116,6 +120,7 @@ func (q *inquiry) assure() {
 		q.report.claimed("the file was built in the image %.80q", a.Image)
 	}
 	q.report.Assurance = out
+	q.report.Count = &a.Count
 }
 
 // missingPart says which part of a dossier is missing, and how to get it. It returns "" for a complete dossier. A

@@ -48,8 +48,9 @@ type inquiry struct {
 
 	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
 	status  *evidence.Status
-	asOf    *tlog.Opened // the status list's signed note, with its cosigners and their times
-	cluster [][]byte     // the cluster's public keys: the one in the genesis, then its replacements from the verified status list
+	asOf    *tlog.Opened         // the status list's signed note, with its cosigners and their times
+	cluster [][]byte             // the cluster's public keys: the one in the genesis, then its replacements from the verified status list
+	revoked map[ID]*evidence.Key // the keys that the status list revokes, by id
 	bundle  *attest.Report
 	summary *attest.Report
 	record  *transcript.Report
@@ -135,6 +136,7 @@ func (q *inquiry) openStatus() {
 		return
 	}
 	q.members, q.cluster = members, clusterKeys(g, q.status)
+	q.revoked = revokedKeys(q.status, q.trust.AsOf)
 	if r := members.Rosters().LastRecovery(); r != nil {
 		q.report.notProven("that the farm still has every record made after %s, such as a withdrawal: the disaster recovery %x, which you accepted, may have dropped some", date(r.Recovery.KeptMillis/1000), r.ID(g.Digest()))
 	} else if n := len(members.Rosters()); n > 0 {

@@ -67,6 +67,7 @@ type Build struct {
 	summary                 *attest.Summary
 	assurance               assurance.Assurance // how well the whole build was checked, not a single row
 	shortcoming, withdrawal string
+	revoked                 map[ID]*evidence.Key
 }
 
 // Check checks the evidence of a build. Summary, Transcript and Manifest must be set in files. An invalid entry in
@@ -75,7 +76,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	q, own, status := f.opened, *files, *f.Status
 	status.Events = slices.Concat(f.others, f.withdrawals[id])
 	q.files, q.status, q.report, q.manifest = &own, &status, &Report{}, new(build.Manifest)
-	b := &Build{Report: q.report}
+	b := &Build{Report: q.report, revoked: q.revoked}
 	if len(files.Summary) == 0 || len(files.Transcript) == 0 {
 		q.report.fail("the build's summary or transcript is missing")
 		return b
@@ -110,6 +111,7 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 		b.assurance, b.shortcoming = b.Transcript.Build.Assurance(), b.summary.Shortcoming()
 		b.assurance.Confirmations = b.summary.Reproduced() // use the summary's count, which is of independent parties, not of workers
 		b.assurance.Draw = q.record.Facts.Draw
+		b.assurance.Count = countOf(b.Transcript, wholeBuild, q.revoked)
 	}
 	return b
 }
@@ -138,6 +140,7 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	if byRow {
 		a = record.RowAssurance(row)
 		a.Draw = b.assurance.Draw
+		a.Count = countOf(b.Transcript, row, b.revoked)
 		b.agreeOn(row, &e)
 	}
 	switch {

@@ -24,6 +24,8 @@ type Given struct {
 	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []ID
 	Build      *ID // the build that the dossier must describe, or nil
+	// Validators has the same meaning as in Request.
+	Validators int
 }
 
 // Check makes the same checks as [Request.Check]. It returns an error only if nothing was checked.
@@ -61,6 +63,7 @@ func (g *Given) Check() (_ *Report, err error) {
 	if g.Build != nil && (report.Verified() || report.Build != "") && report.Build != hex.EncodeToString(g.Build[:]) {
 		report.fail("the dossier is not for build %x: its summary names build %q", g.Build[:], report.Build)
 	}
+	report.demandCount(g.Validators)
 	if g.File == nil {
 		report.notProven("that your own file is the attested one: no file was given, so the bundle's first listed file was checked. Compare your file's SHA-256 with %x", files.Artifact)
 	}

@@ -35,6 +35,8 @@ type Report struct {
 	Guessable bool `json:"guessable,omitempty"`
 	// Assurance says how well the file was checked; nil if the bundle is invalid.
 	Assurance *Assurance `json:"assurance,omitempty"`
+	// Count says who vouches for the weakest step that was checked; nil if the bundle is invalid.
+	Count *Count `json:"count,omitempty"`
 	// Dependencies are the packages from the build's lock files, according to the workers.
 	Dependencies []Dependency `json:"dependencies,omitempty"`
 	// Log is the statement's place in the log; nil if not proven.
@@ -46,9 +48,10 @@ type Report struct {
 	// WallMillis is when the build settled, in Unix milliseconds by the Raft leader's clock; 0 if unknown.
 	WallMillis int64 `json:"wall_millis,string"`
 	// Violations are the broken rules of a policy; Hold sets them.
-	Violations []policy.Violation `json:"violations,omitempty"`
-	evidence   policy.Evidence
-	named      bool // true if the user said which farm or signer to trust, as a policy demands
+	Violations   []policy.Violation `json:"violations,omitempty"`
+	evidence     policy.Evidence
+	stepsCounted bool // true if Count covers the steps that made the build's inputs
+	named        bool // true if the user said which farm or signer to trust, as a policy demands
 	//lint:ignore U1000 package failure reaches it through an interface
 	failureKinds
 
@@ -120,6 +123,9 @@ func (r *Report) list(packages []policy.Package) {
 // String formats the report as text.
 func (r *Report) String() string {
 	var b strings.Builder
+	if count := r.Counted(); count != "" {
+		b.WriteString("count: " + count + "\n")
+	}
 	for _, part := range []struct {
 		title     string
 		sentences []string

@@ -61,6 +61,8 @@ type Request struct {
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
 	Recoveries   []ID     // ids of the farm's disaster recoveries that the user accepts
 	Strict       bool     // fail unless the report is Confirmed
+	// Validators is how many parties besides the first must be in the Count of each step. With 0 the check demands no count.
+	Validators int
 	// MoreStatus and MorePolicies are paths of further status lists and policies. The newest list is used, and every policy must be met.
 	MoreStatus, MorePolicies []string
 	// Known has the same meaning as in Trust.
@@ -161,6 +163,7 @@ func (r *Request) check() (*Report, error) {
 	if r.Strict {
 		report.demandComplete()
 	}
+	report.demandCount(r.Validators)
 	if rules != nil {
 		r.hold(report, rules, files, t.AsOf)
 	}
@@ -175,6 +178,8 @@ func (r *Request) check() (*Report, error) {
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
+	// Validators is the request's field.
+	Validators int
 	// The following fields are nil unless the request sets the matching option.
 	Cluster     *ID
 	Status      []byte         // the first of StatusLists
@@ -191,7 +196,7 @@ func (r *Request) Demands() (*Demands, error) {
 	if err := t.usable(); err != nil {
 		return nil, unreadable("%w", err)
 	}
-	d := &Demands{Trust: *t, Policy: rules}
+	d := &Demands{Trust: *t, Policy: rules, Validators: r.Validators}
 	if r.Cluster != "" {
 		d.Cluster, err = r.cluster()
 	}

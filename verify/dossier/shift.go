@@ -86,6 +86,7 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 		}
 		of := b.RowAssurance(row)
 		a.Verdict, a.Confirmations, a.Contradictions = of.Verdict, of.Confirmations, of.Contradictions
+		a.Count = q.count(row)
 		q.report.proven("the digest of this file's row (%d) was %s. The summary says FAILED only because results differed for other rows of the shift", row, assurance.ReproducedBy(of.Confirmations))
 		q.report.notProven("that the row's digest matches the row's files: only the coordinators compared them, when they stored the result")
 		return true

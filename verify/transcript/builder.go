@@ -96,7 +96,7 @@ func (j *judge) drawnBuilder() {
 			}
 		}
 	}
-	j.proven("the choice of the builder matches the random draw among the eligible independent parties")
+	j.proven("the choice of the builder matches the random draw among the eligible parties")
 }
 
 // stale reports whether Build.Names, the drawn order of workers, may come from an earlier draw that the record does not keep.

@@ -133,7 +133,7 @@ func (j *judge) hearKinds(judged [32]byte) {
 	for _, v := range p.odd {
 		if int64(p.votes[v]) > int64(j.b.Kinds.Colluders) {
 			j.ending.confirmed[v.result] = true
-			j.proven("%d independent parties of kind %q agree on a result that differs from the panel's, and that is more parties than are assumed to collude", p.votes[v], v.kind)
+			j.proven("%d parties of kind %q agree on a result that differs from the panel's, and that is more parties than are assumed to collude", p.votes[v], v.kind)
 		} else if left := len(j.unasked(p, v.kind)); j.open(p, v) && left > 0 {
 			j.notChecked("that %d more workers of kind %q were offline or short of stake when they were needed to check a dissenting result", left, v.kind)
 		}

@@ -47,8 +47,10 @@ type Report struct {
 	Files []string
 	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
-	// Machines is the number of independent machines that got the same result. It is the lowest such number among the
-	// release's jobs, and counts only the first farm.
+	// Count says who vouches for the weakest job, on the first farm. Request.Validators demands a count.
+	Count dossier.Count
+	// Machines is the number of machines that got the same result. Machines on one host count once. It is the lowest such number
+	// among the release's jobs, and counts only the first farm.
 	Machines int
 	// Dissent has a sentence for each job in which a worker got a differing result. Notes lists warnings that do not fail the check.
 	Dissent, Notes []string
@@ -78,6 +80,7 @@ func reportOf(r *check.Report, name string) *Report {
 	x := r.Release
 	out.Tag, out.Commit, out.Files, out.Farms, out.Dissent, out.Notes = x.Tag, x.Commit, x.Files, x.Farms, x.Dissent, slices.Concat(x.Notes, r.Revoked)
 	out.Project = x.Project()
+	out.Count = *r.Count
 	out.Machines = r.FewestMachines().Machines
 	if x.Files == nil {
 		out.Files = []string{x.Path}

@@ -21,18 +21,19 @@ import (
 
 // verifySettings are the flags of gavel verify.
 type verifySettings struct {
-	request dossier.Request
-	further further
-	invoice invoiceSettings
-	proof   string // the only one of proofs, unless the check is of a release
-	proofs  []string
-	release string
-	online  bool
-	build   string      // the whole id that the bundle must name, or empty
-	today   check.Today // of that build, if the farm answers
-	refuted string      // the challenge that has withdrawn its result, if the farm names one
-	verbose bool
-	asJSON  bool
+	request    dossier.Request
+	further    further
+	invoice    invoiceSettings
+	proof      string // the only one of proofs, unless the check is of a release
+	proofs     []string
+	release    string
+	online     bool
+	build      string      // the whole id that the bundle must name, or empty
+	today      check.Today // of that build, if the farm answers
+	refuted    string      // the challenge that has withdrawn its result, if the farm names one
+	validators uint16
+	verbose    bool
+	asJSON     bool
 }
 
 func VerifyCommand() *cobra.Command {
@@ -52,7 +53,7 @@ got the same results.
   gavel verify --strict summary.sigstore.json out/app --cluster ID  # offline
 
 With FILE alone, gavel finds the file by its digest and checks every step below
-it. It answers in six lines: the file; its commit, packages and image; its
+it. It answers with the file; the count; its commit, packages and image; its
 steps, the account that chose their commands, and the weakest of them; the last
 command with its variables; the log; the farm. -v lists all commands and inputs.
 --source compares the inputs with the commit that a clone has checked out, and
@@ -61,12 +62,17 @@ a step nor the commit has, for a step of another commit, and for a file that an
 upload of the whole directory lacks. --policy applies to every step. gavel prove
 writes the file for --proof, and gavel confirm FILE rebuilds the weak steps.
 
+The count says how many machines vouch for the weakest step. The file is right if
+one of them is honest. Warm runs and revoked keys do not count. --validators N
+demands N machines besides the builder. Without it, two colluders can suffice.
+
 The first line begins with one of:
   verified:       every step succeeded, and was reproduced by other machines
-  verified, but … the same, but a release's file was not compared with its tag
-  genuine, but …  the attestation holds, but the file was not built again, or
-                  a failed command left it, or the farm's summary is missing,
-                  or an input is not explained
+  verified, but … the same, but the file is empty, or no second machine counts,
+                  or a release's file was not compared with its tag
+  genuine, but …  the attestation holds, but you have not named the farm, or
+                  the file was not built again, or a failed command left it,
+                  or a record is missing, or an input is not explained
   NOT verified:   something is wrong
 --strict passes only the first two, and only with the genesis, status list,
 transcript and manifest at hand. Use it before you publish a file. A saved
@@ -151,6 +157,7 @@ Exit status:
 				return err
 			}
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
+			s.request.Validators = int(s.validators)
 			s.request.Known = proving.KnownFarms()
 			s.request.ReadOnce()
 			if s.release != "" || len(args) == 1 && (verifying.IsFolder(args[0]) || s.isDownload(c, args[0])) {
@@ -182,6 +189,8 @@ Exit status:
 			s.invoice.log.Recoveries = s.request.Recoveries
 			if v, err := readInvoice(c, args[0]); err != nil {
 				return err
+			} else if v != nil && s.validators > 0 {
+				return cli.Usage("an invoice has no steps to count: leave --validators out")
 			} else if v != nil {
 				return s.verifyInvoice(ctx, cli.NewTerminal(c), v)
 			}
@@ -194,6 +203,7 @@ Exit status:
 	f.BoolVar(&s.online, "online", false, "for a release: fetch each farm's list of withdrawals and revoked keys, and fail without a recent one")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
 	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
+	f.Uint16Var(&s.validators, "validators", 0, "pass only if `N` machines besides the builder vouch for each step, so that N liars cannot have forged the file")
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust, in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")

@@ -83,7 +83,7 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 		if err != nil || !b.Verified() {
 			return b, err
 		}
-		if weakest == nil || weakest.Confirmed() && !b.Confirmed() {
+		if weakest == nil || weaker(b, weakest) {
 			weakest = b
 		}
 	}
@@ -91,4 +91,12 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 		weakest.Name = fmt.Sprintf("all %s of %s", words.Count(len(outputs), "file"), name)
 	}
 	return weakest, nil
+}
+
+// weaker reports whether the first of two verified files has the worse result.
+func weaker(a, b *proving.Bundle) bool {
+	if a.Confirmed() != b.Confirmed() {
+		return b.Confirmed()
+	}
+	return a.Count.Machines < b.Count.Machines
 }

@@ -40,7 +40,7 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := Options{Cluster: g.Cluster, Trust: dossier.Trust{Recoveries: g.Recoveries}}
+	o := Options{Cluster: g.Cluster, Trust: dossier.Trust{Recoveries: g.Recoveries}, Validators: g.Validators}
 	if status := g.Parts[dossier.FileStatus]; status != nil {
 		if list, err := io.ReadAll(io.NewSectionReader(status, 0, evidence.MaxStatusBytes+1)); err != nil {
 			return nil, err
@@ -96,6 +96,10 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 		return
 	}
 	b.Proven = append(b.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", from, count(len(b.Below.Steps), "step")))
+	b.CountSteps(*b.Below.Count)
+	if n := len(b.Below.ToolInputs); n > 0 {
+		b.NotProven = append(b.NotProven, fmt.Sprintf("the contents of %s of the build tool, trusted by path, such as %s", count(n, "input"), shown(b.Below.ToolInputs[0].Path)))
+	}
 	if r := b.Below; r.Lacks != "" && (b.Assurance.Lacks == "" || len(r.Steps) > 1) {
 		b.Weaken(r.doubt, r.Lacks)
 	}

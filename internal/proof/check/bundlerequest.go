@@ -77,6 +77,9 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 		switch p, lacking, err := today(ctx, b.file()); {
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
+		case err != nil && r.Validators > 0:
+			b.Failures = append(b.Failures, "--validators: the farm did not return the steps that made the file's inputs: "+plain(err.Error()))
+			return nil
 		case err != nil:
 			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+plain(err.Error()))
 		case p == nil:
@@ -121,7 +124,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 			d.StatusLists = [][]byte{beside}
 		}
 	}
-	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, pins: d.Policy}, nil
+	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Validators: r.Validators, pins: d.Policy, inWorkspace: inWorkspace}, nil
 }
 
 // readBeside reads at most limit+1 bytes of a file beside the bundle. The directory is untrusted, so special files such as pipes are refused.

@@ -27,15 +27,19 @@ type Options struct {
 	Checkout    *Checkout
 	// Strict fails the check if Report.Lacks is not empty, or if the reader has not said which farm to trust.
 	Strict bool
+	// Validators is how many parties besides the first must vouch for each step. With 0 the check demands no count.
+	Validators int
 	// AllowUnexplained makes the check report inputs of unknown origin without failing. An input from a faulty step is still a failure.
 	AllowUnexplained bool
 	// Tag is an optional Git tag. If it is set, the file must have been built or fetched by a CI job that ran the policy's workflow for
 	// this tag. Checkout must then hold the tag's commit.
 	Tag string
 
-	shared  bool           // allow the proof to contain steps of other files too
-	lenient bool           // an input from a faulty step counts as unexplained, unless the step was refuted or withdrawn
-	pins    *policy.Policy // a policy of which only the pinned inputs apply; used if Policy is nil
+	shared  bool // allow the proof to contain steps of other files too
+	lenient bool // an input from a faulty step counts as unexplained, unless the step was refuted or withdrawn
+	// inWorkspace, unless nil, reports whether the reader's Bazel workspace has a source file with this path and digest.
+	inWorkspace func(path string, sum lineage.Sum) bool
+	pins        *policy.Policy // a policy of which only the pinned inputs apply; used if Policy is nil
 }
 
 type inquiry struct {
@@ -101,6 +105,7 @@ func (q *inquiry) finish() *Report {
 	q.report.describeSteps(steps, made.needs[0].step)
 	q.checkProvenance(made)
 	q.untraceable = !q.report.Verified()
+	q.findRunfileSources(inputs)
 	if q.Tag != "" {
 		q.checkWorkflow(steps, inputs)
 	}
@@ -119,6 +124,7 @@ func (q *inquiry) finish() *Report {
 	if q.Strict {
 		q.demandStrict()
 	}
+	q.demandCount()
 	q.remark()
 	return q.report
 }
@@ -316,7 +322,7 @@ func (q *inquiry) hold(steps []*step, inputs []*input) {
 	}
 	refused := map[identity]bool{}
 	for _, in := range inputs {
-		if sum := in.digest(); in.class == classTool && !p.AllowsToolInput(in.path, sum) && !refused[identity{sum, in.path}] {
+		if sum := in.digest(); (in.class == classTool || in.class == classRunfile) && !p.AllowsToolInput(in.path, sum) && !refused[identity{sum, in.path}] {
 			refused[identity{sum, in.path}] = true
 			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s is not in the list of allowed inputs. %s", quoted(in.path), in.pin())}
 			r.Violations = append(r.Violations, Violation{Violation: v, Step: in.by.id()})

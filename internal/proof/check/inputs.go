@@ -48,7 +48,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 			}
 		case pinned:
 			list = &r.Pinned
-		case q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
+		case in.class == classRunfile, q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
 			q.lenient && in.class == classFaulty && !in.made.contradicted():
 			r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in)))
 		case in.class == classUnexplained && !in.tree.bazel && inGit(in.path):
@@ -105,6 +105,8 @@ func (q *inquiry) fault(in *input) string {
 		return fmt.Sprintf("differs from the commit %.12s: the build's input has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:
 		return fmt.Sprintf("is unexplained: it was made only by steps that themselves need it as an input (a cycle). %s", in.pin())
+	case q.Checkout == nil && in.class == classRunfile:
+		return fmt.Sprintf("is unexplained: no step made this runfile, so it is a source or was built outside the farm. Compare it with a clone: gavel verify FILE --source CLONE. %s", in.pin())
 	case q.Checkout != nil && in.tree.packages[in.sum]:
 		return fmt.Sprintf("is unexplained: the build fetched it, and no %s of the commit names its digest. %s", jobsName, in.pin())
 	case q.Checkout != nil:

@@ -20,6 +20,7 @@ const (
 	classEmpty                   // an empty file, which needs no explanation
 	classUncompared              // possibly a source, but there is no checkout to compare with
 	classTool                    // a file that the build tool wrote, or fetched from a repository
+	classRunfile                 // a runfile that equals no source and no step's output; it fails --strict
 	// The remaining classes are failures.
 	classDiffers // the commit has a different file at the input's path
 	classUnexplained
@@ -65,7 +66,7 @@ func adoptLinks(inputs []*input) {
 		}
 	}
 	for _, in := range inputs {
-		if c, ok := originals[in.identity]; ok && in.class == classUnexplained && generated(in.path) {
+		if c, ok := originals[in.identity]; ok && (in.class == classUnexplained || in.class == classRunfile) && generated(in.path) {
 			in.class = c
 		}
 	}
@@ -99,6 +100,8 @@ func (in *input) unmade(checkout *Checkout) class {
 		return classPackage
 	case in.fromTool(checkout != nil):
 		return classTool
+	case generated(in.path) && strings.Contains(in.path, runfilesDir):
+		return classRunfile
 	case checkout != nil || generated(in.path):
 		return classUnexplained
 	}
@@ -185,7 +188,7 @@ var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platfor
 // foreign reports whether an input is, or links to, a file of an external Bazel repository that is not in bazelsOwn.
 func (in *input) foreign() bool {
 	name, ok := repositoryOf(in.path)
-	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, ".runfiles/")) {
+	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, runfilesDir)) {
 		return false
 	}
 	if at := strings.LastIndexAny(name, "~+"); at >= 0 && (strings.HasPrefix(name, "bazel_tools") || strings.HasPrefix(name, "rules_")) {
@@ -218,6 +221,10 @@ func (in *input) fromTool(compared bool) bool {
 	case strings.Contains(in.path, "/_virtual_includes/"): // links to headers; with a checkout, only external ones count
 		_, external := repositoryOf(in.path)
 		return !compared || external
+	case in.target != "":
+		return true
+	case strings.Contains(in.path, runfilesDir):
+		return runfileOfTool(in.path)
 	}
-	return in.target != "" || strings.Contains(in.path, ".runfiles/") || lineage.WrittenByBazel(in.path)
+	return lineage.WrittenByBazel(in.path)
 }

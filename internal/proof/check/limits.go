@@ -21,3 +21,6 @@ const (
 	// maxShownBytes limits a path or an argument in a report's text.
 	maxShownBytes = 400
 )
+
+// maxNamedInputs is how many trusted inputs a short report names. A workspace may have a file of arguments for each command.
+const maxNamedInputs = 20

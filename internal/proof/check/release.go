@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -116,6 +117,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	if q.Policy != nil {
 		q.hold(steps, nil)
 	}
+	q.demandCount()
 	q.remark()
 	return r
 }
@@ -152,7 +154,7 @@ func (r *Report) MadeBy(id build.ID) {
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
-			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), shown(few(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
+			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), plain(strings.Join(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
 		}
 	}
 }

@@ -49,6 +49,7 @@ func (r *Report) releaseLines() string {
 			b.WriteString(label + ": " + plain(line) + "\n")
 		}
 	}
+	add("count", r.Counted())
 	if f := r.Release.Folder; f != nil {
 		add("changed", names(f.Changed)...)
 		add("missing", names(f.Missing)...)
@@ -59,7 +60,7 @@ func (r *Report) releaseLines() string {
 		add("image", a.Address+" has "+a.Image+", which the commit pins")
 	}
 	add("steps", r.work())
-	add("machines", r.Machines())
+	add("trusted", r.trustedInputs()...)
 	add("dissent", r.Release.Dissent...)
 	if r.Release.Files == nil || len(r.Steps) == 1 { // a folder may have many commands, and -v lists them
 		add("command", r.last.briefCommand())
@@ -87,25 +88,28 @@ func names(paths []string) []string {
 	return []string{few(quoted, ", ")}
 }
 
-// FewestMachines returns the step that has the fewest independent machines. The report must have steps.
+// FewestMachines returns the step that has the fewest machines, as a policy counts them. The report must have steps.
 func (r *Report) FewestMachines() Step {
 	return slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations) })
 }
 
-// Machines returns the text of the report's "machines" line, which describes the step with the fewest independent machines.
-func (r *Report) Machines() string {
-	s := r.FewestMachines()
-	workers := count(s.Confirmations+1, "worker") + " got the same bytes"
-	if len(r.Steps) > 1 {
-		workers += " in the weakest step"
+// trustedInputs returns a line that names the generated inputs of a workflow's release which no step made, or no line. Only the CI job
+// vouches for them, and a command on its machine may have made them.
+func (r *Report) trustedInputs() []string {
+	var paths []string
+	for _, in := range r.ToolInputs {
+		if generated(in.Path) {
+			paths = append(paths, shown(in.Path))
+		}
 	}
-	switch {
-	case s.Machines <= 1:
-		return "1 only: " + workers + " on one machine, which is no independent check"
-	case s.Machines <= s.Confirmations:
-		return fmt.Sprintf("%d independent: %s, and some share a machine", s.Machines, workers)
+	if paths == nil {
+		return nil
 	}
-	return fmt.Sprintf("%d independent: %s, each on its own machine", s.Machines, workers)
+	line := "only the CI job vouches for " + count(len(paths), "generated input") + ": "
+	if more := len(paths) - maxNamedInputs; more > 0 {
+		return []string{fmt.Sprintf("%s%s, and %d more that -v lists", line, strings.Join(paths[:maxNamedInputs], ", "), more)}
+	}
+	return []string{line + strings.Join(paths, ", ")}
 }
 
 // recipe returns the start of the "from" line in a release report.

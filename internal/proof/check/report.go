@@ -11,7 +11,6 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
-	"gavel/verify/evidence"
 	"gavel/verify/policy"
 )
 
@@ -47,6 +46,8 @@ type Report struct {
 	// Steps are the steps that the file depends on. Each step comes after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
 	Weakest *Step  `json:"weakest,omitempty"`
+	// Count says who vouches for the weakest step. It is nil if there are no steps.
+	Count *assurance.Count `json:"count,omitempty"`
 	// Lacks says why the file does not pass --strict, such as a step that was not reproduced or an unexplained input.
 	Lacks string `json:"lacks,omitempty"`
 	Log   *Log   `json:"log,omitempty"`
@@ -62,12 +63,13 @@ type Report struct {
 	// InRelease is true if the file or its proof belongs to a release, but was not checked against that release's commit.
 	InRelease bool `json:"-"`
 
-	failedCommands int                      // how many of the failures say only that a command failed
-	doubt          string                   // a short form of Lacks, for the headline
-	alsoLacks      []string                 // further reasons why --strict fails
-	last           *Step                    // the step that made the file
-	revokedKeys    map[string]*evidence.Key // the revoked keys, by public key in hex
-	otherHistory   bool                     // the build's .git has different commits than the .git recomputed from the clone
+	failedCommands int           // how many of the failures say only that a command failed
+	shortSteps     int           // how many of the failures say only that a step has too few validators
+	doubt          string        // a short form of Lacks, for the headline
+	alsoLacks      []string      // further reasons why --strict fails
+	last           *Step         // the step that made the file
+	farm           *dossier.Farm // knows the revoked keys
+	otherHistory   bool          // the build's .git has different commits than the .git recomputed from the clone
 }
 
 // Leaf is an input that no step made. For a symbolic link, SHA256 is the digest of the target path.
@@ -96,7 +98,9 @@ type Step struct {
 	AccountID     string `json:"account_id"`
 	Worker        string `json:"worker"`
 	Confirmations int    `json:"confirmations"`
-	// Machines is how many independent machines got the result, as a policy counts them. Dissenters got a different result.
+	// Count says who vouches for the result.
+	Count assurance.Count `json:"count"`
+	// Machines is how many machines got the result, as a policy counts them: those on one host count once. Dissenters got a different result.
 	Machines   int      `json:"machines"`
 	Dissenters []string `json:"dissenters,omitempty"`
 	// NoInputs says that the step had no input files, so its outputs came only from its command and its image.
@@ -194,9 +198,10 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 			Step: s.Step, Action: s.action.Digest, Assurance: s.assurance, Result: s.result, Recipe: s.recipe,
 			ID: s.id(), ActionSHA256: hex.EncodeToString(s.action.Digest[:]), Arguments: s.recipe.Argv, Outputs: s.recipe.Outputs,
 			Worker: s.worker, Confirmations: s.assurance.Confirmations, NoInputs: !s.needs[0].hasFiles, name: s.name(),
-			Machines: s.evidence.Machines(), Dissenters: s.dissenters,
+			Count: s.assurance.Count, Machines: s.evidence.Machines(), Dissenters: s.dissenters,
 			Environment: environment, Directory: s.recipe.WorkDir, Account: s.account.Name, AccountID: hex.EncodeToString(s.account.ID[:]),
 		})
+		r.Count = assurance.Weakest(r.Count, new(s.assurance.Count))
 		if image := s.assurance.Image; image == "" {
 			r.OwnTools = true
 		} else if !images[image] {
@@ -215,12 +220,12 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	}
 }
 
-// strength ranks a result by its number of confirmations. It returns 0 for a result that --strict refuses.
+// strength ranks a result by the machines that vouch for it. It returns 0 for a result that --strict refuses.
 func strength(a assurance.Assurance) int {
 	if a.Meets(assurance.Strict()) != nil {
 		return 0
 	}
-	return a.Confirmations
+	return 1 + a.Count.Machines
 }
 
 func (q *inquiry) describeLog() {
@@ -259,7 +264,7 @@ func (q *inquiry) remark() {
 	say(r.otherHistory, "that git describe counted the same commits in the build as in your clone: the build's .git and your clone have different parts of the history")
 	say(len(r.Pinned) > 0, "the contents of the inputs that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
-	say(len(r.ToolInputs) > 0, "the contents of inputs that the build tool wrote or fetched itself: a policy can pin them by digest")
+	say(len(r.ToolInputs) > 0, "the contents of the inputs whose paths say that the build tool wrote or fetched them: a policy can pin them by digest")
 	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package file is genuine: only the requester's lock file says so")
 	say(r.OwnTools, "which tools built the file: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster id with the id that you know for that farm")

@@ -127,6 +127,8 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 		}
 	}
 	o := Options{Trust: d.Trust, Cluster: d.Cluster, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
+	o.Validators = r.Validators
+	o.inWorkspace = inWorkspace
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}

@@ -1,43 +1,24 @@
 package check
 
 import (
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
 
-	"gavel/verify/evidence"
 	"gavel/verify/policy"
 )
 
 // A signature made before its key was revoked stays valid (PROTOCOL 5.1). So an ordinary file still passes if a worker's key was revoked
-// later, and the report just names the worker. A release is checked more strictly, because a key may have been stolen long before its
+// later. The report names the worker, and leaves it out of the count. A release is checked more strictly, because a key may have been stolen long before its
 // revocation. A release fails if the builder's key is revoked, and a validator with a revoked key does not count.
-
-// revocations maps each revoked key, in hex, to its revocation. It ignores revocations after Trust.AsOf. All predecessors of a revoked key
-// count as revoked too, because a thief can rotate a stolen key, and only the current key can be revoked.
-func (q *inquiry) revocations() map[string]*evidence.Key {
-	revoked := map[string]*evidence.Key{}
-	for _, e := range slices.Backward(q.farm.Status.Events) {
-		l, err := evidence.Read(e.Entry)
-		switch as := q.Trust.AsOf; {
-		case err != nil || l.Key == nil || !as.IsZero() && l.Key.WallMillis > as.UnixMilli():
-		case l.Key.Revoked:
-			revoked[string(l.Key.OldKey)] = l.Key
-		case revoked[string(l.Key.NewKey)] != nil:
-			revoked[string(l.Key.OldKey)] = revoked[string(l.Key.NewKey)]
-		}
-	}
-	return revoked
-}
 
 // weighRevoked adds a note for each worker that got a step's result and whose key was revoked. In a release, such a worker
 // no longer counts as confirming the result.
 func (q *inquiry) weighRevoked() {
-	revoked, said := q.revocations(), map[string]bool{}
-	q.report.revokedKeys = revoked
+	said := map[string]bool{}
+	q.report.farm = q.farm
 	for _, s := range q.graph.steps {
-		if s.fault != "" || len(revoked) == 0 {
+		if s.fault != "" {
 			continue
 		}
 		t := q.builds[s.Build].Transcript
@@ -48,7 +29,7 @@ func (q *inquiry) weighRevoked() {
 			if !known || !gave(&t.Build, a, s.Row) || !slices.ContainsFunc(s.evidence.Agreed, counted) {
 				continue
 			}
-			k := revoked[hex.EncodeToString(worker.Key)]
+			k := q.farm.Revocation(worker.Key)
 			if k == nil {
 				continue
 			}
@@ -66,7 +47,7 @@ func (q *inquiry) weighRevoked() {
 }
 
 // KeyRevoked reports whether the newest status list revokes a key (in PKIX DER), or a later key that replaced it by rotation.
-func (r *Report) KeyRevoked(pkix []byte) bool { return r.revokedKeys[hex.EncodeToString(pkix)] != nil }
+func (r *Report) KeyRevoked(pkix []byte) bool { return r.farm != nil && r.farm.Revocation(pkix) != nil }
 
 // refuseRevoked marks a release's step as faulty if the worker with the revoked key built it, or if too few confirmations remain.
 func (s *step) refuseRevoked(worker, fact string) {

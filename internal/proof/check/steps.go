@@ -6,6 +6,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
 )
 
 // Steps checks the evidence of all steps in p, and returns what it shows about each. The steps may belong to several files. A step with a
@@ -19,16 +20,17 @@ func Steps(p *lineage.Proof, o Options) (map[lineage.Step]lineage.Checked, error
 	checked := map[lineage.Step]lineage.Checked{}
 	for _, s := range q.graph.steps {
 		if len(s.action.Refuted) == 0 {
-			checked[s.Step] = s.checked(&q.builds[s.Build].Transcript.Build)
+			checked[s.Step] = s.checked(q.builds[s.Build])
 		}
 	}
 	return checked, nil
 }
 
-func (s *step) checked(record *build.Build) lineage.Checked {
-	is := s.assurance
+func (s *step) checked(b *dossier.Build) lineage.Checked {
+	record, is := &b.Transcript.Build, s.assurance
 	if s.fault != "" && !is.Failed {
 		is.Confirmations = 0
+		is.Count = assurance.Count{}
 	}
 	if is.Verdict == assurance.NotReproducible && record.RowsDiffer() { // the summary of such a shift does not say which rows are contradicted
 		row := record.RowAssurance(s.Row)
@@ -36,18 +38,31 @@ func (s *step) checked(record *build.Build) lineage.Checked {
 		is.Confirmations = row.Confirmations
 		is.Verdict = min(is.Verdict, row.Verdict)
 	}
-	return lineage.Checked{Assurance: is, Result: s.result, Verdict: record.Verdict.String(), Once: record.Terms.SamplePPM == 0, Runs: s.runs(record)}
+	return lineage.Checked{Assurance: is, Result: s.result, Verdict: record.Verdict.String(), Once: record.Terms.SamplePPM == 0, Runs: s.runs(b), Outvoted: s.outvoted(b.Transcript)}
 }
 
-func (s *step) runs(record *build.Build) (runs []lineage.Run) {
+// outvoted names the workers whose result other workers have overruled. After a dispute that is any worker with another result in the
+// step's build, also in another row of a shift, because that row's action may have been built again alone.
+func (s *step) outvoted(t *build.Transcript) []string {
+	switch {
+	case t.Build.Verdict == build.Judged:
+		return dissenters(t, lineage.Alone)
+	case s.assurance.Verdict == assurance.Reproduced:
+		return s.dissenters
+	}
+	return nil
+}
+
+func (s *step) runs(b *dossier.Build) (runs []lineage.Run) {
+	record := &b.Transcript.Build
 	for i := range record.Attempts {
 		a := &record.Attempts[i]
 		switch {
 		case a.State != build.AttemptOpened, a.Slashed, a.LackedBytes:
 		case s.Row == lineage.Alone:
-			runs = append(runs, lineage.Run{Worker: a.Worker, First: a.Round == build.RoundFirst, Digest: build.RowDigest(s.action.Digest, a.Opening.Summary.Content)})
+			runs = append(runs, lineage.Run{Worker: a.Worker, Voucher: b.Voucher(a), First: a.Round == build.RoundFirst, Digest: build.RowDigest(s.action.Digest, a.Opening.Summary.Content)})
 		case s.Row < len(a.Opening.Rows):
-			runs = append(runs, lineage.Run{Worker: a.Worker, First: a.Round == build.RoundFirst, Digest: a.Opening.Rows[s.Row]})
+			runs = append(runs, lineage.Run{Worker: a.Worker, Voucher: b.Voucher(a), First: a.Round == build.RoundFirst, Digest: a.Opening.Rows[s.Row]})
 		}
 	}
 	return runs

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
 
@@ -20,12 +21,8 @@ func (r *Report) Headline() string {
 		return "NOT verified as a whole"
 	case !r.Verified():
 		return "NOT verified"
-	case r.Confirmed() && r.InRelease:
-		return "verified, but not as a release"
-	case r.Confirmed():
-		return "verified"
 	}
-	return "genuine, but " + r.doubt
+	return headline.Facts{Doubt: r.doubt, Unnamed: r.Farm != nil && !r.Farm.Named, SHA256: r.SHA256, Count: r.Count, InRelease: r.InRelease}.String()
 }
 
 // Brief returns a report's summary and its first failures. If the evidence is bad, it omits the lines about the steps.
@@ -39,7 +36,11 @@ func (r *Report) Brief(name string) string {
 	if r.Weakest != nil && r.Release != nil {
 		b.WriteString(r.releaseLines())
 	} else if r.Weakest != nil {
-		fmt.Fprintf(&b, "from: %s\nsteps: %s\ncommand: %s\nlog: %s\nfarm: %s\n", plain(r.origin()), plain(r.work()), r.last.briefCommand(), r.logged(), plain(r.trusted()))
+		fmt.Fprintf(&b, "count: %s\nfrom: %s\nsteps: %s\n", r.Counted(), plain(r.origin()), plain(r.work()))
+		if names := r.outvoted(); names != "" {
+			b.WriteString("dissent: " + plain(names) + " got another result\n")
+		}
+		fmt.Fprintf(&b, "command: %s\nlog: %s\nfarm: %s\n", r.last.briefCommand(), r.logged(), plain(r.trusted()))
 	}
 	if len(r.Revoked) > 0 && r.Verified() {
 		b.WriteString("note: " + plain(few(r.Revoked, "; ")) + "\n")
@@ -93,7 +94,7 @@ func (r *Report) origin() string {
 		parts = append(parts, "the workers' own tools")
 	}
 	if n := len(r.ToolInputs); n > 0 {
-		parts = append(parts, count(n, "input")+" from the build tool, not explained")
+		parts = append(parts, count(n, "input")+" of the build tool, trusted by path, such as "+shown(r.ToolInputs[0].Path))
 	}
 	if n := len(r.Pinned); n > 0 {
 		parts = append(parts, count(n, "input")+" that your policy pins")
@@ -271,13 +272,14 @@ func (r *Report) String() string {
 	section(&b, "inputs that your policy pins", r.Pinned, leaf)
 	section(&b, "packages", r.Packages, func(d dossier.Dependency) string { return shown(d.URL) + " sha256:" + d.SHA256 })
 	section(&b, "images", r.Images, same)
-	section(&b, "inputs from the build tool, not explained", r.ToolInputs, leaf)
+	section(&b, "inputs of the build tool, trusted by path", r.ToolInputs, leaf)
+	section(&b, "inputs that are not explained", r.Unexplained, leaf)
 	section(&b, "empty inputs", r.Empty, func(l Leaf) string { return shown(l.Path) })
 	section(&b, "not proven", r.NotProven, same)
 	return b.String()
 }
 
-// describe returns a step's line in a report. For a release the line says "workers", because there "machines" means independent machines.
+// describe returns a step's line in a report.
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {

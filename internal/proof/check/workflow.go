@@ -47,7 +47,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	}
 	r.noteDissent(func(s *Step) string { return "step " + s.name })
 	for _, in := range inputs {
-		if q.answered && in.class == classUnexplained && in.tree.bazel && generated(in.path) {
+		if q.answered && (in.class == classUnexplained || in.class == classRunfile) && in.tree.bazel && generated(in.path) {
 			in.class = classTool
 		}
 	}

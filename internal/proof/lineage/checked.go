@@ -13,11 +13,14 @@ type Checked struct {
 	Once      bool            // the requester asked for no rebuild
 	// Runs has every result that a worker opened, also in a recheck. It leaves out slashed workers and copied results.
 	Runs []Run
+	// Outvoted names the workers whose result other workers have overruled.
+	Outvoted []string
 }
 
 // Run is the result that one worker got for a step.
 type Run struct {
-	Worker build.ID
-	First  bool // the run is the builder's or a validator's first one
-	Digest Sum  // build.RowDigest of the step's action and the result, also for a step that is no row of a shift
+	Worker  build.ID
+	Voucher assurance.Voucher
+	First   bool // the run is the builder's or a validator's first one
+	Digest  Sum  // build.RowDigest of the step's action and the result, also for a step that is no row of a shift
 }

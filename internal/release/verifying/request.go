@@ -223,7 +223,7 @@ func proofAbove(file string) ([]string, error) {
 
 // check checks every proof. Each must pass, and each farm that the policy names must have a proof.
 func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, w Wanted) error {
-	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Now: cmp.Or(d.Trust.AsOf, time.Now())}
+	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Validators: d.Validators, Now: cmp.Or(d.Trust.AsOf, time.Now())}
 	if w.Cluster == nil && d.Trust.Genesis != nil {
 		w.Cluster = new(d.Trust.Genesis.Digest())
 	}

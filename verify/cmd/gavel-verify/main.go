@@ -21,6 +21,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -113,6 +114,25 @@ type list []string
 func (l *list) String() string     { return strings.Join(*l, " ") }
 func (l *list) Set(s string) error { *l = append(*l, s); return nil }
 
+// count is a flag for a number that is not negative.
+type count struct{ n *int }
+
+func (c count) String() string {
+	if c.n == nil {
+		return "0"
+	}
+	return strconv.Itoa(*c.n)
+}
+
+func (c count) Set(s string) error {
+	n, err := strconv.ParseUint(s, 10, 16)
+	if err != nil {
+		return errors.New("want a number, such as 2")
+	}
+	*c.n = int(n)
+	return nil
+}
+
 func flags(name, usage string, stderr io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ContinueOnError)
 	f.SetOutput(stderr)
@@ -141,6 +161,7 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveryids.Accepted()
 	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
+	f.Var(count{&r.Validators}, "validators", "pass only if `N` machines besides the builder vouch for each step")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")

@@ -11,8 +11,8 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
 
@@ -83,8 +83,8 @@ type brief struct {
 	genuine bool
 	// partial says that a release's folder only lacks files, or has foreign ones.
 	partial bool
-	// confirmed says that the file would pass --strict, and that its first line has no reservation.
-	confirmed bool
+	// disputed says that not all workers of a release agreed.
+	disputed bool
 }
 
 // shownFailures keeps a failed check on one screen.
@@ -96,10 +96,8 @@ func (b *brief) add(label, format string, args ...any) {
 
 // ofFile takes the labelled lines of the report's own short form.
 func ofFile(name string, r *check.Report) *brief {
-	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, confirmed: r.Confirmed() && r.Farm.Named, genuine: r.OfFailedBuild(), partial: r.Partial()}
-	if r.InRelease || r.Release != nil && len(r.Release.Dissent) > 0 {
-		b.confirmed = false
-	}
+	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, genuine: r.OfFailedBuild(), partial: r.Partial()}
+	b.disputed = r.Release != nil && len(r.Release.Dissent) > 0
 	for _, line := range strings.Split(r.Brief(name), "\n")[1:] {
 		label, text, ok := strings.Cut(line, ": ")
 		if !ok {
@@ -110,28 +108,25 @@ func ofFile(name string, r *check.Report) *brief {
 	if r.Lacks != "" && r.Verified() {
 		b.add("note", "%s", r.Lacks)
 	}
-	b.doubtEmpty(r.SHA256)
+	b.explainEmpty(r.SHA256)
 	return b
 }
 
-// doubtEmpty keeps an empty file from being green, as the checker's page does. sum is the file's SHA-256.
-func (b *brief) doubtEmpty(sum string) {
+// explainEmpty says why an empty file is not green. sum is the file's SHA-256.
+func (b *brief) explainEmpty(sum string) {
 	if len(b.failures) > 0 || sum != fmt.Sprintf("%x", sha256.Sum256(nil)) {
 		return
-	}
-	b.confirmed = false
-	if b.headline == "verified" {
-		b.headline += ", but the file is empty"
 	}
 	b.add("note", "all empty files are equal, and a download that broke off may be empty too")
 }
 
 func (b *Bundle) brief() *brief {
-	out, a := &brief{headline: b.Headline(), name: b.Name, failures: b.Failures, confirmed: b.Confirmed()}, b.Assurance
+	out, a := &brief{headline: b.Headline(), name: b.Name, failures: b.Failures}, b.Assurance
 	out.genuine = len(b.Failures) == 1 && b.Level == "FAILED" && a != nil && a.Failed && b.Violations == nil
 	if !b.Verified() || a == nil {
 		return out
 	}
+	out.add("count", "%s", b.Counted())
 	switch {
 	case a.OwnTools:
 		out.add("build", "%s, with the workers' own tools and no image", client.ShortID(b.Build))
@@ -140,9 +135,6 @@ func (b *Bundle) brief() *brief {
 	}
 	if b.Account != "" {
 		out.add("command", "chosen by the account %q", b.Account)
-	}
-	if a.Confirmations > 0 {
-		out.add("trust", "%s", assurance.ReproducedBy(a.Confirmations))
 	}
 	if b.Log != nil {
 		out.add("log", "has the build, signed by %s", words.Count(len(b.Log.Cosigners), "coordinator"))
@@ -172,7 +164,7 @@ func (b *Bundle) brief() *brief {
 	if a.Lacks != "" {
 		out.add("note", "%s", a.Lacks)
 	}
-	out.doubtEmpty(b.SHA256)
+	out.explainEmpty(b.SHA256)
 	return out
 }
 
@@ -184,7 +176,7 @@ func (b *brief) colour() string {
 	switch {
 	case len(b.failures) > 0 && !b.genuine && !b.partial:
 		return cli.Red
-	case b.confirmed && !b.partial:
+	case b.headline == headline.Verified && !b.disputed:
 		return cli.Green
 	}
 	return cli.Yellow
@@ -192,11 +184,11 @@ func (b *brief) colour() string {
 
 // print writes the result first.
 func (b *brief) print(t *cli.Terminal, verbose bool) error {
-	headline := b.headline
+	outcome := b.headline
 	if b.genuine {
-		headline += ", because the build failed"
+		outcome += ", because the build failed"
 	}
-	t.Print("%s: %s", t.Paint(b.colour(), headline), b.name)
+	t.Print("%s: %s", t.Paint(b.colour(), outcome), b.name)
 	lines := table.New("", "")
 	for _, fact := range b.facts {
 		lines.Row(table.Cell{Text: fact[0], Colour: cli.Dim}, fact[1])

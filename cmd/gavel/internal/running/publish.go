@@ -234,7 +234,7 @@ func (r *run) showRelease() {
 	if r.release.lacks(recovery) {
 		defer r.term.Print("The commit does not accept this farm's recovery, so readers must give gavel verify --recovery %x", recovery)
 	}
-	r.term.Print("machines: %s", r.release.report.Machines())
+	r.term.Print("count: %s", r.release.report.Counted())
 	if r.release.first != nil {
 		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), toType(x.Proof))
 		r.term.Print("A policy demands both farms with \"release_farms\": [\"%x\", \"%s\"]", r.release.commit.Farm, x.Farm)

@@ -1,0 +1,50 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// demandCount applies --validators. No machine vouches for an unexplained input, so such an input fails the demand too.
+func (q *inquiry) demandCount() {
+	r := q.report
+	if q.Validators == 0 {
+		return
+	}
+	cure := fmt.Sprintf("To build such steps again, run gavel confirm FILE --validators %d", q.Validators)
+	if r.byRecipe() {
+		cure = fmt.Sprintf("Its maintainer can order more with validators = %d in the job", q.Validators)
+	}
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		if err := s.Count.Demand(q.Validators); err != nil {
+			r.fail("step %s: %v. %s", s.name, err, cure)
+			r.shortSteps++
+		}
+	}
+	if len(r.Unexplained) > 0 && r.Verified() {
+		r.fail("--validators: no machine vouches for the input %s, because no step made it", quoted(r.Unexplained[0].Path))
+	}
+}
+
+// TooFew reports whether the evidence is genuine, and the check failed only because steps have fewer validators than the reader demands.
+func (r *Report) TooFew() bool { return !r.Verified() && r.shortSteps == len(r.Failures) }
+
+// Counted returns the text of the report's line about the count. The report must have steps.
+func (r *Report) Counted() string {
+	if len(r.Steps) == 1 {
+		return fmt.Sprintf("%v in its only step", r.Count)
+	}
+	return fmt.Sprintf("%v in the weakest step", r.Count)
+}
+
+// outvoted returns the names of all workers that got another result in some step, or "".
+func (r *Report) outvoted() string {
+	var names []string
+	for i := range r.Steps {
+		names = append(names, r.Steps[i].Dissenters...)
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ", ")
+}

@@ -1,0 +1,53 @@
+//go:build !js
+
+package check
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+)
+
+// workspaceMarks are the files by which Bazel knows the top of a workspace.
+var workspaceMarks = []string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "WORKSPACE"}
+
+// inWorkspace reports whether the Bazel workspace around the working directory has a source file with this path and digest.
+// A link that leaves the workspace, as bazel-bin does, leads to no source.
+func inWorkspace(name string, sum lineage.Sum) bool {
+	root, err := os.OpenRoot(findWorkspace())
+	if err != nil {
+		return false
+	}
+	defer root.Close()
+	if info, err := root.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := root.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	found, err := attest.DigestOf(f)
+	return err == nil && found == sum
+}
+
+// findWorkspace returns the top of the Bazel workspace around the working directory, or "".
+func findWorkspace() string {
+	dir, err := os.Getwd()
+	for ; err == nil; dir = filepath.Dir(dir) {
+		marks := func(name string) bool {
+			info, err := os.Stat(filepath.Join(dir, name))
+			return err == nil && !info.IsDir()
+		}
+		if slices.ContainsFunc(workspaceMarks, marks) {
+			return dir
+		}
+		if dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	return ""
+}

@@ -1,0 +1,61 @@
+// Package headline writes the first words of a report on a file that has passed its check. A reader may see nothing else, so these
+// words have the report's gravest caveats. The terminal, a pipe and the browser all take them from here.
+package headline
+
+import (
+	"strings"
+
+	"gavel/internal/assurance"
+)
+
+// Verified is the headline of a file without a caveat.
+const Verified = "verified"
+
+// These caveats follow the word "but".
+const (
+	Unnamed    = "from a farm that you have not named"
+	Incomplete = "its record is not complete"
+	Empty      = "the file is empty"
+)
+
+// emptySHA256 is the digest that all empty files share, also a download that broke off.
+const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+// Facts are the findings of a check that can limit its answer.
+type Facts struct {
+	// Doubt says briefly why the evidence fails --strict, or is empty.
+	Doubt string
+	// Unnamed says that only the evidence itself names its farm. Anybody can start a farm that signs anything.
+	Unnamed bool
+	SHA256  string
+	Count   *assurance.Count
+	// InRelease says that the file belongs to a release, but was not compared with that release's commit.
+	InRelease bool
+}
+
+// String begins with "genuine" if the file fails --strict, and with "verified" if it passes.
+func (f Facts) String() string {
+	var doubts, remarks []string
+	if f.Doubt != "" {
+		doubts = append(doubts, f.Doubt)
+	}
+	if f.Unnamed {
+		doubts = append(doubts, Unnamed)
+	}
+	if doubts != nil {
+		return "genuine, but " + strings.Join(doubts, ", and ")
+	}
+	if f.Count != nil && f.Count.Validators() == 0 {
+		remarks = append(remarks, "no second machine counts")
+	}
+	if f.SHA256 == emptySHA256 {
+		remarks = append(remarks, Empty)
+	}
+	if f.InRelease {
+		remarks = append(remarks, "not as a release")
+	}
+	if remarks != nil {
+		return Verified + ", but " + strings.Join(remarks, ", and ")
+	}
+	return Verified
+}

@@ -1,0 +1,122 @@
+package dossier
+
+import (
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"gavel/internal/assurance"
+	"gavel/raftfsm/build"
+	"gavel/verify/evidence"
+	"gavel/verify/keys"
+)
+
+// Count says how many machines, and of how many operators, vouch for a result. The result is right if one of them really ran the
+// command with sound tools. Warm runs and revoked keys do not count.
+type Count = assurance.Count
+
+// revokedKeys maps the id of each revoked key to its revocation. It ignores revocations after asOf. All predecessors of a revoked key
+// count as revoked too, because a thief can rotate a stolen key, and only the current key can be revoked.
+func revokedKeys(status *evidence.Status, asOf time.Time) map[ID]*evidence.Key {
+	idOf := func(inHex string) ID {
+		pkix, _ := hex.DecodeString(inHex) // evidence.Read has checked the digits
+		return keys.ID(pkix)
+	}
+	revoked := map[ID]*evidence.Key{}
+	for _, e := range slices.Backward(status.Events) {
+		l, err := evidence.Read(e.Entry)
+		if err != nil || l.Key == nil || !asOf.IsZero() && l.Key.WallMillis > asOf.UnixMilli() {
+			continue
+		}
+		if l.Key.Revoked {
+			revoked[idOf(string(l.Key.OldKey))] = l.Key
+		} else if later := revoked[idOf(string(l.Key.NewKey))]; later != nil {
+			revoked[idOf(string(l.Key.OldKey))] = later
+		}
+	}
+	return revoked
+}
+
+// Revocation returns the revocation of a public key in PKIX DER, or of a later key that replaced it. It returns nil if there is none.
+func (f *Farm) Revocation(pkix []byte) *evidence.Key { return f.opened.revoked[keys.ID(pkix)] }
+
+// Voucher describes the worker of one of the build's attempts, for a Count.
+func (b *Build) Voucher(a *build.Attempt) assurance.Voucher {
+	return voucherOf(b.Transcript, a, b.revoked)
+}
+
+func voucherOf(t *build.Transcript, a *build.Attempt, revoked map[ID]*evidence.Key) assurance.Voucher {
+	v := assurance.Voucher{Party: a.Domain, Warm: t.Build.Warm(a)}
+	if worker, known := t.Party(a.Worker); known {
+		v.Operator = worker.Operator
+		v.Host = uint64(worker.Host)
+		v.Revoked = revoked[keys.ID(worker.Key)] != nil
+	}
+	return v
+}
+
+// wholeBuild stands for all rows where a row is expected.
+const wholeBuild = -1
+
+// countOf counts the workers that got the delivered result, or one row of it. It leaves out rechecks, and workers that copied a digest.
+func countOf(t *build.Transcript, row int, revoked map[ID]*evidence.Key) Count {
+	b := &t.Build
+	rows := b.DeliveredRows()
+	var vouchers []assurance.Voucher
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		if a.State != build.AttemptOpened || a.Round == build.RoundRecheck || a.LackedBytes {
+			continue
+		}
+		sameRow := row >= 0 && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
+		if sameRow || b.Has(a) {
+			vouchers = append(vouchers, voucherOf(t, a, revoked))
+		}
+	}
+	return assurance.CountOf(vouchers)
+}
+
+// count returns who vouches for the checked file. row is the file's row if only that row of a shift was reproduced.
+func (q *inquiry) count(row int) Count {
+	if q.summary == nil {
+		return assurance.CountOf([]assurance.Voucher{{
+			Warm: q.recipe != nil && q.recipe.Warm, Revoked: q.revoked[keys.ID(q.bundle.PKIX)] != nil,
+		}})
+	}
+	if q.recomputed {
+		return countOf(q.record.Transcript, row, q.revoked)
+	}
+	var vouchers []assurance.Voucher
+	for _, a := range q.summary.Summary.Agreed {
+		vouchers = append(vouchers, assurance.Voucher{Party: a.Domain, Operator: a.Operator, Host: uint64(a.Host), Warm: a.Warm, Revoked: q.revoked[a.Worker] != nil})
+	}
+	return assurance.CountOf(vouchers)
+}
+
+// demandCount applies --validators to the dossier's own build.
+func (r *Report) demandCount(validators int) {
+	if !r.Verified() || r.Count == nil {
+		return
+	}
+	if err := r.Count.Demand(validators); err != nil {
+		r.fail("%v. To build it again, run gavel confirm FILE --validators %d", err, validators)
+	}
+}
+
+// CountSteps lowers the report's count to that of the steps which made the build's inputs.
+func (r *Report) CountSteps(steps Count) {
+	r.Count = assurance.Weakest(r.Count, &steps)
+	r.stepsCounted = true
+}
+
+// Counted returns the text of the report's line about the count, or "" if the file is not verified.
+func (r *Report) Counted() string {
+	switch {
+	case !r.Verified() || r.Count == nil:
+		return ""
+	case r.stepsCounted:
+		return fmt.Sprintf("%v in the weakest step", r.Count)
+	}
+	return fmt.Sprintf("%v in this build", r.Count)
+}
