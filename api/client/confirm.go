@@ -24,6 +24,12 @@ import (
 // run their validators ahead of new builds. It also checks the steps that made their inputs, however old. The report lists the refuted results,
 // the results built from those, and the results that nobody has confirmed. Confirm returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
+	return f.ConfirmCount(ctx, since, 0)
+}
+
+// ConfirmCount is like Confirm, and demands that so many parties besides the first vouch for each step. A step with fewer is listed in
+// Confirmed.NotRebuilt, so it fails a strict check.
+func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators int) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -58,7 +64,7 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 		return nil, fmt.Errorf("invalid response from the farm: %w", err)
 	}
 	out.Hits = countDistinct(hits)
-	l := &listing{Question: gate.Question{UnlistedDirect: answers.GetDirect()}}
+	l := &listing{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Validators: validators}}
 	if list.Some && !list.AllHits {
 		l.omit(errors.New("a coordinator cannot list the results that came from its cache, because that coordinator runs an earlier release, or did so during the checked period. Upgrade all coordinators, and build again"))
 	}

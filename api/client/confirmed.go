@@ -3,6 +3,9 @@ package client
 import (
 	"cmp"
 	"slices"
+
+	"gavel/internal/assurance"
+	"gavel/verify/dossier"
 )
 
 // Confirmed is the report of Farm.Confirm, Farm.ConfirmInvocation and Farm.ConfirmBazel: whether the results that an account received turned out to be correct.
@@ -45,8 +48,19 @@ type Confirmed struct {
 	Unrecorded  []string `json:"unrecorded,omitempty"`
 	// Unexplained lists the generated inputs that no step of the farm made. Bazel wrote them, or a local command did. Only a graph tells which.
 	Unexplained []string `json:"unexplained,omitempty"`
+	// Count says who vouches for the weakest step that has passed. It is nil without such a step. Tests that ran once and the
+	// unconfirmed results of accepted targets are not in the count.
+	Count *dossier.Count `json:"count,omitempty"`
+	// Outvoted lists the workers whose results other workers have overruled in the checked builds, sorted by name. That fails no check.
+	Outvoted []OutvotedWorker `json:"outvoted,omitempty"`
 	// Shipped is set if a graph was checked.
 	Shipped *Shipped `json:"shipped,omitempty"`
+}
+
+// OutvotedWorker is a worker that sent another result than the farm accepted. It is faulty, or it has tried a forgery.
+type OutvotedWorker struct {
+	Worker string   `json:"worker"`
+	Builds []string `json:"builds"`
 }
 
 // Shipped says what was checked by Bazel's graph.
@@ -111,6 +125,7 @@ const (
 	CauseUnsampled       = "unsampled"        // nobody built the result again
 	CauseWarm            = "warm"             // every machine that got the result used directories from earlier builds
 	CauseNotReproducible = "not-reproducible" // the action gives another result each time
+	CauseTooFew          = "too-few"          // fewer machines vouch for the result than the caller demands
 	CauseLocal           = "local"            // no worker made the file
 	CauseOutdated        = "outdated"         // the farm made the file only from other sources, or by another command
 	CauseOther           = "other"
@@ -164,10 +179,22 @@ func (c *Confirmed) Add(o *Confirmed) {
 		}
 	}
 	c.NotReproducible, c.NotRebuilt = append(c.NotReproducible, o.NotReproducible...), append(c.NotRebuilt, o.NotRebuilt...)
+	c.Count = assurance.Weakest(c.Count, o.Count)
+	for _, w := range o.Outvoted {
+		c.addOutvoted(w.Worker, w.Builds)
+	}
 	c.Shipped = cmp.Or(c.Shipped, o.Shipped)
 	c.Unexplained = union(c.Unexplained, o.Unexplained)
 	c.Invocations = union(c.Invocations, o.Invocations)
 	c.Unrecorded = slices.DeleteFunc(union(c.Unrecorded, o.Unrecorded), func(id string) bool { return slices.Contains(c.Invocations, id) })
+}
+
+func (c *Confirmed) addOutvoted(worker string, builds []string) {
+	at, found := slices.BinarySearchFunc(c.Outvoted, worker, func(w OutvotedWorker, name string) int { return cmp.Compare(w.Worker, name) })
+	if !found {
+		c.Outvoted = slices.Insert(c.Outvoted, at, OutvotedWorker{Worker: worker})
+	}
+	c.Outvoted[at].Builds = union(c.Outvoted[at].Builds, builds)
 }
 
 // union returns the strings of both lists, sorted and each once.

@@ -96,6 +96,14 @@ func (l *listing) judge(ctx context.Context, farm gate.Farm, checker walk.Checke
 	}
 	out.Unchecked = len(out.NotReproducible)
 	out.Unexplained = report.Unexplained
+	out.Count = report.Count
+	for worker, builds := range report.Outvoted {
+		var ids []string
+		for _, id := range builds {
+			ids = append(ids, hex.EncodeToString(id[:]))
+		}
+		out.addOutvoted(worker, ids)
+	}
 	if err := cmp.Or(l.omitted, report.Incomplete); err != nil {
 		out.Unfollowed = refusal.Plain(err).Error()
 	}
@@ -163,6 +171,8 @@ func causeOf(f gate.Finding) (cause, why string) {
 		return CauseUnsampled, "nobody built it again"
 	case errors.Is(f.Lacks, assurance.ErrWarm):
 		return CauseWarm, "it was only built warm"
+	case errors.Is(f.Lacks, assurance.ErrTooFew):
+		return CauseTooFew, f.Lacks.Error()
 	case f.Lacks != nil:
 		return CauseOther, f.Lacks.Error()
 	}

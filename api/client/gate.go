@@ -33,6 +33,9 @@ type BazelBuild struct {
 	Files []string
 	// Accept are the labels of targets whose own outputs need no confirmation. A refuted result is never accepted.
 	Accept []string
+	// Validators is how many parties besides the first must vouch for each step. A step with fewer is listed in Confirmed.NotRebuilt,
+	// so it fails a strict check. With 0 the check demands no count.
+	Validators int
 }
 
 // ConfirmInvocation is ConfirmBazel for one id, without a graph.
@@ -73,7 +76,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
 		return out, nil
 	}
-	l := &listing{Question: gate.Question{Provisional: info.Early, Read: f.readOutputs}, ofInvocation: true}
+	l := &listing{Question: gate.Question{Provisional: info.Early, Validators: b.Validators, Read: f.readOutputs}, ofInvocation: true}
 	if l.Shipment, err = b.shipment(); err != nil {
 		return nil, err
 	}

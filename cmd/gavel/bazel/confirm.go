@@ -32,6 +32,8 @@ type confirmFlags struct {
 	accept         []string
 	strict, asJSON bool
 	recoveries     [][32]byte
+	// demanded is --validators if the user gave it, and else 0.
+	demanded int
 	// These are for a FILE.
 	orderFlags
 	source string
@@ -84,6 +86,10 @@ its validators were drawn from too few. Tests that ran once by --tests once
 pass, but their inputs count. Causes are named, and what was built from them is
 counted; --json lists both.
 
+They print the count of the weakest step, and each worker that was outvoted.
+--validators N is --strict, and also demands that N machines besides the builder
+vouch for each step. Without that flag, two colluders can suffice for a forgery.
+
 They look at the account of --key. Without that flag they look at your usual
 account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
 
@@ -128,6 +134,10 @@ the log names this job, as gavel verify --release demands.`,
 			if len(args) == 1 && f.graph == "" {
 				return f.confirmFile(ctx, c, args[0])
 			}
+			if c.Flags().Changed("validators") {
+				f.demanded = int(f.validators)
+				f.strict = true
+			}
 			return f.confirm(ctx, c, args)
 		}),
 	}
@@ -139,6 +149,7 @@ the log names this job, as gavel verify --release demands.`,
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
 	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
 	f.addAmounts(c, "default: no limit")
+	c.Flags().Lookup("validators").Usage = "demand that `N` machines besides the builder vouch for each step; the default applies only to FILE without --graph"
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
 	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
 	c.Flags().Var(recoveryids.Flag{IDs: &f.recoveries}, "recovery", recoveryids.FlagUsage)
@@ -153,6 +164,8 @@ func (f *confirmFlags) checkForm(c *cobra.Command, files []string) error {
 	switch {
 	case slices.ContainsFunc(f.invocations, func(id string) bool { return strings.TrimSpace(id) == "" }):
 		return cli.Usage("--invocation is empty: give the id that Bazel got with --build_request_id or --invocation_id")
+	case f.validators == 0:
+		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	case changed("graph") && f.graph == "":
 		return cli.Usage("--graph is empty: give a file with the output of bazel aquery --output=jsonproto, or - for standard input")
 	case f.graph != "" && len(f.invocations) == 0:
@@ -177,12 +190,12 @@ type question func(context.Context, *client.Farm) (*client.Confirmed, error)
 func (f *confirmFlags) question(c *cobra.Command, files []string) (question, error) {
 	if len(f.invocations) == 0 {
 		return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
-			return farm.Confirm(ctx, f.since)
+			return farm.ConfirmCount(ctx, f.since, f.demanded)
 		}, nil
 	}
 	graph, err := f.readGraph(c.InOrStdin())
 	return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
-		b := client.BazelBuild{Invocations: f.invocations, Files: files, Accept: f.accept}
+		b := client.BazelBuild{Invocations: f.invocations, Files: files, Accept: f.accept, Validators: f.demanded}
 		if f.graph != "" {
 			b.Graph = bytes.NewReader(graph)
 		}

@@ -43,6 +43,13 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	if counts[client.CauseWarm] > 0 {
 		term.Say("have each result built cold: order without --warm. gavel confirm FILE repeats only the steps of one file")
 	}
+	if counts[client.CauseTooFew] > 0 {
+		n := max(1, f.demanded)
+		term.Say("have the weak steps of each file built again, and then repeat this check: gavel confirm FILE --validators %d. That needs %d workers that are present", n, n+1)
+	}
+	if len(counts) == 1 && counts[client.CauseTooFew] > 0 && len(found.Fallen)+len(found.Uploads) == 0 {
+		return // Bazel's files may be right, and the cache would give them again
+	}
 	if counts[client.CauseOther] > 0 {
 		term.Say("gavel worker list shows which workers can check each other, and gavel confirm FILE repeats the steps of one file")
 	}

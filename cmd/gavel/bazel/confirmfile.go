@@ -29,7 +29,7 @@ import (
 )
 
 // forFiles are the flags of confirm that need a FILE.
-var forFiles = []string{"validators", "pool", "max-price", "budget", "total", "source"}
+var forFiles = []string{"pool", "max-price", "budget", "total", "source"}
 
 // fileReport is what gavel confirm FILE prints as JSON.
 type fileReport struct {
@@ -38,6 +38,10 @@ type fileReport struct {
 	Validators int               `json:"validators"`
 	Steps      int               `json:"steps"`
 	Repeated   []confirm.Outcome `json:"repeated"`
+	// Count says who vouches for the weakest step, after the new runs.
+	Count *assurance.Count `json:"count,omitempty"`
+	// Unexplained lists the runfiles that no step made and that equal no source.
+	Unexplained []check.Leaf `json:"unexplained,omitempty"`
 	// Failures are those of gavel verify FILE. If there is any, nothing was submitted.
 	Failures []string `json:"failures"`
 }
@@ -46,9 +50,6 @@ type fileReport struct {
 func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file string) error {
 	if c.Flags().Changed("since") {
 		return cli.Usage("--since cannot be used with FILE: all build steps of a file are checked, whatever their age")
-	}
-	if f.validators == 0 {
-		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	}
 	term := cli.NewTerminal(c)
 	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file, Recoveries: f.recoveries}, Source: f.source}, Farm: f.farm, Account: f.key}
@@ -61,6 +62,8 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return proving.Show(term, file, g.Report, false, false)
 	}
 	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}, Failures: g.Report.Failures}
+	r.Count = g.Report.Count
+	r.Unexplained = g.Report.Unexplained
 	weak := confirm.Weak(g.Report.Steps, r.Validators)
 	if job := g.Report.Job; job != nil && !job.Logged {
 		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
@@ -72,12 +75,13 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 			return err
 		}
 	}
-	if len(r.Repeated) > 0 { // before rules 12, only the evidence of a new run shows that its draw was narrowed
+	if len(r.Repeated) > 0 { // only the evidence of a new run has its count, and before rules 12 its draw
 		again, err := proving.Gather(ctx, farm, q.Request, false)
 		if err != nil {
 			return err
 		}
-		confirm.FailNarrowed(r.Repeated, again.Report.Steps)
+		confirm.FailWeak(r.Repeated, again.Report.Steps, r.Validators)
+		r.Count = again.Report.Count
 	}
 	if slices.ContainsFunc(r.Repeated, func(o confirm.Outcome) bool { return o.Differs }) {
 		// This question also brings the index of every coordinator up to date, and the caches decide by it.
@@ -117,7 +121,8 @@ func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *provi
 
 // repeat submits weak steps under one order, and waits for all of them.
 func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]confirm.Outcome, error) {
-	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
+	ordered := uint32(confirm.Ordered(weak, int(f.validators)))
+	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	parts, err := f.parts(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
 	if err != nil {
@@ -141,7 +146,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 		return nil, refusal.Plain(err)
 	}
 	defer p.Close()
-	term.Say("building %d of %s again, each with %s", len(weak), words.Count(len(g.Report.Steps), "step"), words.Count(f.validators, "validator"))
+	term.Say("building %d of %s again, each with %s", len(weak), words.Count(len(g.Report.Steps), "step"), words.Count(ordered, "validator"))
 	return confirm.Steps(ctx, weak, int(f.validators), func(ctx context.Context, s *check.Step) (confirm.Run, error) {
 		a, err := p.Repeat(ctx, blobs[s.Action], blobs[s.Recipe.Command.SHA256], cmp.Or(f.pool, s.Assurance.Pool))
 		if err != nil {
@@ -153,7 +158,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 
 func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outcome) {
 	if r.Confirmed {
-		term.Print("confirmed: %s, %s or more in each of its %s; %d ran again now", file, assurance.ReproducedBy(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
+		r.showConfirmed(term, file)
 		return
 	}
 	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))
@@ -180,5 +185,21 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 			builds = append(builds, id)
 			term.Say("  gavel challenge %s", id)
 		}
+	}
+}
+
+func (r *fileReport) showConfirmed(term *cli.Terminal, file string) {
+	var unexplained []string
+	for _, in := range r.Unexplained {
+		unexplained = append(unexplained, in.Path)
+	}
+	outcome := "confirmed"
+	if unexplained != nil {
+		outcome += ", but an input is not explained"
+	}
+	term.Print("%s: %s, %s or more in each of its %s; %d ran again now", outcome, file, assurance.ReproducedBy(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
+	showCount(term, r.Count)
+	if unexplained != nil {
+		term.Print("not checked: %s that no step made: %s. --source CLONE compares runfiles with the commit", words.Count(len(unexplained), "runfile"), words.Paths(unexplained))
 	}
 }

@@ -3,20 +3,22 @@ package bazel
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/verify/dossier"
 )
 
 // show prints the causes, counts what was built from them, and then says what to do.
 func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible) + len(found.Uploads)
 	checked := f.checked(found)
-	showTests(term, found)
 	switch {
 	case len(found.Fallen) > 0:
+		term.Print("NOT confirmed: %s did not hold (%s)", words.Count(len(found.Fallen), "result"), checked)
 	case unconfirmed > 0:
 		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), checked)
 	case found.Nothing:
@@ -24,8 +26,11 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	case found.Unfollowed != "":
 		term.Print("no result was refuted, but not all steps were checked (%s)", checked)
 	default:
-		term.Print("all results held (%s)", checked)
+		term.Print("all results held%s (%s)", gravestCaveat(found), checked)
+		showCount(term, found.Count)
 	}
+	showOutvoted(term, found.Outvoted)
+	showTests(term, found)
 	list := causes{outputs: map[string]bool{}, places: map[string]int{}}
 	list.addFallen(found.Fallen)
 	list.addUnconfirmed(found.NotReproducible)
@@ -38,6 +43,39 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 		term.Say("Bazel wrote these inputs, or a local command did. The gate with --graph tells which: see gavel confirm --help")
 	}
 	f.advise(term, found)
+}
+
+// gravestCaveat returns the end of a passed check's first words.
+func gravestCaveat(found *client.Confirmed) string {
+	excused := func(a client.AcceptedTarget) bool { return a.Unconfirmed > 0 }
+	switch {
+	case len(found.Unexplained) > 0:
+		return ", but some inputs are not checked"
+	case found.Count != nil && found.Count.Validators() == 0:
+		return ", but no second machine counts"
+	case found.Shipped != nil && slices.ContainsFunc(found.Shipped.Accepted, excused):
+		return ", apart from those that you accept"
+	case found.TestsOnce > 0:
+		return ", but some tests ran only once"
+	}
+	return ""
+}
+
+func showCount(term *cli.Terminal, count *dossier.Count) {
+	if count == nil {
+		term.Print("count: none, because no step was confirmed by other machines")
+		return
+	}
+	term.Print("count: %v in the weakest step", count)
+}
+
+func showOutvoted(term *cli.Terminal, workers []client.OutvotedWorker) {
+	for _, w := range workers {
+		term.Print("outvoted: %s got another result in %s, such as %s", cli.Visible(w.Worker), words.Count(len(w.Builds), "build"), client.ShortID(w.Builds[0]))
+	}
+	if len(workers) > 0 {
+		term.Say("an outvoted worker is faulty, or has tried a forgery: gavel diff BUILD shows what differed")
+	}
 }
 
 // checked says what was looked at.

@@ -69,12 +69,18 @@ func (j *judge) runsOf(s *walk.Step) *runs {
 func (j *judge) learn(s *walk.Step) {
 	r := j.runsOf(s)
 	r.all = append(r.all, s.Runs...)
+	j.noteOutvoted(s)
 	switch lacks := s.Assurance.Meets(assurance.Confirmed()); {
 	case errors.Is(lacks, assurance.ErrNotReproducible):
 		r.varies = true
-	case lacks == nil && s.Result != nil && !j.proven(r.confirmed[sumOf(s.Result)]):
+	case lacks == nil && s.Result != nil && j.stronger(s, r.confirmed[sumOf(s.Result)]):
 		r.confirmed[sumOf(s.Result)] = s
 	}
+}
+
+// stronger reports whether a confirmed step is a better witness of its result than the best one so far, which may be nil.
+func (j *judge) stronger(s, best *walk.Step) bool {
+	return !j.proven(best) || s.Assurance.Count.Machines > best.Assurance.Count.Machines
 }
 
 // proven reports whether s is known from evidence, and not from the farm's word.
@@ -202,11 +208,15 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 	default:
 		f.Kind = Weak
 	}
+	evidence := witness
 	if f.Kind == Flaky || f.Kind == Once {
-		witness = s
+		evidence = s
 	}
-	if passes := f.Kind == 0 || f.Kind == Flaky || f.Kind == Once; passes && !j.proven(witness) {
+	switch passes := f.Kind == 0 || f.Kind == Flaky || f.Kind == Once; {
+	case passes && !j.proven(evidence):
 		j.incomplete(fmt.Errorf("the farm has no evidence of build %x", s.Build[:6]))
+	case passes && f.Kind != Once:
+		j.countAnswer(&f, witness, told)
 	}
 	return f
 }
@@ -326,7 +336,7 @@ func (j *judge) addWithInputs(f Finding, wrongInput string, below *walk.Flaw) {
 		f.Kind = Refuted
 		f.With = below.Input
 	case below != nil && !ownFlaw && j.Shipment == nil: // the graph finds the steps below by their paths, and knows the accepted ones
-		f.Lacks = below.Assurance.Meets(assurance.Strict())
+		f.Lacks = below.Assurance.Meets(j.strict())
 		f.Kind = kindOf(f.Lacks)
 		f.With = below.Input
 	case f.Kind == 0:

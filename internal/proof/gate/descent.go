@@ -185,7 +185,7 @@ func (d *descent) explainByRecord(ctx context.Context, nodes []*node) (unexplain
 	for _, n := range nodes {
 		d.openBelow(n.ways...)
 		explains := func(w *way) bool {
-			return w.fresh() && !d.otherCommand(n, w.step) && w.step.Assurance.Meets(assurance.Strict()) == nil
+			return w.fresh() && !d.otherCommand(n, w.step) && w.step.Assurance.Meets(d.strict()) == nil
 		}
 		if !slices.ContainsFunc(n.ways, explains) {
 			unexplained = append(unexplained, n)

@@ -11,6 +11,7 @@ import (
 	"context"
 	"slices"
 
+	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 	"gavel/raftfsm/build"
@@ -34,6 +35,8 @@ type Question struct {
 	Provisional bool
 	// UnlistedDirect says that Answers lacks the direct answers to actions that have two confirmed results.
 	UnlistedDirect bool
+	// Validators is how many parties besides the first must vouch for each step. With 0 the gate demands no count.
+	Validators int
 	// Shipment, unless nil, names the files and tests that must rest on confirmed steps.
 	Shipment *Shipment
 	// Read returns those of some small outputs that the farm has, by their digests. Only a Shipment needs it.
@@ -81,7 +84,8 @@ type Kind uint8
 const (
 	// Refuted is a result that other machines contradict, or that was withdrawn.
 	Refuted Kind = iota + 1
-	// Weak is a result that lacks a check: nobody built it again, it was only built warm, or its validators were drawn from too few.
+	// Weak is a result that lacks a check: nobody built it again, it was only built warm, its validators were drawn from too
+	// few, or fewer machines vouch for it than the reader demands.
 	Weak
 	// NotReproducible is the result of an action that gives another result each time.
 	NotReproducible
@@ -128,6 +132,11 @@ type Report struct {
 	Unexplained []string
 	// Commands counts the commands below the shipment's files and tests.
 	Commands int
+	// Count says who vouches for the weakest step that has passed. It is nil without such a step. Tests that ran once and the
+	// unconfirmed results of accepted targets stand beside the count.
+	Count *assurance.Count
+	// Outvoted maps each worker whose result other workers have overruled to the builds in which that happened.
+	Outvoted map[string][]build.ID
 	// Incomplete says why some results could not be judged.
 	Incomplete error
 }
@@ -147,7 +156,7 @@ type judge struct {
 // Judge checks the evidence of all answers and of the steps below them. The error is that of ctx.
 func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Report, error) {
 	j := &judge{
-		Question: q, farm: farm, survey: walk.NewSurvey(farm, check), report: Report{Excused: map[string]int{}},
+		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Validators), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
 		runs: map[lineage.Sum]*runs{}, listed: map[listing]bool{}, blamed: map[*action]Kind{},
 	}
 	var steps []lineage.Step
@@ -161,6 +170,9 @@ func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Re
 	j.judgeAnswers(twins)
 	if q.Shipment == nil {
 		j.report.Unexplained = j.survey.Unexplained()
+		if err == nil {
+			j.countBelow(steps)
+		}
 	} else if err == nil {
 		j.judgeShipment(ctx, twins)
 	}

@@ -3,7 +3,6 @@ package gate
 import (
 	"fmt"
 
-	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 )
@@ -36,7 +35,7 @@ func (d *descent) rate(n *node) rating {
 	}
 	n.progress = beingRated
 	for _, w := range n.ways {
-		if r := d.rateWay(n, w); n.best == nil || r < n.rating {
+		if r := d.rateWay(n, w); n.best == nil || r < n.rating || r == n.rating && w.machines() > n.best.machines() {
 			n.best = w
 			n.rating = r
 		}
@@ -53,12 +52,20 @@ func (d *descent) rate(n *node) rating {
 	return n.rating
 }
 
+// machines returns how many machines vouch for the way's own step.
+func (w *way) machines() int {
+	if w.step == nil {
+		return 0
+	}
+	return w.step.Assurance.Count.Machines
+}
+
 func (d *descent) rateWay(n *node, w *way) rating {
 	if !w.fresh() {
 		return ratedStale
 	}
 	r := ratedConfirmed
-	switch flaw := flawOf(n, w); {
+	switch flaw := d.flawOf(n, w); {
 	case flaw.Kind == Refuted:
 		r = ratedRefuted
 	case flaw.Kind != 0 && !d.Shipment.excuses(n.action.target, flaw.Kind):
@@ -75,7 +82,7 @@ func (d *descent) rateWay(n *node, w *way) rating {
 }
 
 // flawOf returns what is wrong with the command of a way itself. The Kind is 0 if nothing is.
-func flawOf(n *node, w *way) Finding {
+func (d *descent) flawOf(n *node, w *way) Finding {
 	if n.action == nil {
 		return Finding{}
 	}
@@ -86,7 +93,7 @@ func flawOf(n *node, w *way) Finding {
 		f.Why = "no worker made it, so Bazel ran its command locally, or took it from a disk cache or an upload"
 	case n.action.test(): // its answer is judged already
 	default:
-		if f.Lacks = w.step.Assurance.Meets(assurance.Strict()); f.Lacks != nil {
+		if f.Lacks = w.step.Assurance.Meets(d.strict()); f.Lacks != nil {
 			f.Kind = kindOf(f.Lacks)
 		}
 	}
@@ -124,8 +131,11 @@ func (d *descent) reportWay(n *node) {
 			n.cause = need.cause
 		}
 	}
+	if s := n.best.step; s != nil && !n.action.test() { // a test is counted as an answer
+		d.countStep(s)
+	}
 	below := n.cause
-	flaw := flawOf(n, n.best)
+	flaw := d.flawOf(n, n.best)
 	if n.disputed != nil && flaw.Kind != Refuted && flaw.Kind != NotReproducible {
 		flaw.Kind = NotReproducible
 		flaw.Step = stepOf(n, n.disputed)

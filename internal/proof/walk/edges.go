@@ -76,7 +76,7 @@ func (w *walker) flaw(f *file) *file {
 	switch {
 	case below != nil && (related || below.maker.Refuted):
 		f.flaw = below
-	case f.maker.Refuted, related && f.maker.Assurance.Meets(assurance.Strict()) != nil:
+	case f.maker.Refuted, related && f.maker.Assurance.Meets(assurance.Strict().Counting(w.validators)) != nil:
 		f.flaw = f
 	}
 	return f.flaw

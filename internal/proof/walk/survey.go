@@ -73,9 +73,10 @@ type Survey struct {
 	checked map[lineage.Step]*Step
 }
 
-// NewSurvey returns a survey that knows no step yet.
-func NewSurvey(farm lineage.Farm, check Checker) *Survey {
+// NewSurvey returns a survey that knows no step yet. A step is flawed if fewer parties than validators vouch for it besides the first.
+func NewSurvey(farm lineage.Farm, check Checker, validators int) *Survey {
 	w := newWalker(farm, Options{})
+	w.validators = validators
 	w.surveying = true
 	return &Survey{w: w, check: check, checked: map[lineage.Step]*Step{}}
 }
@@ -140,9 +141,31 @@ func (v *Survey) Follow(ctx context.Context, steps []lineage.Step) (twins []*Ste
 	return twins, nil
 }
 
+// Below yields the steps that Follow found below some steps, each once.
+func (v *Survey) Below(steps []*Step) iter.Seq[*Step] {
+	return func(yield func(*Step) bool) {
+		var queue []*file
+		for _, s := range steps {
+			queue = append(queue, s.inputs...)
+		}
+		seen := map[*step]bool{}
+		for ; len(queue) > 0; queue = queue[1:] {
+			f := queue[0]
+			if !v.w.edge(f) || f.maker.Refuted || seen[f.maker] {
+				continue
+			}
+			seen[f.maker] = true
+			if !yield(v.checked[f.maker.Step]) {
+				return
+			}
+			queue = append(queue, f.maker.inputs...)
+		}
+	}
+}
+
 // unconfirmedFiles returns the outputs of a step that another run may still confirm or refute.
 func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
-	if s.Assurance.Verdict == assurance.NotReproducible || s.Assurance.Meets(assurance.Confirmed()) == nil {
+	if s.Assurance.Verdict == assurance.NotReproducible || s.Assurance.Meets(assurance.Confirmed().Counting(w.validators)) == nil {
 		return nil
 	}
 	for _, o := range s.Result.Outputs {

@@ -85,6 +85,8 @@ type walker struct {
 	// unchecked are the blobs that came since the last check of evidence. Only a Survey needs them.
 	surveying bool
 	unchecked [][]byte
+	// validators is the count that a Survey demands of each step.
+	validators int
 }
 
 // stepKey names a step. One row can have several refuted results, which their files tell apart.

@@ -46,9 +46,25 @@ func order(validators int) assurance.Order {
 	return assurance.Order{Confirmations: validators, Cold: true, Unchosen: true}
 }
 
-// Weak returns the steps that fewer machines than validators have confirmed, that were only built warm, or whose draw was narrowed.
+// Weak returns the steps for which fewer machines than validators vouch besides the first, that were only built warm, or whose draw was narrowed.
 func Weak(steps []check.Step, validators int) []check.Step {
-	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return s.Assurance.Meets(order(validators)) == nil })
+	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return shortfall(s, validators) == nil })
+}
+
+func shortfall(s check.Step, validators int) error {
+	return s.Assurance.Meets(order(validators).Counting(validators))
+}
+
+// Ordered returns how many validators to order for the new runs of weak steps. A proof takes the run with the most confirmations, and
+// of equal runs the newest. So a new run must match an old one that has many warm or revoked confirmations.
+func Ordered(weak []check.Step, validators int) int {
+	ordered := validators
+	for _, s := range weak {
+		if s.Assurance.Meets(order(validators)) == nil && shortfall(s, validators) != nil {
+			ordered = max(ordered, s.Assurance.Confirmations)
+		}
+	}
+	return ordered
 }
 
 // Steps builds steps again side by side, and returns their outcomes in the same order. The error is that of ctx.
@@ -86,17 +102,15 @@ func (o *Outcome) judge(was *build.Manifest, run Run, validators int) {
 	}
 }
 
-// FailNarrowed fails each outcome whose action still has a narrowed draw among steps, which are from a new proof of the file.
-func FailNarrowed(outcomes []Outcome, steps []check.Step) {
-	narrowed := map[string]assurance.Assurance{}
-	for _, s := range steps {
-		if s.Assurance.Narrowed() {
-			narrowed[s.ActionSHA256] = s.Assurance
-		}
+// FailWeak fails each outcome whose action is still weak among steps, which are from a new proof of the file.
+func FailWeak(outcomes []Outcome, steps []check.Step, validators int) {
+	lacks := map[string]error{}
+	for _, s := range Weak(steps, validators) {
+		lacks[s.ActionSHA256] = shortfall(s, validators)
 	}
 	for i := range outcomes {
-		if is, found := narrowed[outcomes[i].Action]; found && outcomes[i].Failure == "" {
-			outcomes[i].Failure = "it was built again, and " + is.Meets(order(1)).Error()
+		if err := lacks[outcomes[i].Action]; err != nil && outcomes[i].Failure == "" {
+			outcomes[i].Failure = "it was built again, and " + err.Error()
 		}
 	}
 }
