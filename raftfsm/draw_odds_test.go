@@ -139,7 +139,7 @@ func TestColludersGetNoClassOfTheirOwn(t *testing.T) {
 			if forged {
 				forgeries++
 			}
-			if forged != errors.Is(err, assurance.ErrNarrowed) || forged && !strings.Contains(err.Error(), "from 3 of 12") || !forged && (err != nil || is.Draw.Others != 8) {
+			if forged != errors.Is(err, assurance.ErrNarrowed) || forged && !strings.Contains(err.Error(), "from 3 of the pool's 12") || !forged && (err != nil || is.Draw.Others != 8) {
 				t.Errorf("rules %d, forged: %v, %+v: %v", under, forged, is.Draw, err)
 			}
 		}

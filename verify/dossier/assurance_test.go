@@ -48,7 +48,7 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 		r, err = dossier.Check(&dossier.Files{Artifact: f.Artifact, Bundle: f.Provenances[0]}, &dossier.Trust{Key: signerOf(l, b, 0)})
 		check(t, err)
 		seen[want]++
-		if r.Headline() != want || !r.Assurance.OwnTools {
+		if r.Headline() != want+", and from a farm that you have not named" || !r.Assurance.OwnTools || r.Count.Machines != 1 {
 			t.Errorf("a provenance alone: %q, want %q: %+v", r.Headline(), want, r.Assurance)
 		}
 	}
@@ -102,7 +102,7 @@ func TestStrictDemandsAWholeDossier(t *testing.T) {
 		take(f, trust)
 		r, err := dossier.Check(f, trust)
 		check(t, err)
-		if r.Headline() != "verified" || r.Confirmed() != (lacks == "") || !strings.Contains(r.Assurance.Lacks, lacks) {
+		if (r.Headline() == "verified") != (lacks == "") || r.Confirmed() != (lacks == "") || !strings.Contains(r.Assurance.Lacks, lacks) {
 			t.Errorf("without %q: %s, and it lacks %q", lacks, r.Headline(), r.Assurance.Lacks)
 		}
 	}
@@ -149,8 +149,8 @@ func summarise(t *testing.T, rules build.Rules, change func(*attest.Summary), fi
 	return d
 }
 
-// says checks a file with and without --strict, and returns the report without. --strict refuses even a
-// verified file here, but only because the directory has no genesis.
+// says checks a file with and without --strict, and returns the report without. A file that would be
+// verified is only genuine here, and --strict refuses it, because the directory has no genesis.
 func (d summarised) says(file, want string) *dossier.Report {
 	d.t.Helper()
 	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: file}
@@ -159,7 +159,11 @@ func (d summarised) says(file, want string) *dossier.Report {
 	request.Strict = true
 	strict, err := request.Check(d.t.Context())
 	check(d.t, err)
-	if r.Headline() != want || strict.Verified() || said(strict.Failures, "the farm's genesis is missing") != (want == "verified") {
+	sound := want == "verified"
+	if sound {
+		want = "genuine, but its record is not complete"
+	}
+	if r.Headline() != want || strict.Verified() || said(strict.Failures, "the farm's genesis is missing") != sound {
 		d.t.Errorf("%s: %q, want %q; with --strict %q\n%s", filepath.Base(file), r.Headline(), want, strict.Failures, r)
 	}
 	return r

@@ -53,8 +53,14 @@ func voucherOf(t *build.Transcript, a *build.Attempt, revoked map[ID]*evidence.K
 		v.Host = uint64(worker.Host)
 		v.Revoked = revoked[keys.ID(worker.Key)] != nil
 	}
+	if t.Simulated {
+		v.Host = simulatedHost
+	}
 	return v
 }
+
+// simulatedHost stands for the one computer of a simulated farm. Workers report their own only since version 9 of the farm's rules.
+const simulatedHost = 1
 
 // wholeBuild stands for all rows where a row is expected.
 const wholeBuild = -1
@@ -89,7 +95,11 @@ func (q *inquiry) count(row int) Count {
 	}
 	var vouchers []assurance.Voucher
 	for _, a := range q.summary.Summary.Agreed {
-		vouchers = append(vouchers, assurance.Voucher{Party: a.Domain, Operator: a.Operator, Host: uint64(a.Host), Warm: a.Warm, Revoked: q.revoked[a.Worker] != nil})
+		v := assurance.Voucher{Party: a.Domain, Operator: a.Operator, Host: uint64(a.Host), Warm: a.Warm, Revoked: q.revoked[a.Worker] != nil}
+		if q.summary.Summary.Simulated {
+			v.Host = simulatedHost
+		}
+		vouchers = append(vouchers, v)
 	}
 	return assurance.CountOf(vouchers)
 }

@@ -339,9 +339,9 @@ func (j *judge) winning() {
 
 // provenAward says how the winner was chosen among the given number of candidates, and what its pay follows from.
 func (j *judge) provenAward(candidates int, reference escrow.Credits) {
-	choice, rival := "has the best score (value at its finish time minus price)", "another independent party"
+	choice, rival := "has the best score (value at its finish time minus price)", "another party"
 	if candidates > 1 {
-		choice = fmt.Sprintf("was drawn among the %d best scores (value at the finish time minus price) of different independent parties", candidates)
+		choice = fmt.Sprintf("was drawn among the %d best scores (value at the finish time minus price) of different parties", candidates)
 		rival = "a party outside that group"
 	}
 	if slices.ContainsFunc(j.b.Bids, func(x build.Bid) bool { return x.Revealed && (x.Skipped || x.Defaulted) }) {

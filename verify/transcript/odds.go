@@ -73,7 +73,7 @@ func (j *judge) recordedParties() {
 	}
 	expect(j, "Build.Odds.Asked", j.namesAsked(), int(o.Asked))
 	j.smallClasses()
-	j.notChecked("that the pool had %d present independent parties: only an audit of the log can check this", o.Parties)
+	j.notChecked("that the pool had %d present parties: only an audit of the log can check this", o.Parties)
 }
 
 // shortlisted reports whether the eligible workers may be a shortlist (PROTOCOL 10.2).

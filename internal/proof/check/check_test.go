@@ -62,7 +62,8 @@ func TestAProgramIsFollowedToItsSources(t *testing.T) {
 	p.Commit = commit
 	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Strict: true})
 	want := fmt.Sprintf(`verified: app (sha256:%x)
-from: 3 source files of commit 111111111111; the workers' own tools; 1 input from the build tool, not explained
+count: 2 machines of 1 operator (all on one host) in the weakest step
+from: 3 source files of commit 111111111111; the workers' own tools; 1 input of the build tool, trusted by path, such as bazel-out/app-2.params
 steps: 3, whose commands the account %s chose; the weakest is %s/0 (bazel-out/a.o), reproduced by 1 other worker
 command: make bazel-out/app
 log: has 2 builds, signed by 3 coordinators; withdrawals are known up to %s
@@ -71,7 +72,7 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 	if got := r.Brief("app"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	says(t, r.String(), "lib/c.h sha256:", "not explained:\n  - bazel-out/app-2.params", ": make bazel-out/b.o")
+	says(t, r.String(), "lib/c.h sha256:", "trusted by path:\n  - bazel-out/app-2.params", ": make bazel-out/b.o")
 	says(t, string(must(json.Marshal(r))), fmt.Sprintf(`"id":"%x/2"`, shift), `"compared":true`, `"failures":[]`)
 	if last := r.Steps[2]; last.Row != lineage.Alone || last.Assurance.Confirmations != 2 {
 		t.Errorf("the last step is %+v", last)
@@ -198,7 +199,7 @@ func TestThePolicyHoldsForEveryStep(t *testing.T) {
 	weak := f.Shift(unsampled, false, compileA)
 	f.Alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/app.params": "-o", "external/cc/wrapper.sh": "exec"}))
 	p := f.prove("app")
-	says(t, passes(t, p, Options{}).Brief("app"), "genuine, but not built again: app", "the weakest is "+short(weak)+"/0")
+	says(t, passes(t, p, Options{}).Brief("app"), "genuine, but not built again, and from a farm that you have not named: app", "the weakest is "+short(weak)+"/0")
 	fails(t, p, Options{Strict: true, Cluster: &f.World.Cluster}, short(weak)+"/0", "not built again")
 	const any = `"verdicts": ["agreed", "unsampled"], `
 	r := fails(t, p, f.under(any+`"min_validators": 2, "tool_inputs": ["*"]`), "step "+short(weak)+"/0", "min_validators")
@@ -392,7 +393,7 @@ func TestPackagesAndStepsWithoutInputsAreNamed(t *testing.T) {
 	})
 	p := f.prove("app")
 	r := passes(t, p, Options{Checkout: checkoutOf(sources)})
-	says(t, r.Brief("app"), "1 source file of commit", "1 package", "1 input from the build tool", "without inputs: "+short(made))
+	says(t, r.Brief("app"), "1 source file of commit", "1 package", "1 input of the build tool", "without inputs: "+short(made))
 	if text := r.Brief("a\nb") + r.String(); strings.Contains(text, "\x1b") || strings.Contains(text, "a\nb") {
 		t.Errorf("control characters in %q", text)
 	}

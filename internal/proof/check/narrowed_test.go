@@ -12,7 +12,7 @@ import (
 
 // A quarter of a pool's workers were left alone with a build. Each checker passed it, and named the number of the others too.
 func TestANarrowedDrawFailsEveryStrictCheck(t *testing.T) {
-	const number = "came from 6 of 24 independent parties"
+	const number = "came from 6 of the pool's 24 present parties"
 	f := newFarm(t)
 	f.World = must(audittest.NewNarrowed())
 	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, link(sources))

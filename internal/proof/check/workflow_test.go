@@ -77,7 +77,7 @@ func TestAReleaseOfBazel(t *testing.T) {
 		if r := c.check(t); r.Confirmed() != (want == "") || !strings.Contains(strings.Join(r.Failures, "\n"), want) {
 			t.Errorf("want %q, got %s", want, r.Brief("app"))
 		} else if want == "" {
-			says(t, r.Brief(r.OfTag("app")), "is from tag v1", "workflow release.yml", "2 inputs from the build tool")
+			says(t, r.Brief(r.OfTag("app")), "is from tag v1", "workflow release.yml", "2 inputs of the build tool", "trusted: only the CI job vouches for 1 generated input: bazel-out/bin/stub.py")
 		}
 	}
 }

@@ -37,7 +37,7 @@ func TestAFileIsCheckedWithItsProof(t *testing.T) {
 		args, says string
 		status     int
 	}{
-		{"app --proof p", "genuine, but not built again: app (sha256:", exitGood},
+		{"app --proof p", "genuine, but not built again, and from a farm that you have not named: app (sha256:", exitGood},
 		{"--proof=p app -v --source a", "\n  - ws/a.c sha256:", exitGood},
 		{"app --proof p --source b/ws", "differs from the commit", exitBad},
 		{fmt.Sprintf("app --proof p --json --cluster %x", f.World.Cluster), `"named":true`, exitGood},

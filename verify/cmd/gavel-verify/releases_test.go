@@ -64,7 +64,7 @@ func releaseTable() map[string]evidenceRow {
 		return func(p *published) { files.Write(p, p.folder, content) }
 	}
 	return map[string]evidenceRow{
-		"sound":             {says: "machines: "},
+		"sound":             {says: "count: 3 machines of 1 operator"},
 		"a flat download":   {order: releasetest.Order{Release: releasetest.Flat}, says: "3 files of the recipe"},
 		"two outvote one":   {order: releasetest.Order{Forged: forged}, wrong: withClone, says: "is disputed"},
 		"many outvote one":  {order: releasetest.Order{Forged: forged, Script: priced}, says: "dissent: in job build"},

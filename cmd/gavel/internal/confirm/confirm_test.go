@@ -21,7 +21,7 @@ import (
 )
 
 func reproduced(by int) assurance.Assurance {
-	return assurance.Assurance{Verdict: assurance.Reproduced, Validators: by, Confirmations: by}
+	return assurance.Assurance{Verdict: assurance.Reproduced, Validators: by, Confirmations: by, Count: assurance.Count{Machines: 1 + by, Operators: 1}}
 }
 
 func result(digest byte, code uint32) *build.Manifest {
@@ -87,7 +87,7 @@ func TestNarrowedStepIsBuiltAgain(t *testing.T) {
 	outcomes, err := confirm.Steps(t.Context(), weak, 2, func(context.Context, *check.Step) (confirm.Run, error) {
 		return confirm.Run{Assurance: narrowed, Result: result(1, 0)}, nil
 	})
-	if err != nil || len(outcomes) != 1 || !strings.Contains(outcomes[0].Failure, "3 of 12") {
+	if err != nil || len(outcomes) != 1 || !strings.Contains(outcomes[0].Failure, "3 of the pool's 12") {
 		t.Errorf("%+v, %v", outcomes, err)
 	}
 }
@@ -97,9 +97,25 @@ func TestANarrowedStepStaysUnconfirmed(t *testing.T) {
 	narrowed := reproduced(2)
 	narrowed.Draw = assurance.Draw{Parties: 12, Accomplices: 2, Ordered: 2, Others: 2, Asked: 2, Answered: 2, Older: true}
 	outcomes := []confirm.Outcome{{Action: "a"}, {Action: "b"}}
-	confirm.FailNarrowed(outcomes, []check.Step{{ActionSHA256: "a", Assurance: narrowed}, {ActionSHA256: "b", Assurance: reproduced(2)}})
-	if !strings.Contains(outcomes[0].Failure, "3 of 12") || outcomes[1].Failure != "" {
+	confirm.FailWeak(outcomes, []check.Step{{ActionSHA256: "a", Assurance: narrowed}, {ActionSHA256: "b", Assurance: reproduced(2)}}, 2)
+	if !strings.Contains(outcomes[0].Failure, "3 of the pool's 12") || outcomes[1].Failure != "" {
 		t.Errorf("the outcomes are %+v, want only the first to fail", outcomes)
+	}
+}
+
+// One cold run let three warm ones count, and a proof would prefer the old build to a new one with fewer validators.
+func TestAStepWithWarmConfirmationsIsBuiltAgainAsOften(t *testing.T) {
+	mostlyWarm := reproduced(3)
+	mostlyWarm.Count = assurance.Count{Machines: 1, Operators: 1, Warm: 3}
+	steps := []check.Step{{ActionSHA256: "a", Assurance: mostlyWarm}, {ActionSHA256: "b", Assurance: reproduced(2)}}
+	weak := confirm.Weak(steps, 2)
+	if len(weak) != 1 || confirm.Ordered(weak, 2) != 3 {
+		t.Fatalf("%d steps are weak, and get %d validators; want 1 and 3", len(weak), confirm.Ordered(weak, 2))
+	}
+	outcomes := []confirm.Outcome{{Action: "a"}}
+	confirm.FailWeak(outcomes, steps, 2)
+	if !strings.Contains(outcomes[0].Failure, "not counting 3 warm runs") {
+		t.Errorf("the outcome is %+v", outcomes[0])
 	}
 }
 

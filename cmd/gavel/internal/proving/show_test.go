@@ -14,7 +14,7 @@ import (
 func TestADossierThatLacksAPartIsNotGreen(t *testing.T) {
 	for lacks, want := range map[string]string{"": cli.Green, "the status list is missing": cli.Yellow} {
 		b := &Bundle{Report: &dossier.Report{FarmNamed: true, Assurance: &dossier.Assurance{Lacks: lacks}}, Request: new(dossier.Request)}
-		if got := b.brief(); got.headline != "verified" || got.colour() != want {
+		if got := b.brief(); (got.headline == "verified") != (lacks == "") || got.colour() != want {
 			t.Errorf("with %q, %s has the colour %s, want %s", lacks, got.headline, got.colour(), want)
 		}
 	}

@@ -1,0 +1,58 @@
+package check
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+const toolRunfiles = "bazel-out/host/bin/tool.runfiles/"
+
+// A local command had made a runfile of a tool, and --strict passed because of the runfile's path.
+func TestARunfileNeedsEvidence(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(twice, task{In: files{"a.c": "int a;\n"}, Out: files{"bazel-out/host/bin/made": "made"}})
+	f.Alone(twice, link(files{
+		toolRunfiles + "main/made": "made", toolRunfiles + "main/body.sh": "body", toolRunfiles + "MANIFEST": "list",
+		toolRunfiles + "main/external/dep/lib.sh": "lib", toolRunfiles + "dep/lib.sh": "lib", toolRunfiles + "rules_sh~/x.sh": "x",
+	}))
+	p := f.prove("app")
+	p.Commit = commit
+	o := Options{Cluster: &f.World.Cluster}
+	says(t, passes(t, p, o).Brief("app"), "genuine, but an input is not explained", "4 inputs of the build tool, trusted by path")
+	o.Validators = 1
+	fails(t, p, o, "no machine vouches", "body.sh")
+	o.Strict = true
+	fails(t, p, o, "body.sh", "--source CLONE")
+
+	pinned := f.under(fmt.Sprintf(`"tool_inputs": ["sha256:%x", "*MANIFEST", "*.sh"]`, sum("body")))
+	pinned.Strict = true
+	passes(t, p, pinned)
+
+	o = Options{Cluster: &f.World.Cluster, Checkout: checkoutOf(files{"a.c": "int a;\n", "body.sh": "body"})}
+	if r := passes(t, p, o); len(r.Unexplained) > 0 {
+		t.Errorf("a source of the commit is unexplained: %v", r.Unexplained)
+	}
+}
+
+func TestARunfileMayBeASourceOfTheWorkspace(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(twice, link(files{toolRunfiles + "main/lib/body.sh": "body"}))
+	p := f.prove("app")
+	o := Options{Cluster: &f.World.Cluster, Strict: true, inWorkspace: inWorkspace}
+	workspace, outputs := t.TempDir(), t.TempDir()
+	t.Chdir(workspace)
+	must(0, os.WriteFile("MODULE.bazel", nil, 0o666))
+	must(0, os.WriteFile(filepath.Join(outputs, "body.sh"), []byte("body"), 0o666))
+	must(0, os.Symlink(outputs, "lib"))
+	fails(t, p, o, "body.sh") // the link leaves the workspace, as bazel-bin does
+
+	must(0, os.Remove("lib"))
+	must(0, os.Mkdir("lib", 0o777))
+	t.Chdir("lib")
+	must(0, os.WriteFile("body.sh", []byte("edited"), 0o666))
+	fails(t, p, o, "body.sh")
+	must(0, os.WriteFile("body.sh", []byte("body"), 0o666))
+	passes(t, p, o)
+}
