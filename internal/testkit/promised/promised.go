@@ -25,6 +25,13 @@ var listAs = flag.String("list-as", "", "write the listings of this checkout as 
 // lines that list returns: see docs/CONTRIBUTING.md.
 func Hold(t *testing.T, root, kind string, list func() []string, check func(t *testing.T, release string, lines []string)) {
 	t.Helper()
+	HoldSince(t, root, kind, releases[0], list, check)
+}
+
+// HoldSince is Hold for a kind of listing that began with the release first.
+func HoldSince(t *testing.T, root, kind, first string, list func() []string, check func(t *testing.T, release string, lines []string)) {
+	t.Helper()
+	listed := releases[slices.Index(releases, first):]
 	path := func(release string) string {
 		return filepath.Join(root, "testdata", "released", release+"-"+kind+".txt")
 	}
@@ -34,10 +41,10 @@ func Hold(t *testing.T, root, kind string, list func() []string, check func(t *t
 		}
 		return
 	}
-	if found, err := filepath.Glob(path("*")); err != nil || len(found) != len(releases) {
-		t.Errorf("the listings are %v (%v), but the releases in internal/testkit/promised are %v", found, err, releases)
+	if found, err := filepath.Glob(path("*")); err != nil || len(found) != len(listed) {
+		t.Errorf("the listings are %v (%v), but the releases in internal/testkit/promised are %v", found, err, listed)
 	}
-	for _, release := range releases {
+	for _, release := range listed {
 		t.Run(release, func(t *testing.T) {
 			text, err := os.ReadFile(path(release))
 			if err != nil {
