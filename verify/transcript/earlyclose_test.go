@@ -130,7 +130,7 @@ func TestTheAwardSaysNoMoreThanIsSo(t *testing.T) {
 		want, not string
 	}{
 		"lone":    {func(*judge) {}, "from the build's value alone", "best score of another"},
-		"a rival": {func(j *judge) { j.b.Bids = append(j.b.Bids, rival) }, "price), and its pay is computed from the best score of another independent party", "ceiling"},
+		"a rival": {func(j *judge) { j.b.Bids = append(j.b.Bids, rival) }, "price), and its pay is computed from the best score of another party", "ceiling"},
 		"ceiling": {func(j *judge) { j.b.Ceiling = 2_400_000 }, "at most the recorded ceiling of 2.4", "best score of another"},
 		"skipped": {func(j *judge) {
 			j.b.Bids = append(j.b.Bids, build.Bid{Worker: build.ID{2}, Domain: "b", Revealed: true, Skipped: true})

@@ -70,6 +70,9 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	if len(trust.GroupKeys) == 0 {
 		return nil, fmt.Errorf("judging a transcript: %w: no trusted group key was given; give the cluster's group key", ErrUnusable)
 	}
+	if len(raw) > 0 && raw[0] > build.TranscriptVersion {
+		return nil, fmt.Errorf("judging a transcript: %w: it has version %d, which this gavel does not know yet: upgrade gavel", ErrUnusable, raw[0])
+	}
 	t := new(build.Transcript)
 	if err := wire.Decode(raw, t); err != nil {
 		return nil, fmt.Errorf("judging a transcript: %w: %w", ErrUnusable, err)
