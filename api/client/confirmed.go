@@ -48,7 +48,7 @@ type Confirmed struct {
 	Unrecorded  []string `json:"unrecorded,omitempty"`
 	// Unexplained lists the generated inputs that no step of the farm made. Bazel wrote them, or a local command did. Only a graph tells which.
 	Unexplained []string `json:"unexplained,omitempty"`
-	// Count says who vouches for the weakest step that has passed. It is nil without such a step. Tests that ran once and the
+	// Count says who vouches for the weakest step. It is nil if there is no step. Tests that ran once and the
 	// unconfirmed results of accepted targets are not in the count.
 	Count *dossier.Count `json:"count,omitempty"`
 	// Outvoted lists the workers whose results other workers have overruled in the checked builds, sorted by name. That fails no check.

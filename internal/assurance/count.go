@@ -83,7 +83,7 @@ func Weakest(a, b *Count) *Count {
 	}
 	least := *a
 	least.Operators = min(a.Operators, b.Operators)
-	if b.Hosts > 0 && (a.Hosts == 0 || b.Hosts < a.Hosts) {
+	if b.Hosts > 0 && b.Hosts < cmp.Or(a.Hosts, a.Machines) {
 		least.Hosts = b.Hosts
 	}
 	return &least

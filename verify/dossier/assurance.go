@@ -43,6 +43,7 @@ func (r *Report) Headline() string {
 		return "NOT verified"
 	}
 	h := headline.Facts{Doubt: r.Assurance.brief, Unnamed: !r.FarmNamed, SHA256: r.SHA256, Count: r.Count}
+	h.LastStepOnly = r.countDemanded && !r.stepsCounted
 	if h.Doubt == "" && r.Assurance.Lacks != "" {
 		h.Doubt = headline.Incomplete
 	}
@@ -108,11 +109,12 @@ func (q *inquiry) assure() {
 	if a.Draw.Parties > 0 && a.Verdict == assurance.Reproduced && !a.Narrowed() {
 		q.report.proven("%s", a.Draw.Describe())
 	}
+	q.report.missingPart = q.missingPart()
 	if err := a.Meets(assurance.Strict()); err != nil {
 		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
 		q.report.notProven("that the file is right: %s", out.Lacks)
 	} else {
-		out.Lacks = q.missingPart()
+		out.Lacks = q.report.missingPart
 	}
 	if out.OwnTools {
 		q.report.notProven("which tools built the file: the build had no image and used the workers' own tools, which no digest covers")

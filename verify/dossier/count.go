@@ -106,11 +106,24 @@ func (q *inquiry) count(row int) Count {
 
 // demandCount applies --validators to the dossier's own build.
 func (r *Report) demandCount(validators int) {
+	r.countDemanded = validators > 0
 	if !r.Verified() || r.Count == nil {
 		return
 	}
 	if err := r.Count.Demand(validators); err != nil {
 		r.fail("%v. To build it again, run gavel confirm FILE --validators %d", err, validators)
+	}
+}
+
+// demandTrustedCount refuses a count that the file's sender could have chosen: by starting a farm, or by leaving out the list of
+// revoked keys. Call it after Hold, because a policy can name the farm.
+func (r *Report) demandTrustedCount(t *Trust) {
+	switch {
+	case !r.Verified():
+	case r.missingPart != "":
+		r.fail("--validators: %s", r.missingPart)
+	case !r.FarmNamed:
+		r.fail("--validators: %v", t.NotNamed())
 	}
 }
 

@@ -33,11 +33,12 @@ func TestAPassedReportGivesACountAndNoChance(t *testing.T) {
 func TestAWarmRunDoesNotCount(t *testing.T) {
 	d := summarise(t, build.NewestRules, func(s *attest.Summary) { s.Agreed[0].Warm = true }, "app", "app")
 	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: d.put("app", "app")}
-	for validators, passes := range map[int]bool{0: true, 1: true, 2: false} {
+	const count = "2 machines of 1 operator (all on one host; not counting 1 warm run)"
+	for validators, want := range map[int]string{0: "count: " + count, 1: "--validators: the farm's genesis is missing", 2: "it has " + count} {
 		request.Validators = validators
 		r, err := request.Check(t.Context())
 		check(t, err)
-		if r.Verified() != passes || !strings.Contains(r.String(), "2 machines of 1 operator (all on one host; not counting 1 warm run)") {
+		if r.Verified() != (validators == 0) || !strings.Contains(r.String(), want) {
 			t.Errorf("with a demand of %d the report is\n%s", validators, r)
 		}
 	}

@@ -48,10 +48,12 @@ type Report struct {
 	// WallMillis is when the build settled, in Unix milliseconds by the Raft leader's clock; 0 if unknown.
 	WallMillis int64 `json:"wall_millis,string"`
 	// Violations are the broken rules of a policy; Hold sets them.
-	Violations   []policy.Violation `json:"violations,omitempty"`
-	evidence     policy.Evidence
-	stepsCounted bool // true if Count covers the steps that made the build's inputs
-	named        bool // true if the user said which farm or signer to trust, as a policy demands
+	Violations    []policy.Violation `json:"violations,omitempty"`
+	evidence      policy.Evidence
+	stepsCounted  bool // true if Count covers the steps that made the build's inputs
+	countDemanded bool
+	missingPart   string // says which part of the dossier is missing
+	named         bool   // true if the user said which farm or signer to trust, as a policy demands
 	//lint:ignore U1000 package failure reaches it through an interface
 	failureKinds
 

@@ -61,7 +61,8 @@ type Request struct {
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
 	Recoveries   []ID     // ids of the farm's disaster recoveries that the user accepts
 	Strict       bool     // fail unless the report is Confirmed
-	// Validators is how many parties besides the first must be in the Count of each step. With 0 the check demands no count.
+	// Validators is how many parties besides the first must be in the Count of each step. The user must then name the farm.
+	// With 0 the check demands no count.
 	Validators int
 	// MoreStatus and MorePolicies are paths of further status lists and policies. The newest list is used, and every policy must be met.
 	MoreStatus, MorePolicies []string
@@ -169,6 +170,9 @@ func (r *Request) check() (*Report, error) {
 	}
 	if r.Strict {
 		report.demandNamedFarm(t)
+	}
+	if r.Validators > 0 {
+		report.demandTrustedCount(t)
 	}
 	return report, nil
 }

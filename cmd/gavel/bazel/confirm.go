@@ -112,6 +112,7 @@ The steps run side by side as ordinary builds, past the cache, and short ones
 share shifts. A step that gets another result is named, and the file fails. The
 caches then refuse the old result. It is not withdrawn, so earlier proofs still
 pass: see gavel challenge.
+Only with --validators are warm runs and revoked keys left out of that number.
 Afterwards gavel verify FILE takes the stronger runs. Inputs that the farm has
 lost, or that only a colleague uploaded, are taken from --source or the working
 directory if their digests match. The exit status is 0 if all steps are
@@ -131,12 +132,12 @@ the log names this job, as gavel verify --release demands.`,
 			if err := f.checkForm(c, args); err != nil {
 				return err
 			}
-			if len(args) == 1 && f.graph == "" {
-				return f.confirmFile(ctx, c, args[0])
-			}
 			if c.Flags().Changed("validators") {
 				f.demanded = int(f.validators)
 				f.strict = true
+			}
+			if len(args) == 1 && f.graph == "" {
+				return f.confirmFile(ctx, c, args[0])
 			}
 			return f.confirm(ctx, c, args)
 		}),

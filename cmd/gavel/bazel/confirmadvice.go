@@ -46,6 +46,7 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	if counts[client.CauseTooFew] > 0 {
 		n := max(1, f.demanded)
 		term.Say("have the weak steps of each file built again, and then repeat this check: gavel confirm FILE --validators %d. That needs %d workers that are present", n, n+1)
+		term.Say("a weak test must run again: order with --validators %d, and give Bazel --nocache_test_results", n)
 	}
 	if len(counts) == 1 && counts[client.CauseTooFew] > 0 && len(found.Fallen)+len(found.Uploads) == 0 {
 		return // Bazel's files may be right, and the cache would give them again

@@ -62,9 +62,10 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return proving.Show(term, file, g.Report, false, false)
 	}
 	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}, Failures: g.Report.Failures}
+	demand := confirm.Demand{Validators: r.Validators, Counted: f.demanded > 0}
 	r.Count = g.Report.Count
 	r.Unexplained = g.Report.Unexplained
-	weak := confirm.Weak(g.Report.Steps, r.Validators)
+	weak := demand.Weak(g.Report.Steps)
 	if job := g.Report.Job; job != nil && !job.Logged {
 		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
 			return err
@@ -75,13 +76,15 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 			return err
 		}
 	}
+	stands := g.Report.Verified()
 	if len(r.Repeated) > 0 { // only the evidence of a new run has its count, and before rules 12 its draw
 		again, err := proving.Gather(ctx, farm, q.Request, false)
 		if err != nil {
 			return err
 		}
-		confirm.FailWeak(r.Repeated, again.Report.Steps, r.Validators)
+		r.Repeated = demand.FailWeak(r.Repeated, again.Report.Steps)
 		r.Count = again.Report.Count
+		stands = again.Report.Verified()
 	}
 	if slices.ContainsFunc(r.Repeated, func(o confirm.Outcome) bool { return o.Differs }) {
 		// This question also brings the index of every coordinator up to date, and the caches decide by it.
@@ -90,7 +93,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		}
 	}
 	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o confirm.Outcome) bool { return o.Failure == "" })
-	r.Confirmed = g.Report.Verified() && len(failed) == 0
+	r.Confirmed = stands && len(failed) == 0 && (!demand.Counted || len(r.Unexplained) == 0)
 	if f.asJSON {
 		err = term.JSON(r)
 	} else {
@@ -121,7 +124,7 @@ func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *provi
 
 // repeat submits weak steps under one order, and waits for all of them.
 func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]confirm.Outcome, error) {
-	ordered := uint32(confirm.Ordered(weak, int(f.validators)))
+	ordered := uint32(confirm.Demand{Validators: int(f.validators), Counted: f.demanded > 0}.Ordered(weak))
 	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	parts, err := f.parts(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
@@ -161,6 +164,11 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 		r.showConfirmed(term, file)
 		return
 	}
+	if len(failed) == 0 {
+		term.Print("NOT confirmed: %s, because an input is not explained: see gavel verify --strict FILE", file)
+		r.showUnexplained(term)
+		return
+	}
 	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))
 	differs := slices.DeleteFunc(slices.Clone(failed), func(o confirm.Outcome) bool { return !o.Differs })
 	failed = append(differs, slices.DeleteFunc(failed, func(o confirm.Outcome) bool { return o.Differs })...)
@@ -189,17 +197,21 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 }
 
 func (r *fileReport) showConfirmed(term *cli.Terminal, file string) {
-	var unexplained []string
-	for _, in := range r.Unexplained {
-		unexplained = append(unexplained, in.Path)
-	}
 	outcome := "confirmed"
-	if unexplained != nil {
+	if len(r.Unexplained) > 0 {
 		outcome += ", but an input is not explained"
 	}
 	term.Print("%s: %s, %s or more in each of its %s; %d ran again now", outcome, file, assurance.ReproducedBy(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
 	showCount(term, r.Count)
-	if unexplained != nil {
-		term.Print("not checked: %s that no step made: %s. --source CLONE compares runfiles with the commit", words.Count(len(unexplained), "runfile"), words.Paths(unexplained))
+	r.showUnexplained(term)
+}
+
+func (r *fileReport) showUnexplained(term *cli.Terminal) {
+	var paths []string
+	for _, in := range r.Unexplained {
+		paths = append(paths, in.Path)
+	}
+	if paths != nil {
+		term.Print("not checked: %s that no step made: %s. --source CLONE compares runfiles with the commit", words.Count(len(paths), "runfile"), words.Paths(paths))
 	}
 }

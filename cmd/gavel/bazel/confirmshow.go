@@ -27,6 +27,8 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 		term.Print("no result was refuted, but not all steps were checked (%s)", checked)
 	default:
 		term.Print("all results held%s (%s)", gravestCaveat(found), checked)
+	}
+	if len(found.Fallen) == 0 && !found.Nothing {
 		showCount(term, found.Count)
 	}
 	showOutvoted(term, found.Outvoted)

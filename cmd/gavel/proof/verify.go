@@ -64,7 +64,8 @@ writes the file for --proof, and gavel confirm FILE rebuilds the weak steps.
 
 The count says how many machines vouch for the weakest step. The file is right if
 one of them is honest. Warm runs and revoked keys do not count. --validators N
-demands N machines besides the builder. Without it, two colluders can suffice.
+demands N machines besides the builder, on a farm that you name. Without that
+flag, two colluders can suffice.
 
 The first line begins with one of:
   verified:       every step succeeded, and was reproduced by other machines

@@ -20,6 +20,8 @@ type Bundle struct {
 	// Below and Graph are the results of the second check, as Trace returns them. They are nil if no steps were checked.
 	Below *Report
 	Graph *Graph
+
+	validators int // the reader's demand
 }
 
 // Given checks a bundle whose files the caller supplies in g, so it reads no directory. An error means that nothing was checked.
@@ -28,7 +30,7 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Bundle{Report: report}
+	b := &Bundle{Report: report, validators: g.Validators}
 	if !b.open() {
 		return b, nil
 	}
@@ -87,7 +89,7 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	o.AllowUnexplained, o.shared = true, true
 	q := begin(&p, p.File, o)
 	if q.unmade {
-		b.unseen("no step in " + from + " made this file")
+		b.withheld("no step in " + from + " made this file")
 		return
 	}
 	b.Below, b.Graph = q.trace()
@@ -111,4 +113,12 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 // unseen records why the steps that made the build's inputs were not checked.
 func (b *Bundle) unseen(why string) {
 	b.NotProven = append(b.NotProven, "that no input came from a refuted step: "+why)
+}
+
+// withheld is unseen for steps that exist, or may exist, but that the reader did not get. A demand for a count then fails.
+func (b *Bundle) withheld(why string) {
+	b.unseen(why)
+	if b.validators > 0 {
+		b.Failures = append(b.Failures, "--validators: the steps that made the build's inputs cannot be counted: "+why)
+	}
 }

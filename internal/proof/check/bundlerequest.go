@@ -39,7 +39,7 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 			report.Assurance.Withdrawn = true
 		}
 	}
-	b := &Bundle{Report: report}
+	b := &Bundle{Report: report, validators: r.Validators}
 	if r.Alone || !b.open() {
 		return report, nil
 	}
@@ -78,12 +78,12 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
 		case err != nil && r.Validators > 0:
-			b.Failures = append(b.Failures, "--validators: the farm did not return the steps that made the file's inputs: "+plain(err.Error()))
+			b.withheld(plain(err.Error()))
 			return nil
 		case err != nil:
 			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+plain(err.Error()))
 		case p == nil:
-			b.unseen(lacking)
+			b.withheld(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
 			o.lenient = true
@@ -98,7 +98,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 		b.unseen(noGraph)
 	case errors.Is(err, fs.ErrNotExist):
 	case errors.Is(err, fs.ErrPermission):
-		b.unseen("only its owner may read " + lineage.GraphFile)
+		b.withheld("only its owner may read " + lineage.GraphFile)
 	case err != nil:
 		b.unusable(err)
 	default:

@@ -137,7 +137,11 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	q.Checkout = checkout
-	return q.finish(), nil
+	report := q.finish()
+	if r.Validators > 0 && report.Verified() && !report.Farm.Named { // a forger's own farm has any count
+		report.fail("--validators: %v", q.Trust.NotNamed())
+	}
+	return report, nil
 }
 
 func read(path string) (*lineage.Proof, error) {

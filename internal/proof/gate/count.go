@@ -14,7 +14,7 @@ import (
 // strict returns what the reader demands of a step whose files are used.
 func (j *judge) strict() assurance.Order { return assurance.Strict().Counting(j.Validators) }
 
-// lowerCount adds a step that has passed to the report's count.
+// lowerCount adds a step to the report's count.
 func (j *judge) lowerCount(c assurance.Count) {
 	j.report.Count = assurance.Weakest(j.report.Count, &c)
 }
@@ -28,7 +28,18 @@ func (j *judge) noteOutvoted(s *walk.Step) {
 	}
 }
 
-// countStep adds a step below an answer or a shipped file to the report. A step that falls short has a finding instead of a count.
+// countFinding lowers the report's count for a cause that only a strict check refuses. No machine vouches for a result without a step.
+func (j *judge) countFinding(f Finding) {
+	switch {
+	case f.With != "", f.Kind == Refuted, f.Kind == Flaky, f.Kind == Once:
+	case f.Step == nil:
+		j.lowerCount(assurance.Count{})
+	default:
+		j.lowerCount(f.Step.Assurance.Count)
+	}
+}
+
+// countStep adds a step below a shipped file to the report. A step that falls short is counted with its finding, unless it is accepted.
 func (j *judge) countStep(s *walk.Step) {
 	j.noteOutvoted(s)
 	if s.Assurance.Meets(j.strict()) == nil {
@@ -43,7 +54,8 @@ func (j *judge) countBelow(answered []lineage.Step) {
 		steps = append(steps, j.survey.Step(s))
 	}
 	for s := range j.survey.Below(steps) {
-		j.countStep(s)
+		j.noteOutvoted(s)
+		j.lowerCount(s.Assurance.Count)
 	}
 }
 

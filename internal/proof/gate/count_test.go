@@ -25,7 +25,9 @@ func TestTheDemandReachesEachAnswerAndTheStepsBelow(t *testing.T) {
 	q.Validators = 2
 	f.wants(t, q, "weak app with lib")
 	q.Answers = append(q.Answers, lib.answer())
-	f.wants(t, q, "weak lib, weak app with lib")
+	if r := f.wants(t, q, "weak lib, weak app with lib"); r.Count.Machines != 2 {
+		t.Errorf("with a weak step the count is %v", r.Count)
+	}
 
 	f.run("compile", files{"lib.c": "source"}, files{"lib": "L"}, vouched(2))
 	f.wants(t, q, "weak lib, weak app with lib") // two builds do not add up

@@ -132,7 +132,7 @@ type Report struct {
 	Unexplained []string
 	// Commands counts the commands below the shipment's files and tests.
 	Commands int
-	// Count says who vouches for the weakest step that has passed. It is nil without such a step. Tests that ran once and the
+	// Count says who vouches for the weakest step. It is nil if there is no step. Tests that ran once and the
 	// unconfirmed results of accepted targets stand beside the count.
 	Count *assurance.Count
 	// Outvoted maps each worker whose result other workers have overruled to the builds in which that happened.
@@ -210,6 +210,7 @@ func (j *judge) add(f Finding) {
 		j.report.Excused[f.Target]++
 		return
 	}
+	j.countFinding(f)
 	j.report.Findings = append(j.report.Findings, f)
 }
 

@@ -29,6 +29,8 @@ type Facts struct {
 	Unnamed bool
 	SHA256  string
 	Count   *assurance.Count
+	// LastStepOnly says that the reader demands a count, and that the evidence lacks the steps that may have made the build's inputs.
+	LastStepOnly bool
 	// InRelease says that the file belongs to a release, but was not compared with that release's commit.
 	InRelease bool
 }
@@ -47,6 +49,9 @@ func (f Facts) String() string {
 	}
 	if f.Count != nil && f.Count.Validators() == 0 {
 		remarks = append(remarks, "no second machine counts")
+	}
+	if f.LastStepOnly {
+		remarks = append(remarks, "only the last step is counted")
 	}
 	if f.SHA256 == emptySHA256 {
 		remarks = append(remarks, Empty)

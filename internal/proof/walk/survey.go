@@ -176,12 +176,12 @@ func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
 	return files
 }
 
-// Unexplained returns the sorted paths of the generated inputs that Follow met and that no step made. It leaves out copies of sources,
+// Unexplained returns the sorted paths of the generated inputs that Follow met and that no step of the account made. It leaves out copies of sources,
 // and the files that Bazel is known to write or link itself. A runfile may be a source or a local command's output, and its path does
 // not tell which. So a directory of runfiles stands for all such files in it.
 func (v *Survey) Unexplained() (paths []string) {
 	for _, f := range v.w.files {
-		if path := cmp.Or(f.made, f.runfiles); f.settled && f.maker == nil && path != "" && !f.source {
+		if path := cmp.Or(f.made, f.runfiles); f.settled && !v.w.edge(f) && path != "" && !f.source {
 			paths = append(paths, path)
 		}
 	}

@@ -46,21 +46,33 @@ func order(validators int) assurance.Order {
 	return assurance.Order{Confirmations: validators, Cold: true, Unchosen: true}
 }
 
-// Weak returns the steps for which fewer machines than validators vouch besides the first, that were only built warm, or whose draw was narrowed.
-func Weak(steps []check.Step, validators int) []check.Step {
-	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return shortfall(s, validators) == nil })
+// Demand says how well each step of a file must be checked.
+type Demand struct {
+	// Validators is how many workers besides the first must have got a step's result.
+	Validators int
+	// Counted says that warm runs and revoked keys do not count among those workers.
+	Counted bool
 }
 
-func shortfall(s check.Step, validators int) error {
-	return s.Assurance.Meets(order(validators).Counting(validators))
+func (d Demand) shortfall(s check.Step) error {
+	o := order(d.Validators)
+	if d.Counted {
+		o = o.Counting(d.Validators)
+	}
+	return s.Assurance.Meets(o)
+}
+
+// Weak returns the steps that too few machines have confirmed, that were only built warm, or whose draw was narrowed.
+func (d Demand) Weak(steps []check.Step) []check.Step {
+	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return d.shortfall(s) == nil })
 }
 
 // Ordered returns how many validators to order for the new runs of weak steps. A proof takes the run with the most confirmations, and
 // of equal runs the newest. So a new run must match an old one that has many warm or revoked confirmations.
-func Ordered(weak []check.Step, validators int) int {
-	ordered := validators
+func (d Demand) Ordered(weak []check.Step) int {
+	ordered := d.Validators
 	for _, s := range weak {
-		if s.Assurance.Meets(order(validators)) == nil && shortfall(s, validators) != nil {
+		if s.Assurance.Meets(order(d.Validators)) == nil && d.shortfall(s) != nil {
 			ordered = max(ordered, s.Assurance.Confirmations)
 		}
 	}
@@ -102,17 +114,19 @@ func (o *Outcome) judge(was *build.Manifest, run Run, validators int) {
 	}
 }
 
-// FailWeak fails each outcome whose action is still weak among steps, which are from a new proof of the file.
-func FailWeak(outcomes []Outcome, steps []check.Step, validators int) {
-	lacks := map[string]error{}
-	for _, s := range Weak(steps, validators) {
-		lacks[s.ActionSHA256] = shortfall(s, validators)
-	}
-	for i := range outcomes {
-		if err := lacks[outcomes[i].Action]; err != nil && outcomes[i].Failure == "" {
-			outcomes[i].Failure = "it was built again, and " + err.Error()
+// FailWeak returns the outcomes with a failure for each action that is still weak among steps, which are from a new proof of the file.
+func (d Demand) FailWeak(outcomes []Outcome, steps []check.Step) []Outcome {
+	for _, s := range d.Weak(steps) {
+		at := slices.IndexFunc(outcomes, func(o Outcome) bool { return o.Action == s.ActionSHA256 })
+		switch {
+		case at < 0:
+			failure := "the new proof has this step too, and " + d.shortfall(s).Error()
+			outcomes = append(outcomes, Outcome{Step: s.ID, Action: s.ActionSHA256, Outputs: s.Outputs, Failure: failure})
+		case outcomes[at].Failure == "":
+			outcomes[at].Failure = "it was built again, and " + d.shortfall(s).Error()
 		}
 	}
+	return outcomes
 }
 
 // difference names the first thing in which two results differ.

@@ -47,7 +47,7 @@ func TestOnlyWeakStepsRunAndEachIsJudged(t *testing.T) {
 		is := []assurance.Assurance{{Verdict: assurance.Unsampled}, reproduced(2)}[len(steps)%2]
 		steps = append(steps, check.Step{ID: id, Assurance: is, Result: result(1, 0)})
 	}
-	weak := confirm.Weak(steps, 3)
+	weak := confirm.Demand{Validators: 3}.Weak(steps)
 	if len(weak) != len(cases) {
 		t.Fatalf("%d weak steps, want %d", len(weak), len(cases))
 	}
@@ -71,7 +71,7 @@ func TestOnlyWeakStepsRunAndEachIsJudged(t *testing.T) {
 func TestWarmStepIsBuiltCold(t *testing.T) {
 	warm := reproduced(2)
 	warm.Warm = true
-	weak := confirm.Weak([]check.Step{{Assurance: warm, Result: result(1, 0)}}, 2)
+	weak := confirm.Demand{Validators: 2}.Weak([]check.Step{{Assurance: warm, Result: result(1, 0)}})
 	outcomes, err := confirm.Steps(t.Context(), weak, 2, func(context.Context, *check.Step) (confirm.Run, error) {
 		return confirm.Run{Assurance: reproduced(2), Result: result(2, 0)}, nil
 	})
@@ -83,7 +83,7 @@ func TestWarmStepIsBuiltCold(t *testing.T) {
 func TestNarrowedStepIsBuiltAgain(t *testing.T) {
 	narrowed := reproduced(2)
 	narrowed.Draw = assurance.Draw{Parties: 12, Accomplices: 2, AllowedPPM: 100_000, Ordered: 2, Others: 2, Asked: 2, Answered: 2}
-	weak := confirm.Weak([]check.Step{{Assurance: narrowed, Result: result(1, 0)}}, 2)
+	weak := confirm.Demand{Validators: 2}.Weak([]check.Step{{Assurance: narrowed, Result: result(1, 0)}})
 	outcomes, err := confirm.Steps(t.Context(), weak, 2, func(context.Context, *check.Step) (confirm.Run, error) {
 		return confirm.Run{Assurance: narrowed, Result: result(1, 0)}, nil
 	})
@@ -97,7 +97,7 @@ func TestANarrowedStepStaysUnconfirmed(t *testing.T) {
 	narrowed := reproduced(2)
 	narrowed.Draw = assurance.Draw{Parties: 12, Accomplices: 2, Ordered: 2, Others: 2, Asked: 2, Answered: 2, Older: true}
 	outcomes := []confirm.Outcome{{Action: "a"}, {Action: "b"}}
-	confirm.FailWeak(outcomes, []check.Step{{ActionSHA256: "a", Assurance: narrowed}, {ActionSHA256: "b", Assurance: reproduced(2)}}, 2)
+	outcomes = confirm.Demand{Validators: 2}.FailWeak(outcomes, []check.Step{{ActionSHA256: "a", Assurance: narrowed}, {ActionSHA256: "b", Assurance: reproduced(2)}})
 	if !strings.Contains(outcomes[0].Failure, "3 of the pool's 12") || outcomes[1].Failure != "" {
 		t.Errorf("the outcomes are %+v, want only the first to fail", outcomes)
 	}
@@ -108,12 +108,12 @@ func TestAStepWithWarmConfirmationsIsBuiltAgainAsOften(t *testing.T) {
 	mostlyWarm := reproduced(3)
 	mostlyWarm.Count = assurance.Count{Machines: 1, Operators: 1, Warm: 3}
 	steps := []check.Step{{ActionSHA256: "a", Assurance: mostlyWarm}, {ActionSHA256: "b", Assurance: reproduced(2)}}
-	weak := confirm.Weak(steps, 2)
-	if len(weak) != 1 || confirm.Ordered(weak, 2) != 3 {
-		t.Fatalf("%d steps are weak, and get %d validators; want 1 and 3", len(weak), confirm.Ordered(weak, 2))
+	demand := confirm.Demand{Validators: 2, Counted: true}
+	weak := demand.Weak(steps)
+	if len(weak) != 1 || demand.Ordered(weak) != 3 {
+		t.Fatalf("%d steps are weak, and get %d validators; want 1 and 3", len(weak), demand.Ordered(weak))
 	}
-	outcomes := []confirm.Outcome{{Action: "a"}}
-	confirm.FailWeak(outcomes, steps, 2)
+	outcomes := demand.FailWeak(nil, steps)
 	if !strings.Contains(outcomes[0].Failure, "not counting 3 warm runs") {
 		t.Errorf("the outcome is %+v", outcomes[0])
 	}
