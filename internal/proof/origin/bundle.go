@@ -27,18 +27,42 @@ func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) boo
 	return failure.KindOf(r, failures[0]) == failure.UnknownSigner && statedRecipe(given, nil) != nil
 }
 
-// ofBundle checks the attestations of one build. Its graph has one step.
-func ofBundle(given *dossier.Given) (*Answer, error) {
+// contradictions returns the failures of a report, without those in which a genuine record disowns its result.
+func contradictions(r *dossier.Report) []string {
+	return slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
+}
+
+// lacksValidators reports whether the only failure is the reader's demand for a count. A dossier's report does not say that,
+// so the dossier is checked again without the demand.
+func lacksValidators(given *dossier.Given, r *dossier.Report) bool {
+	if len(r.Failures) != 1 || len(contradictions(r)) != 1 || r.Bundle == nil || r.Count == nil || r.Count.Demand(given.Validators) == nil {
+		return false
+	}
+	lax := *given
+	lax.Validators = 0
+	lax.File = nil // it has been read, and r.Bundle shows that the bundle lists it
+	again, err := lax.Check()
+	return err == nil && len(contradictions(again)) == 0
+}
+
+// ofBundle checks the attestations of one build. Its graph has one step. asked has the same meaning as for ofProof.
+func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	b, err := check.Given(given)
 	if err != nil {
 		return nil, err
 	}
 	if b.Below != nil && !b.Below.Verified() {
-		return ofSteps(given, b.Below, b.Graph), nil
+		return ofSteps(given, b.Below, b.Graph, asked), nil
 	}
 	r := b.Report
 	a := &Answer{SHA256: r.SHA256, Report: r.String()}
-	bad := slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
+	if lacksValidators(given, r) {
+		a.tooFew(r.Count, fmt.Sprintf("%v in this build", r.Count), given.Validators)
+		a.because(r.Failures)
+		a.context(given, r.Cluster, r.Simulated)
+		return a, nil
+	}
+	bad := contradictions(r)
 	if len(bad) > 0 || r.Assurance == nil {
 		switch {
 		case a.untrusted(given, part(given, dossier.FileGenesis), part(given, dossier.FileStatus)):
@@ -52,13 +76,12 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 	}
 	a.Nodes, a.Sources = make([]check.Node, 1), &Sources{Count: -1}
 	a.describe(given, r)
-	switch {
-	case a.faulty():
-	case r.Assurance.Lacks != "" && r.Headline() == "verified": // the missing part could be the one that contradicts
-		a.end(Unconfirmed, "Genuine, but the record is not complete", "Drop all files of the build's attestations here.")
-		a.because([]string{r.Assurance.Lacks})
-	default:
-		a.verified(r.Headline(), r.Assurance.Lacks)
+	if !a.faulty() {
+		named := asked || given.Cluster != nil
+		r.FarmNamed = asked || named && r.FarmNamed // a dropped key names no farm, because it may have come with the file
+		a.passed(r.Headline())
+		a.counted(r.Count, r.Counted())
+		a.doubts(r.Assurance.Lacks, named)
 	}
 	if r.Account != "" && r.Verified() {
 		a.say("The account %q chose the command.", r.Account)
@@ -73,7 +96,7 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 // OfPublicRecord checks the record that a farm gives to a reader who may not have the file's proof. The answer is never
 // Genuine, because an earlier step may have failed or been forged.
 func OfPublicRecord(given *dossier.Given) (*Answer, error) {
-	a, err := ofBundle(given)
+	a, err := ofBundle(given, true)
 	if err != nil || a.Nodes == nil {
 		return a, err
 	}

@@ -1,6 +1,6 @@
 // Package origin says where a file came from, for the checker's page: an ending, a few plain lines, a graph and the
-// whole report. It checks nothing itself, and calls the code of gavel verify. It calls a file genuine only if that code
-// verifies it, and it returns no graph of evidence that failed its check.
+// whole report. The code of gavel verify checks all evidence, and this package only compares a release's folder with it.
+// It calls a file genuine only if that code verifies it, and it returns no graph of evidence that failed its check.
 package origin
 
 import (
@@ -9,10 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/headline"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -40,11 +43,24 @@ type Answer struct {
 	Title  string   `json:"title"`
 	Lines  []string `json:"lines"`
 	SHA256 string   `json:"sha256,omitempty"`
+	// Subject names the dropped file or the release that the title is about.
+	Subject string `json:"subject,omitempty"`
 	// Nodes are the steps, and Sources is what they began with. Both are empty if the evidence is bad.
 	Nodes   []check.Node `json:"nodes,omitempty"`
 	Sources *Sources     `json:"sources,omitempty"`
 	// Report is the text that gavel verify or gavel audit prints, without the line that names the file.
 	Report string `json:"report"`
+
+	count *assurance.Count // of the weakest step; nil if the lines give none
+}
+
+// ParseValidators reads the page's field Validators, which takes the numbers of the flag --validators. An empty field demands no count.
+func ParseValidators(text string) (int, error) {
+	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 16)
+	if err != nil {
+		return 0, fmt.Errorf("%.40q is not a number of validators: enter a whole number from 0 to 65535, or leave the field empty", text)
+	}
+	return int(n), nil
 }
 
 // Sources are the inputs that no step made.
@@ -140,23 +156,44 @@ func (a *Answer) faulty() bool {
 	return false
 }
 
-// verified ends an answer without failures. headline and lacks are those of the report.
-func (a *Answer) verified(headline, lacks string) {
-	if headline != "verified" {
-		a.end(Unconfirmed, "G"+strings.TrimPrefix(headline, "g"), "Nobody changed the file or its record, but the record leaves a doubt.")
-		a.because([]string{lacks})
+// passed sets the ending and the title from the headline of a report without failures. Only a headline without a caveat is green.
+func (a *Answer) passed(first string) {
+	a.Ending, a.Title = Genuine, "Genuine"
+	if first != headline.Verified {
+		_, caveats, _ := strings.Cut(first, ",")
+		a.Ending = Unconfirmed
+		a.Title += "," + caveats
+	}
+}
+
+// counted adds the line with the count of the weakest step. text is the count as the report words it.
+func (a *Answer) counted(count *assurance.Count, text string) {
+	a.count = count
+	if count.Machines == 0 {
+		a.say("The count is %s.", text)
 		return
+	}
+	a.say("The count is %s. A result is right if one of its machines really ran the step with sound tools.", text)
+}
+
+// doubts explains the caveats of a report without failures. lacks is that of the report.
+func (a *Answer) doubts(lacks string, named bool) {
+	if lacks != "" {
+		a.because([]string{lacks})
+	}
+	if !named {
+		a.say("Anybody can start a farm. Enter the id of the cluster that you trust, and check again.")
 	}
 	if a.empty() {
-		a.end(Unconfirmed, "Genuine, but the file is empty", emptyFile)
-		return
+		a.say(emptyFile)
 	}
-	least := slices.MinFunc(a.Nodes, func(a, b check.Node) int { return a.Reproduced - b.Reproduced }).Reproduced
-	if len(a.Nodes) == 1 {
-		a.end(Genuine, "Genuine", "The farm built this file, and it was %s.", assurance.ReproducedBy(least))
-	} else {
-		a.end(Genuine, "Genuine", "The farm built this file in %d steps. Each was %s or more.", len(a.Nodes), assurance.ReproducedBy(least))
-	}
+}
+
+// tooFew ends an answer whose evidence is genuine, but has fewer validators than the reader demands.
+func (a *Answer) tooFew(count *assurance.Count, text string, validators int) {
+	a.count = count
+	a.end(Rejected, "Not verified: too few validators", "The count is %s, but you demand %d machines: the builder and %s.",
+		text, validators+1, plural.Of(validators, "validator", "validators"))
 }
 
 // context adds the lines about rejected results and about the farm.
@@ -165,7 +202,7 @@ func (a *Answer) context(given *dossier.Given, cluster string, simulated bool) {
 		a.say("%s sent another result, and the farm rejected it.", strings.Join(a.Nodes[at].Rejected, " and "))
 	}
 	if simulated {
-		a.say("All workers of this farm ran on one machine, so they are not independent.")
+		a.say("All workers of this farm ran on one machine.")
 	}
 	if given.Cluster != nil {
 		a.say("The record is of cluster %.12s, which you trust.", cluster)

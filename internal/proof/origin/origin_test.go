@@ -98,10 +98,10 @@ func TestEndings(t *testing.T) {
 		want Ending
 		says string
 	}{
-		{"good", Genuine, "2 other workers"},
-		{"good row", Genuine, "2 other workers"},
+		{"good", Genuine, "The count is 3 machines of"},
+		{"good row", Genuine, "The count is 3 machines of"},
 		{"honest", Genuine, "the farm rejected it"},
-		{"unsampled", Unconfirmed, "Genuine, but"},
+		{"unsampled", Unconfirmed, "Genuine, but not built again"},
 		{"", Unconfirmed, "no bytes"},
 		{"failed", Failed, " 3."},
 		{"failed row", Failed, "failed build"},
@@ -167,6 +167,83 @@ func TestEndings(t *testing.T) {
 					t.Errorf("%s: bad evidence has a graph", name)
 				}
 			}
+		}
+	}
+}
+
+// The page compared headlines as text, so a new caveat gave a garbled title, or none.
+func TestTheTitleHasTheCaveatsOfTheTerminal(t *testing.T) {
+	f := prooftest.New(t)
+	ids := map[string]build.ID{}
+	for file, script := range map[string]audittest.Script{"good": {Validators: 2, Priced: true}, "": {Validators: 2, Priced: true}, "unsampled": {}} {
+		ids[file] = f.Alone(script, task{In: files{"a.c": "for " + file}, Out: files{"out": file}})
+	}
+	all := f.All()
+	for file, id := range ids {
+		for _, cluster := range []*dossier.ID{nil, &f.World.Cluster} {
+			sum := sha256.Sum256([]byte(file))
+			first := check.Proof(check.Narrow(all, sum), sum, check.Options{Cluster: cluster}).Headline()
+			want := strings.NewReplacer("verified", "Genuine", "genuine", "Genuine").Replace(first)
+			for _, g := range []*dossier.Given{proofOf(t, all, file), bundleOf(all, id, file)} {
+				g.Cluster = cluster
+				a, err := Check(g)
+				if err != nil || a.Title != want || (a.Ending == Genuine) != (first == "verified") || !strings.HasPrefix(a.Lines[0], "The count is ") {
+					t.Errorf("%s of %q gives %+v, %v, but the terminal says %q", g.Bundle, file, a, err, first)
+				}
+			}
+		}
+	}
+}
+
+func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
+	f := prooftest.New(t)
+	f.Alone(audittest.Script{Validators: 1}, task{In: files{"a.c": "a"}, Out: files{"bazel-out/a.o": "object"}})
+	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, task{In: files{"bazel-out/a.o": "object"}, Out: files{"bazel-out/app": "app"}})
+	all := f.All()
+	proof := func() *dossier.Given { return proofOf(t, all, "app") }
+	bundle := func() *dossier.Given { return bundleOf(all, id, "app") }
+	for name, c := range map[string]struct {
+		given      func() *dossier.Given
+		check      func(*dossier.Given) (*Answer, error)
+		validators int // of the weakest step that this way sees
+		passes     Ending
+	}{
+		"a proof":  {proof, Check, 1, Genuine},
+		"a bundle": {bundle, Check, 2, Genuine},
+		"a bundle with its graph": {bundle, func(g *dossier.Given) (*Answer, error) {
+			g.Parts[lineage.GraphFile] = proof().Parts["proof"]
+			return Check(g)
+		}, 1, Genuine},
+		"the farm's proof": {proof, func(g *dossier.Given) (*Answer, error) {
+			g.Cluster = nil
+			return OfProof(g, sha256.Sum256([]byte("app")))
+		}, 1, Genuine},
+		"the farm's record of a build": {bundle, func(g *dossier.Given) (*Answer, error) {
+			g.Cluster, g.Build = nil, &id
+			return Check(g)
+		}, 2, Genuine},
+		"the public record": {bundle, OfPublicRecord, 2, Unconfirmed},
+	} {
+		for demand, want := range map[int]Ending{c.validators: c.passes, c.validators + 1: Rejected} {
+			g := c.given()
+			g.Validators = demand
+			a, err := c.check(g)
+			if err != nil || a.Ending != want || strings.Contains(a.Title, "too few validators") != (want == Rejected) ||
+				!strings.Contains(a.Lines[0], fmt.Sprint(c.validators+1, " machines of")) {
+				t.Errorf("%s with %d validators gives %+v, %v, want %s", name, demand, a, err, want)
+			}
+		}
+	}
+	for _, g := range []*dossier.Given{proof(), bundle()} {
+		g.Validators, g.File = 9, strings.NewReader("changed")
+		ends(t, "a changed file with too few validators", g, Tampered, "Do not use the file")
+	}
+}
+
+func TestParseValidators(t *testing.T) {
+	for text, want := range map[string]int{"": 0, "0": 0, "3": 3, "65535": 65535, "65536": -1, "-1": -1, "+1": -1, "2.5": -1, "two": -1} {
+		if got, err := ParseValidators(text); (err != nil) != (want < 0) || err == nil && got != want {
+			t.Errorf("%q gives %d, %v", text, got, err)
 		}
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
@@ -21,31 +21,29 @@ const PieceBytes = 4 << 20
 // Check checks a file with its proof or its bundle. It returns an error only if nothing was checked. The answer is Genuine only
 // if the reader has named the farm: by its id, or by asking it for the record of given.Build. A dropped key or genesis names no farm.
 func Check(given *dossier.Given) (*Answer, error) {
-	a, err := ofEvidence(given)
-	if err == nil && a.Ending == Genuine && given.Cluster == nil && given.Build == nil {
-		a.Ending = Unconfirmed
-		a.Title = "Genuine, but you have not named the farm"
-		a.Lines = slices.Insert(a.Lines, 0, "Anybody can start a farm. Enter the id of the cluster that you trust, and check again.")
-	}
-	return a, err
-}
-
-func ofEvidence(given *dossier.Given) (*Answer, error) {
+	asked := given.Build != nil
 	if start, _ := read(given, given.Bundle, 32); !lineage.IsProof(start) { // the check of a bundle reports an error
-		return ofBundle(given)
+		return ofBundle(given, asked)
 	}
 	if given.File == nil {
-		return nil, errors.New("the proof file is missing: choose it, or drop it on this page")
+		return nil, errNoFile
 	}
 	file, err := attest.DigestOf(given.File)
 	if err != nil {
 		return nil, err
 	}
-	return OfProof(given, file)
+	return ofProof(given, file, asked)
 }
 
-// OfProof checks the proof given.Bundle for the file with this SHA-256. It does not read given.File.
+var errNoFile = errors.New("the file that the proof is for is missing: choose it, or drop it on this page")
+
+// OfProof checks the proof given.Bundle, which the reader's farm has sent, for the file with this SHA-256. It does not read given.File.
 func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
+	return ofProof(given, file, true)
+}
+
+// ofProof checks a proof. asked says that the evidence came from the farm at the reader's address, so that farm counts as named.
+func ofProof(given *dossier.Given, file lineage.Sum, asked bool) (*Answer, error) {
 	raw, err := read(given, given.Bundle, lineage.MaxProofBytes)
 	if err != nil {
 		return nil, err
@@ -56,23 +54,28 @@ func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 	}
 	p, err := lineage.Decode(raw)
 	if err != nil {
-		return ofSteps(given, check.Failed(file, err), nil), nil
+		return ofSteps(given, check.Failed(file, err), nil, asked), nil
 	}
 	if p.File == (lineage.Sum{}) && p.Release == nil {
 		return nil, fmt.Errorf("%s is only one of a build's attestation files: drop it on this page together with %s", given.Bundle, dossier.FileSummary)
 	}
 	r, graph := check.Trace(p, file, o)
 	if graph == nil {
-		if a := begin(r); a.untrusted(given, p.Genesis, p.Status) || len(o.StatusLists) > 0 && a.untrusted(given, p.Genesis, o.StatusLists[0]) {
+		if a := begin(r); a.untrustedProof(given, p, o) {
 			return a, nil
 		}
 	}
-	return ofSteps(given, r, graph), nil
+	return ofSteps(given, r, graph, asked), nil
 }
 
-// optionsOf returns what the reader trusts, and the status list if the reader gave one.
+// untrustedProof calls untrusted with the proof's status list, and then with the reader's.
+func (a *Answer) untrustedProof(given *dossier.Given, p *lineage.Proof, o check.Options) bool {
+	return a.untrusted(given, p.Genesis, p.Status) || len(o.StatusLists) > 0 && a.untrusted(given, p.Genesis, o.StatusLists[0])
+}
+
+// optionsOf returns what the reader trusts and demands, and the status list if the reader gave one.
 func optionsOf(given *dossier.Given) (o check.Options, err error) {
-	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}}
+	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}, Validators: given.Validators}
 	if given.Parts[dossier.FileStatus] != nil {
 		o.StatusLists = make([][]byte, 1)
 		if o.StatusLists[0], err = read(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
@@ -83,7 +86,7 @@ func optionsOf(given *dossier.Given) (o check.Options, err error) {
 }
 
 // ofSteps is the answer about a proof's steps. graph is nil if the evidence is bad.
-func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph) *Answer {
+func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bool) *Answer {
 	a := begin(r)
 	if graph == nil {
 		a.tampered(r.Failures)
@@ -96,13 +99,20 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph) *Answer 
 	}
 	switch {
 	case r.Verified():
-		a.verified(r.Headline(), r.Lacks)
+		r.Farm.Named = r.Farm.Named || asked
+		a.passed(r.Headline())
+		a.counted(r.Count, r.Counted())
+		if r.InRelease {
+			a.say(notCompared)
+		}
+		a.doubts(r.Lacks, r.Farm.Named)
+		a.say("The farm built this file in %s. %s", plural.Of(len(a.Nodes), "step", "steps"), r.Chosen())
+	case r.TooFew():
+		a.tooFew(r.Count, r.Counted(), given.Validators)
+		a.because(r.Failures)
 	case !a.faulty():
 		a.end(Rejected, "Not verified: an input is not explained", "The record is genuine, but it does not show where all inputs came from.")
 		a.because(r.Failures)
-	}
-	if r.Verified() {
-		a.say("%s", r.Chosen())
 	}
 	if j := r.Job; j != nil {
 		a.say("It belongs to %s.", check.Shown(j.String()))

@@ -62,11 +62,14 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 		}
 		given.Recoveries = []dossier.ID{*id}
 	}
-	if file := job.Get("file"); file.Truthy() {
-		given.File = open(file)
+	if given.Validators, err = origin.ParseValidators(job.Get("validators").String()); err != nil {
+		return nil, err
 	}
 	switch job.Get("kind").String() {
 	case "audit":
+		if given.Validators > 0 {
+			return nil, errors.New("a replay of the log counts no validators: empty the field Validators")
+		}
 		report, err := audit.Whole(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Recoveries: given.Recoveries, Progress: func(p audit.Progress) {
 			host.Call("progress", p.Leaves, p.Size, p.Builds, p.Deviations)
 		}})
@@ -81,20 +84,27 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 			return &origin.Answer{Ending: origin.Genuine, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
 		}
 		return &origin.Answer{Ending: origin.Tampered, Title: "The log breaks the rules", Lines: []string{"The replay found changed files or broken rules. The report names them."}, Report: report.String()}, nil
-	case "lookup":
-		return lookUp(&given, job.Get("file"))
 	case "build":
+		if file := job.Get("file"); file.Truthy() {
+			given.File = open(file)
+		}
 		if err := fetchDossier(&given, job.Get("build").String()); err != nil {
 			return nil, err
 		}
-	default:
-		given.Bundle, given.Key, given.Parts = job.Get("bundle").String(), job.Get("key").String(), map[string]io.ReaderAt{}
-		for i := range job.Get("parts").Length() {
-			part := job.Get("parts").Index(i)
-			given.Parts[part.Get("name").String()] = chosen{part}
-		}
+		return origin.Check(&given)
 	}
-	return origin.Check(&given)
+	drop := &origin.Drop{
+		Reader: given, Files: map[string]io.ReaderAt{},
+		Record: job.Get("record").String(), File: job.Get("only").String(), Key: job.Get("key").String(),
+	}
+	for i := range job.Get("files").Length() {
+		pair := job.Get("files").Index(i)
+		drop.Files[pair.Index(0).String()] = chosen{pair.Index(1)}
+	}
+	if job.Get("farm").Truthy() {
+		drop.LookUp = lookUp
+	}
+	return drop.Check()
 }
 
 func open(file js.Value) io.Reader {
@@ -102,11 +112,7 @@ func open(file js.Value) io.Reader {
 }
 
 // lookUp sends the farm a file's SHA-256, and checks the proof or the dossier that comes back.
-func lookUp(given *dossier.Given, file js.Value) (*origin.Answer, error) {
-	sum, err := attest.DigestOf(open(file))
-	if err != nil {
-		return nil, err
-	}
+func lookUp(given *dossier.Given, sum lineage.Sum) (*origin.Answer, error) {
 	raw, err := farm{}.Read(context.Background(), fmt.Sprintf("check/file/%x", sum), lineage.MaxProofBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -4,9 +4,10 @@
 
 const $ = id => document.getElementById(id);
 const served = location.protocol.startsWith("http");
-const files = new Map(); // what the reader gave, by name
+const files = new Map(); // what the reader gave, by path
 const maxExplained = 100; // steps of a folded box
-let worker, workerURL, compiled, shown, drawnWidth;
+const maxHeld = 30; // names of files below the drop zone
+let worker, workerURL, compiled, shown, drawnWidth, lastJob;
 
 function add(parent, tag, text = "") {
   const child = parent.appendChild(document.createElement(tag));
@@ -96,10 +97,15 @@ function end(answer, what) {
 
 const refuse = why => end({ending: "unusable", title: "Nothing was checked", lines: [why]});
 
+// fields are the inputs on which every answer depends.
+const fields = {cluster: "the cluster's id", validators: "the number of validators", recovery: "the recovery's id"};
+
 // start runs the job that describe returns, and ends the one before.
 function start(describe) {
+  lastJob = describe;
   try {
-    const job = {cluster: $("cluster").value.trim(), recovery: $("recovery").value.trim(), ...describe()};
+    const demands = Object.fromEntries(Object.keys(fields).map(id => [id, $(id).value.trim()]));
+    const job = {...demands, ...describe()};
     end({ending: "busy", title: "Checking …"}, job.what);
     $("bar").removeAttribute("value");
     $("count").textContent = "";
@@ -130,17 +136,17 @@ function hear(job, message) {
     end({ending: "unusable", title: "The verdict is pending", lines: [
       "this farm built the file, and a step that led to it has no verdict yet. Drop the file again later, or wait with gavel confirm FILE."]}, job.what);
   } else if (message.answer) {
-    if (job.bundle && job.file) message.answer.lines.push(`The record is ${job.bundle}, which you gave.`);
-    end(message.answer, job.what);
+    end(message.answer, message.answer.subject ?? job.what);
   } else {
     refuse(message.why);
   }
 }
 
+const hasFarm = () => /^https?:\/\/[^?#\s]+$/i.test($("farm").value.trim());
+
 function farm() {
-  const address = $("farm").value.trim();
-  if (!/^https?:\/\/[^?#\s]+$/i.test(address)) throw new Error("the farm's address is needed, such as https://farm.example/");
-  return address.replace(/\/*$/, "/");
+  if (!hasFarm()) throw new Error("the farm's address is needed, such as https://farm.example/");
+  return $("farm").value.trim().replace(/\/*$/, "/");
 }
 
 const jobs = {
@@ -149,35 +155,72 @@ const jobs = {
     return {kind: "build", farm: farm(), build, file, what: `${file ? file.name + " of " : ""}build ${build}`};
   },
   audit: () => ({kind: "audit", farm: farm(), what: `the log of ${farm()}`}),
-  files() {
-    const bundle = $("bundle").value, file = files.get($("file").value);
-    if (!bundle && file && $("farm").value.trim()) return {kind: "lookup", farm: farm(), file, what: file.name};
-    if (!bundle) throw new Error("a proof or a bundle is missing, such as app.proof or summary.sigstore.json. Drop it here too, or enter the farm's address below.");
-    return {kind: "files", parts: [...files.values()], bundle, key: $("key").value, file, what: file?.name ?? `${bundle}, without a file`};
-  },
+  files: () => ({
+    kind: "files", farm: hasFarm() ? farm() : "", files: [...files], record: $("bundle").value, only: $("file").value, key: $("key").value,
+    what: files.size === 1 ? [...files.keys()][0] : plural(files.size, "file"),
+  }),
 };
 
-// offer lists the files in a menu. What the reader chose stays chosen; otherwise guess is.
-function offer(menu, guess = "") {
-  const was = menu.dataset.chosen;
-  menu.length = 1;
-  for (const name of [...files.keys()].sort()) menu.add(new Option(name, name));
-  menu.value = was === "" || files.has(was) ? was : guess;
+// offer lists the files in a menu, after its two fixed options. What the reader chose stays chosen.
+function offer(menu) {
+  const was = menu.value;
+  menu.length = 2;
+  for (const path of [...files.keys()].sort()) menu.add(new Option(path, path));
+  menu.value = files.has(was) || was === "/" && files.size ? was : "";
 }
 
-// take adds files, and guesses from their names which is which.
+// take adds pairs of a path and a file. A file replaces an earlier one of its path, and a folder replaces all of an earlier folder of
+// its name. Equal paths among the new files get "./" in front, so that each is checked.
 function take(more) {
-  for (const file of more) {
-    files.delete(file.name); // the latest file comes last
-    files.set(file.name, file);
+  const top = path => path.replace(/^(\.\/)+/, "").split("/")[0], replaced = new Set(more.map(([path]) => top(path)));
+  for (const path of files.keys()) if (replaced.has(top(path))) files.delete(path);
+  for (let [path, file] of more) {
+    while (files.has(path)) path = "./" + path;
+    files.set(path, file);
   }
-  const latest = pattern => [...files.keys()].findLast(name => pattern.test(name));
-  const record = latest(/^(?!graph\.proof$)(.*\.)?proof$|^summary\.sigstore\.json$/) ?? latest(/\.sigstore\.json$|^graph\.proof$/);
-  offer($("bundle"), record);
-  offer($("file"), latest(record ? /^(?!(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|(.*\.)?proof)$)/ : /^/));
-  offer($("key"), files.has("genesis") ? "" : latest(/\.pub$/));
+  document.querySelectorAll("select").forEach(offer);
+  const paths = [...files.keys()], rest = paths.length - maxHeld;
   $("holding").hidden = !files.size;
-  $("held").textContent = `Files: ${[...files.keys()].join(", ")}`;
+  $("held").textContent = `Files: ${paths.slice(0, maxHeld).join(", ")}${rest > 0 ? `, and ${rest} more` : ""}`;
+}
+
+// filesIn returns the paths and files of a dropped directory and all that lies below it.
+async function filesIn(directory, prefix) {
+  const reader = directory.createReader(), found = [];
+  for (let batch; (batch = await new Promise((done, fail) => reader.readEntries(done, fail))).length; ) {
+    for (const entry of batch) {
+      const path = `${prefix}/${entry.name}`;
+      found.push(entry.isDirectory ? await filesIn(entry, path) : [[path, await new Promise((done, fail) => entry.file(done, fail))]]);
+    }
+  }
+  return found.flat();
+}
+
+// filesInHandle is filesIn for a saved page, where Chromium cannot read a directory's entry.
+async function filesInHandle(directory, prefix) {
+  const found = [];
+  for await (const handle of directory.values()) {
+    const path = `${prefix}/${handle.name}`;
+    found.push(handle.kind === "directory" ? await filesInHandle(handle, path) : [[path, await handle.getFile()]]);
+  }
+  return found.flat();
+}
+
+// takeDropped checks dropped files and folders. If a folder cannot be read completely, nothing is checked.
+async function takeDropped(items) {
+  const reading = [...items].filter(item => item.kind === "file").map(item => { // the items are gone after the first await
+    const entry = item.webkitGetAsEntry(), file = item.getAsFile();
+    if (!entry?.isDirectory) return [[file.name, file]];
+    if (!served && item.getAsFileSystemHandle) return item.getAsFileSystemHandle().then(handle => filesInHandle(handle, entry.name));
+    return filesIn(entry, entry.name);
+  });
+  end({ending: "busy", title: "Checking …"});
+  try {
+    take((await Promise.all(reading)).flat());
+  } catch (error) {
+    return refuse(`the browser cannot read the dropped folder (${error.name}). Use the button "choose a folder" instead.`);
+  }
+  start(jobs.files);
 }
 
 // showHeader adds the window's tabs. A mirror of the log serves this page without them.
@@ -207,16 +250,22 @@ for (const [kind, describe] of Object.entries(jobs)) {
     start(describe);
   };
 }
-for (const menu of document.querySelectorAll("select")) menu.onchange = () => { menu.dataset.chosen = menu.value; };
-$("cluster").oninput = () => {
-  if (!$("result").hidden) refuse("the cluster's id has changed: check again");
-};
+for (const [id, name] of Object.entries(fields)) {
+  $(id).oninput = () => {
+    if (!$("result").hidden) refuse(`${name} has changed: press Enter to check again`);
+  };
+  $(id).onkeydown = event => {
+    if (event.key === "Enter" && lastJob) start(lastJob);
+  };
+}
 $("stop").onclick = () => refuse("you stopped the check");
-$("choose").onchange = () => {
-  take($("choose").files);
-  $("choose").value = "";
-  start(jobs.files);
-};
+for (const input of [$("choose"), $("choose-folder")]) {
+  input.onchange = () => {
+    take([...input.files].map(file => [file.webkitRelativePath || file.name, file]));
+    input.value = "";
+    start(jobs.files);
+  };
+}
 $("forget").onclick = () => {
   files.clear();
   take([]);
@@ -225,8 +274,7 @@ document.ondragover = event => event.preventDefault();
 document.ondrop = event => {
   if (!event.dataTransfer.files.length || event.target === $("output")) return;
   event.preventDefault();
-  take(event.dataTransfer.files);
-  start(jobs.files);
+  takeDropped(event.dataTransfer.items);
 };
 onresize = () => $("picture").clientWidth !== drawnWidth && redraw();
 if (served) {

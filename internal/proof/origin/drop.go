@@ -1,0 +1,302 @@
+package origin
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/verify/attest"
+	"gavel/verify/dossier"
+)
+
+// None is the choice "no file" in a Drop. No dropped file has this path.
+const None = "/"
+
+// Drop is all files that the reader has given to the page.
+type Drop struct {
+	// Files has the files by their paths. A file that was chosen alone has no directory. Further files of that name begin with "./".
+	Files map[string]io.ReaderAt
+	// Reader says which farm the reader trusts, and how many validators the reader demands. Its fields for files are ignored.
+	Reader dossier.Given
+	// Record, File and Key are the reader's choices: a path, None, or "" to let the names of the files decide.
+	Record, File, Key string
+	// LookUp asks the reader's farm about given.File. It is nil if the reader has entered no address.
+	LookUp func(given *dossier.Given, file lineage.Sum) (*Answer, error)
+
+	sums map[string]lineage.Sum
+}
+
+var (
+	proofName = regexp.MustCompile(`^(.*\.)?proof$`)
+	// dossierName matches the files that gavel submit saves with a bundle.
+	dossierName = regexp.MustCompile(`^(transcript|manifest|genesis|ends|(status|trusted_root|.*\.sigstore|.*\.dsse)\.json|.*\.pub|graph\.proof)$`)
+)
+
+// Check checks every file, and answers with the worst result. The order in which the files were dropped does not matter. An error
+// means that there is no answer.
+func (d *Drop) Check() (*Answer, error) {
+	d.sums = map[string]lineage.Sum{}
+	names := slices.Sorted(maps.Keys(d.Files))
+	records := d.records(names)
+	if proofs := d.releaseProofs(records); len(proofs) > 0 {
+		return d.ofReleases(proofs, names)
+	}
+	if d.Record == "" && d.File == "" && lacksReleaseProof(names, records) {
+		a := &Answer{Subject: listed(names)}
+		a.end(Rejected, notWhole+"a file is missing", "Missing: %s. These files seem to belong to a release, and the page cannot check a release without its proof.", releaseProof)
+		return a, nil
+	}
+	files, evidence := d.split(names, records)
+	answers, err := d.checkEach(files, records)
+	if err != nil {
+		return nil, err
+	}
+	a := worst(answers)
+	if len(evidence) > 0 {
+		a.say("The page took these of your files as evidence: %s.", listed(evidence))
+	}
+	return a, nil
+}
+
+// records returns the proofs and bundles. Beside a summary, the workers' bundles and the graph are only parts of its dossier.
+func (d *Drop) records(names []string) (records []string) {
+	if d.Record == None {
+		return nil
+	} else if d.Record != "" {
+		return []string{d.Record}
+	}
+	var graphs []string
+	for _, name := range names {
+		base := path.Base(name)
+		switch {
+		case name == d.File:
+		case base == lineage.GraphFile:
+			graphs = append(graphs, name)
+		case base == dossier.FileSummary, proofName.MatchString(base):
+			records = append(records, name)
+		case isBundle(name) && d.Files[path.Join(path.Dir(name), dossier.FileSummary)] == nil:
+			records = append(records, name)
+		}
+	}
+	if records == nil {
+		return graphs
+	}
+	return records
+}
+
+func isBundle(name string) bool { return strings.HasSuffix(name, dossier.BundleSuffix) }
+
+// split separates the files to check from the evidence.
+func (d *Drop) split(names, records []string) (files, evidence []string) {
+	for _, name := range names {
+		belongs := func(record string) bool {
+			if record == name || name == dossier.FileStatus {
+				return true
+			}
+			base := path.Base(name)
+			return path.Dir(record) == path.Dir(name) && (base == dossier.FileStatus || isBundle(record) && dossierName.MatchString(base))
+		}
+		switch {
+		case name == d.File:
+			files = append(files, name)
+		case name == d.Key || slices.ContainsFunc(records, belongs):
+			evidence = append(evidence, name)
+		case d.File == "":
+			files = append(files, name)
+		}
+	}
+	return files, evidence
+}
+
+// checkEach returns an answer for each file with each of its records, and for each record without a file.
+func (d *Drop) checkEach(files, records []string) (answers []*Answer, _ error) {
+	switch {
+	case len(records) == 0 && (d.LookUp == nil || len(files) == 0):
+		return nil, errors.New("a proof or a bundle is missing, such as app.proof or summary.sigstore.json. Drop it here too, or enter the farm's address below")
+	case len(files) == 0 && !slices.ContainsFunc(records, isBundle):
+		a, err := d.checkFile("", records[0])
+		return []*Answer{a}, err
+	}
+	used := map[string]bool{}
+	for _, file := range files {
+		found, err := d.checkWithAll(file, records, used)
+		if err != nil {
+			return nil, fmt.Errorf("checking %s: %w", check.Shown(file), err)
+		}
+		answers = append(answers, found...)
+	}
+	for _, record := range records {
+		if used[record] {
+			continue
+		}
+		a, err := d.checkAlone(record)
+		if err != nil {
+			return nil, fmt.Errorf("checking %s: %w", check.Shown(record), err)
+		}
+		answers = append(answers, a)
+	}
+	return answers, nil
+}
+
+// checkWithAll checks a file with each record that is about it, and marks those records as used. A file that no record is about fails
+// with the first record. Without records, the farm is asked.
+func (d *Drop) checkWithAll(file string, records []string, used map[string]bool) (answers []*Answer, _ error) {
+	if len(records) == 0 {
+		a, err := d.lookUp(file)
+		return []*Answer{a}, err
+	}
+	if len(records) > 1 {
+		for _, record := range records {
+			if !isBundle(record) && !d.isProofOf(record, file) {
+				continue
+			}
+			a, err := d.checkFile(file, record)
+			if err != nil {
+				return nil, err
+			}
+			if !isBundle(record) || a.Ending != Tampered { // a bundle that fits no file is checked alone
+				used[record] = true
+				answers = append(answers, a)
+			}
+		}
+	}
+	if answers != nil {
+		return answers, nil
+	}
+	used[records[0]] = true
+	a, err := d.checkFile(file, records[0])
+	return []*Answer{a}, err
+}
+
+// isProofOf reports whether a proof is named after a file, or claims that file's digest.
+func (d *Drop) isProofOf(record, file string) bool {
+	if record == file+".proof" {
+		return true
+	}
+	p, err := d.proof(record)
+	if err != nil {
+		return false
+	}
+	sum, err := d.sum(file)
+	return err == nil && p.File == sum
+}
+
+// checkAlone answers for a record that is about none of the files.
+func (d *Drop) checkAlone(record string) (*Answer, error) {
+	if isBundle(record) {
+		return d.checkFile("", record)
+	}
+	a := &Answer{Subject: check.Shown(record)}
+	switch _, err := d.proof(record); {
+	case errors.Is(err, lineage.ErrProof):
+		a.tampered([]string{err.Error()})
+	case err != nil:
+		return nil, err
+	default:
+		a.end(Unknown, "A proof without its file", "The page did not check %s, because it is for none of your files. Drop its file too.", a.Subject)
+	}
+	return a, nil
+}
+
+// checkFile checks a file with a record. With the file "" it checks only the record.
+func (d *Drop) checkFile(file, record string) (*Answer, error) {
+	given := d.given(record)
+	subject := check.Shown(record) + ", without a file"
+	if file != "" {
+		given.File = d.open(file)
+		subject = check.Shown(file)
+	}
+	a, err := Check(given)
+	if err != nil {
+		return nil, err
+	}
+	a.Subject = subject
+	return a, nil
+}
+
+func (d *Drop) lookUp(file string) (*Answer, error) {
+	sum, err := d.sum(file)
+	if err != nil {
+		return nil, err
+	}
+	given := d.Reader
+	given.File = d.open(file)
+	a, err := d.LookUp(&given, sum)
+	if err != nil {
+		return nil, err
+	}
+	a.Subject = check.Shown(file)
+	return a, nil
+}
+
+// given returns a record with the files of its directory. A status list that was chosen alone applies to every record.
+func (d *Drop) given(record string) *dossier.Given {
+	g := d.Reader
+	g.Bundle = path.Base(record)
+	g.Parts = map[string]io.ReaderAt{}
+	for name, content := range d.Files {
+		if name == path.Join(path.Dir(record), path.Base(name)) {
+			g.Parts[path.Base(name)] = content
+		}
+	}
+	if status := d.Files[dossier.FileStatus]; status != nil {
+		g.Parts[dossier.FileStatus] = status
+	}
+	g.Parts[g.Bundle] = d.Files[record]
+	switch {
+	case d.Key != "" && d.Key != None:
+		g.Key = d.Key
+		g.Parts[g.Key] = d.Files[d.Key]
+	case d.Key == "" && g.Parts[dossier.FileGenesis] == nil:
+		g.Key = keyOf(&g)
+	}
+	return &g
+}
+
+// keyOf returns the name of the key that most likely signed the bundle, or "".
+func keyOf(g *dossier.Given) string {
+	likely := []string{strings.TrimSuffix(g.Bundle, dossier.BundleSuffix) + ".pub", dossier.FileClusterKey}
+	for _, name := range append(likely, slices.Sorted(maps.Keys(g.Parts))...) {
+		if g.Parts[name] != nil && strings.HasSuffix(name, ".pub") {
+			return name
+		}
+	}
+	return ""
+}
+
+func (d *Drop) open(name string) io.Reader {
+	return bufio.NewReaderSize(io.NewSectionReader(d.Files[name], 0, math.MaxInt64), PieceBytes)
+}
+
+func (d *Drop) read(name string, limit int64) ([]byte, error) {
+	return read(&dossier.Given{Parts: d.Files}, name, limit)
+}
+
+func (d *Drop) sum(name string) (lineage.Sum, error) {
+	if sum, known := d.sums[name]; known {
+		return sum, nil
+	}
+	sum, err := attest.DigestOf(d.open(name))
+	if err == nil {
+		d.sums[name] = sum
+	}
+	return sum, err
+}
+
+// proof decodes a proof. The error wraps lineage.ErrProof if the file is damaged.
+func (d *Drop) proof(name string) (*lineage.Proof, error) {
+	raw, err := d.read(name, lineage.MaxProofBytes)
+	if err != nil {
+		return nil, err
+	}
+	return lineage.Decode(raw)
+}

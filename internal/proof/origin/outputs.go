@@ -1,0 +1,108 @@
+package origin
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/raftfsm/build"
+)
+
+// output is a file or a link that a job of a release has made. The farm has signed its digest and its path in the job's directory.
+// Only the commit has that directory, and the pattern of names in a flat folder.
+type output struct {
+	build.Output
+	job string
+}
+
+func (o *output) String() string {
+	return fmt.Sprintf("the output %s of job %s", check.Shown(o.Path), check.Shown(o.job))
+}
+
+// outputs are those of all jobs of a release, also of jobs whose outputs are not published.
+type outputs struct {
+	files, links []*output
+	bySum        map[lineage.Sum][]*output
+}
+
+func outputsOf(p *lineage.Proof, r *check.Report) *outputs {
+	all := &outputs{bySum: map[lineage.Sum][]*output{}}
+	for _, j := range p.Release.Jobs {
+		at := slices.IndexFunc(r.Steps, func(s check.Step) bool { return s.Build == j.Build })
+		if at < 0 || r.Steps[at].Recipe.Test {
+			continue
+		}
+		for _, made := range r.Steps[at].Result.Outputs {
+			o := &output{made, j.Name}
+			switch o.Type {
+			case build.OutputFile:
+				all.files = append(all.files, o)
+				all.bySum[o.Digest] = append(all.bySum[o.Digest], o)
+			case build.OutputSymlink:
+				all.links = append(all.links, o)
+			}
+		}
+	}
+	return all
+}
+
+// fit says how well a name in the folder fits the output's signed path. It is 0 for any name but the path itself, the path below
+// a directory, and the two plain names in a flat folder: the base name and the path with dashes. A longer match fits better.
+func (o *output) fit(name string) int {
+	switch {
+	case strings.HasSuffix("/"+name, "/"+o.Path), name == strings.ReplaceAll(o.Path, "/", "-"):
+		return len(o.Path)
+	case name == path.Base(o.Path):
+		return len(name)
+	}
+	return 0
+}
+
+// likeness says how much of the output's stem and job a name contains. A flat folder's pattern makes names of these.
+func (o *output) likeness(name string) (bytes int) {
+	stem, _, _ := strings.Cut(path.Base(o.Path), ".")
+	for _, word := range []string{stem, o.job} {
+		if strings.Contains(name, word) {
+			bytes += len(word)
+		}
+	}
+	return bytes
+}
+
+// bestFit returns the candidate that fits a name best, or nil without candidates.
+func bestFit(candidates []*output, name string) *output {
+	if len(candidates) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(candidates, func(a, b *output) int {
+		if closer := a.fit(name) - b.fit(name); closer != 0 {
+			return closer
+		}
+		return a.likeness(name) - b.likeness(name)
+	})
+}
+
+// rival returns an output with other content than sum whose path fits a name, or nil.
+func (all *outputs) rival(name string, sum lineage.Sum) (best *output) {
+	for _, o := range all.files {
+		if o.Digest != sum && o.fit(name) > 0 && (best == nil || o.fit(name) > best.fit(name)) {
+			best = o
+		}
+	}
+	return best
+}
+
+// misnamed says why a name belongs to another output than the one with this content, or returns "".
+func (all *outputs) misnamed(name string, sum lineage.Sum) string {
+	own := bestFit(all.bySum[sum], name)
+	if own == nil || own.fit(name) > 0 || name == own.job { // a flat folder may name a file after its job
+		return ""
+	}
+	if other := all.rival(name, sum); other != nil {
+		return fmt.Sprintf("has the name of %v, but the content of %v", other, own)
+	}
+	return ""
+}
