@@ -47,7 +47,7 @@ func (f *folder) compareAttached(r *check.Report) error {
 	if f.proof.Release.Recipe < 2 {
 		f.compareUnlistedInputs(r)
 	}
-	for _, p := range []string{".gitignore", ".gavelignore"} { // a folder has these only if it was written inside a clone
+	for _, p := range ignoreNames {
 		if _, sum, found := f.take(p); found && sum != sha256.Sum256([]byte("*\n")) {
 			f.fail(p, "is not the file that gavel release writes")
 		}

@@ -197,6 +197,8 @@ func TestAttachedFilesMustBeTheFarms(t *testing.T) {
 func TestTheNamesAreThoseOfGavelRelease(t *testing.T) {
 	ours := []string{releaseProof, releaseSums, releaseBundle, releaseKey, inputsDir, inputsArchive}
 	theirs := []string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}
+	ours = append(ours, ignoreNames...)
+	theirs = append(theirs, verifying.IgnoreNames...)
 	if !slices.Equal(ours, theirs) {
 		t.Errorf("the page knows %q, but gavel release writes %q", ours, theirs)
 	}

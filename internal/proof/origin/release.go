@@ -27,6 +27,9 @@ const (
 	inputsArchive = "release.inputs.tar"
 )
 
+// ignoreNames are the ignore files. A folder has them only if it was written inside a clone.
+var ignoreNames = []string{".gitignore", ".gavelignore"}
+
 // furtherProof matches the name of another farm's proof of the release.
 var furtherProof = regexp.MustCompile(`^release-[0-9a-f]{12}\.proof$`)
 
@@ -92,7 +95,7 @@ func (d *Drop) ofReleases(proofs, names []string) (*Answer, error) {
 // ofRelease checks one program of a release, or else its whole folder.
 func (d *Drop) ofRelease(proof string, files []string) (*Answer, error) {
 	programs := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return name == dossier.FileStatus })
-	own := []string{releaseSums, releaseBundle, releaseKey, inputsArchive}
+	own := append([]string{releaseSums, releaseBundle, releaseKey, inputsArchive}, ignoreNames...)
 	switch {
 	case d.File == None || len(programs) == 0 && d.File == "":
 		return nil, errNoFile
