@@ -34,6 +34,8 @@ import (
 
 const maxCheckerBytes = 6_000_000 // of the page as it is sent
 
+const unnamed = "from a farm that you have not named"
+
 func succeed(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
@@ -144,6 +146,10 @@ func (s *scene) proofIsChecked(t *testing.T) {
 		t.Errorf("want less than %d", maxCheckerBytes)
 	}
 	b.controlsHaveNames("a result")
+	b.enter("validators", "9")
+	b.checked("rejected", "too few validators", "in this build")
+	b.enter("validators", "")
+	b.checked("genuine", "The count is")
 	b.press("#cluster", strings.Repeat("0", 64))
 	b.press("#check-build button", "")
 	b.checked("rejected", "Not from the farm that you trust")
@@ -204,7 +210,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 		t.Fatal("the tab is not offline")
 	}
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), append(parts, file)))
-	saysAs(t, "verified: "+file+"\n"+b.checked("unconfirmed", "you have not named the farm", "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
+	saysAs(t, "genuine, but "+unnamed+": "+file+"\n"+b.checked("unconfirmed", unnamed, "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
 	b.drop(other)
 	b.checked("tampered", markupName, "no subject has")
 	b.staysText()
@@ -253,9 +259,9 @@ func (s *scene) proofIsDropped(t *testing.T) {
 	b.setOffline(true)
 	b.open("file://" + write(checking.FileName, page, err))
 	b.drop(proof)
-	b.checked("unusable", "the proof file is missing")
+	b.checked("unusable", "the file that the proof is for is missing")
 	b.drop(file)
-	b.checked("unconfirmed", "you have not named the farm")
+	b.checked("unconfirmed", unnamed)
 	eval[string](b, fmt.Sprintf(`cluster.value = "%x"`, f.World.Cluster))
 	b.drop(file)
 	r := check.Proof(p, p.File, check.Options{Cluster: &f.World.Cluster})
@@ -296,6 +302,10 @@ func (s *scene) droppedFileIsLookedUp(t *testing.T) {
 	b.checked("genuine", "2 source files", "sh build.sh", "reproduced by", "src/"+markupName)
 	b.controlsHaveNames("a picture")
 	b.staysText()
+	b.enter("validators", "9")
+	b.checked("rejected", "too few validators")
+	b.enter("validators", "")
+	b.checked("genuine", "The count is")
 	dropped(b, "half")
 	b.checked("failed", "Genuine record of a failed build", "sh build.sh")
 	dropped(b, "changed")
@@ -325,12 +335,19 @@ func (b *tab) setOffline(offline bool) {
 	succeed(b.t, err)
 }
 
-// drop drags a file onto the page.
-func (b *tab) drop(path string) {
+// enter replaces the text of a field, and presses Enter.
+func (b *tab) enter(id, text string) {
+	b.t.Helper()
+	eval[string](b, fmt.Sprintf(`document.getElementById(%q).value = ""`, id))
+	b.press("#"+id, text)
+}
+
+// drop drags files or folders onto the page.
+func (b *tab) drop(paths ...string) {
 	b.t.Helper()
 	for _, step := range []input.DispatchDragEventType{"dragEnter", "dragOver", "drop"} {
 		_, err := chromedp.Call(b.ctx, input.DispatchDragEvent, input.DispatchDragEventParams{
-			Type: step, X: 20, Y: 20, Data: &input.DragData{Items: []*input.DragDataItem{}, Files: []string{path}, DragOperationsMask: 1},
+			Type: step, X: 20, Y: 20, Data: &input.DragData{Items: []*input.DragDataItem{}, Files: paths, DragOperationsMask: 1},
 		})
 		succeed(b.t, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -54,6 +55,7 @@ type evidenceRow struct {
 	proved, after func(*published)
 	wrong         scope
 	says          string // the check of the folder
+	needsClone    bool   // the page, which has the folder and the farm's id, cannot see what is wrong
 }
 
 func releaseTable() map[string]evidenceRow {
@@ -69,8 +71,8 @@ func releaseTable() map[string]evidenceRow {
 		"two outvote one":   {order: releasetest.Order{Forged: forged}, wrong: withClone, says: "is disputed"},
 		"many outvote one":  {order: releasetest.Order{Forged: forged, Script: priced}, says: "dissent: in job build"},
 		"no clock varied":   {says: "note: no validator was asked to build with a different date"},
-		"the clock skipped": {order: releasetest.Order{Release: "vary-clock = true"}, wrong: withClone, says: "without varying the clock"},
-		"a fork": {wrong: withClone, says: "but the proof is for commit", after: func(p *published) {
+		"the clock skipped": {order: releasetest.Order{Release: "vary-clock = true"}, wrong: withClone, says: "without varying the clock", needsClone: true},
+		"a fork": {wrong: withClone, says: "but the proof is for commit", needsClone: true, after: func(p *published) {
 			theirs := releasetest.New(p.T, p.project.Farm)
 			theirs.Release(releasetest.Order{Files: map[string]string{"README": "the project itself"}})
 			p.clone = theirs.Clone
@@ -84,6 +86,7 @@ func releaseTable() map[string]evidenceRow {
 		"another image at the address": {
 			order:  releasetest.Order{Release: fmt.Sprintf("images = ['docker://registry.invalid/tools@%s']", cas.Of([]byte(reviewed)).OCI())},
 			proved: func(p *published) { p.proof.Release.Manifests = [][]byte{[]byte(reviewed)} }, wrong: withClone, says: "does not lead to the pinned image",
+			needsClone: true,
 		},
 		"a pointer, recipe 1": {order: releasetest.Order{Files: pointer, Recipe: 1}, says: "sample.txt (the content came from LFS storage"},
 		"a pointer, recipe 2": {order: releasetest.Order{Files: pointer}},
@@ -151,6 +154,7 @@ func TestAllCheckersGiveTheSameAnswersOnAReleaseToo(t *testing.T) {
 				}
 			}
 			p.checkWithoutClone(app, flags, row.wrong < inProof)
+			p.dropFolder(row.wrong == nothing || row.needsClone)
 		})
 	}
 }
@@ -196,6 +200,25 @@ func (p *published) checkWithoutClone(file string, flags []string, want bool) {
 	}
 	if page.Ending == origin.Genuine || (page.Ending == origin.Unconfirmed) != want {
 		p.Errorf("the page says %v", page.Ending)
+	}
+}
+
+// dropFolder gives the page the whole folder and the farm's id.
+func (p *published) dropFolder(green bool) {
+	d := &origin.Drop{Reader: dossier.Given{Cluster: &p.project.World.Cluster, Recoveries: p.release.Commit.Recoveries}, Files: map[string]io.ReaderAt{}}
+	p.must(fs.WalkDir(os.DirFS(p.folder), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			d.Files["v1/"+name] = bytes.NewReader(p.read(name))
+		}
+		return err
+	}))
+	if p.status != nil {
+		d.Files[dossier.FileStatus] = bytes.NewReader(p.status)
+	}
+	page, err := d.Check()
+	p.must(err)
+	if red := page.Ending == origin.Rejected || page.Ending == origin.Tampered; red == green || green && page.Ending != origin.Genuine {
+		p.Errorf("the page says of the folder: %s\n%s", page.Title, strings.Join(page.Lines, "\n"))
 	}
 }
 
