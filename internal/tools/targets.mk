@@ -35,8 +35,8 @@ self: build ## gavel tests, releases, checks and rebuilds the checked-out commit
 # How long make promise begins new farms.
 FOR ?= 30m
 
-promise: ## simulated farms with liars, before every checker; FOR=10m is shorter; a part of make long
-	$(GO) test -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestPromise -args -promise-for $(FOR)
+promise: ## simulated farms with liars, before every checker; FOR=1h is longer than the 30 minutes; a part of make long
+	$(GO) test -vet=off -count=1 -timeout 0 ./internal/testkit/sim -v -run TestPromise -args -promise-for $(FOR) -promise-steps 1000
 
 # What make sim-load is told: LOAD='-load-for 1m -load-alone 100 -load-profiles /tmp' for a short run of single builds.
 LOAD ?=

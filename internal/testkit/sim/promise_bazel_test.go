@@ -46,7 +46,7 @@ type rule struct {
 	local, uploads, poisoned bool
 }
 
-// label returns the rule's target. A test's target also has the test's program and its runfiles.
+// label returns the rule's target. A program's target also has its runfiles, and a test's also has its program.
 func (r *rule) label() string { return "//:" + strings.TrimSuffix(r.name, "-runfiles") }
 
 // own reports whether Bazel carries the action out without a command.
@@ -63,7 +63,14 @@ type project struct {
 	shipped string
 	// templates says that the shipped file depends on a file that Bazel expanded. Only the graph explains such a file.
 	templates bool
+	// data is the output among the runfiles of a tool that the shipped file depends on, or empty.
+	data string
+	// sourceRunfile says that a source is among those runfiles. Only a reader who has the sources can explain it.
+	sourceRunfile bool
 }
+
+// shippedPath returns the path by which a user names the shipped file.
+func (p *project) shippedPath() string { return "bazel-bin/" + strings.TrimPrefix(p.shipped, binDir) }
 
 // add adds an action, and the sources that it reads. It returns the output.
 func (p *project) add(mnemonic, name string, inputs ...string) string {
@@ -96,9 +103,20 @@ func (p *project) maker(file string) *rule {
 func (p *project) commands() []*rule { return slices.DeleteFunc(slices.Clone(p.rules), (*rule).own) }
 
 // newProject makes up a program of a few objects, and a test.
-func (w *world) newProject(templates bool) *project {
+func (w *world) newProject(templates, runfiles bool) *project {
 	p := &project{salt: fmt.Sprint(w.accounts), sources: map[string]string{}, templates: templates}
-	header := p.add("Genrule", "gen.h", "gen.in")
+	generator := []string{"gen.in"}
+	if runfiles {
+		tool := p.add("CppLink", "gen", "gen.c")
+		p.data = p.add("Genrule", "gen.dat", "gen.dat.in")
+		gathered := []string{tool, p.data}
+		p.sourceRunfile = w.random.IntN(2) == 0
+		if p.sourceRunfile {
+			gathered = append(gathered, "gen.txt")
+		}
+		generator = append(generator, tool, p.add(middleman, "gen-runfiles", gathered...))
+	}
+	header := p.add("Genrule", "gen.h", generator...)
 	if p.templates {
 		header = p.add(templateExpand, "version.h", header)
 	}
@@ -185,8 +203,9 @@ func (p *project) staged(r *rule) (pairs [][2]string) {
 			pairs = append(pairs, [2]string{in, in})
 			continue
 		}
+		program := strings.TrimSuffix(p.maker(in).name, "-runfiles")
 		for _, file := range p.maker(in).inputs {
-			pairs = append(pairs, [2]string{binDir + r.name + ".runfiles/__main__/" + path.Base(file), file})
+			pairs = append(pairs, [2]string{binDir + program + ".runfiles/__main__/" + path.Base(file), file})
 		}
 	}
 	return pairs

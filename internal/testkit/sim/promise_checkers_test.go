@@ -1,17 +1,22 @@
 package sim
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/origin"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -28,7 +33,10 @@ const (
 	byFarm       checker = "verify"     // gavel verify FILE
 	byProof      checker = "proof"      // gavel verify FILE --proof
 	byBundle     checker = "bundle"     // gavel verify BUNDLE FILE
-	byFolder     checker = "folder"     // gavel release, and gavel verify of its folder or of one file
+	byBuild      checker = "BUILD"      // gavel verify BUILD FILE
+	byBare       checker = "bare"       // gavel verify BUNDLE FILE and the checker's page, without the graph of the steps below
+	byFolder     checker = "folder"     // gavel release, and gavel verify of its folder
+	byReleased   checker = "released"   // gavel verify of one file in that folder
 	byBrowser    checker = "browser"    // the checker's page
 	byAudit      checker = "audit"      // gavel audit
 )
@@ -39,6 +47,35 @@ type question struct {
 	lies []lie // that have a part in the bytes
 	// sound says that the build was honest and reproducible, and that its order had every step checked.
 	sound bool
+	// demand is the reader's --validators, or 0.
+	demand int
+	// tight says that the forgery has one liar more than the reader demands validators, so that it must pass.
+	tight bool
+	// exact says that each checker knows the best build of each step, so that its count must equal the true one.
+	exact bool
+	// needsSources says that only a checker with the workspace at hand can explain all inputs.
+	needsSources bool
+}
+
+// strict returns the arguments of a strict check with the reader's demand.
+func (q question) strict(command string, args ...string) []string {
+	flags := []string{command, "--strict"}
+	if q.demand > 0 {
+		flags = append(flags, "--validators", fmt.Sprint(q.demand))
+	}
+	return slices.Concat(flags, args)
+}
+
+// withDemand returns the question of a reader who demands as many validators as the farm has liars. That reader asks about
+// each forgery that luck lets through, and in a long run about some other builds.
+func (q question) withDemand(truthOf func(*ledger) truth) (_ question, asks bool) {
+	if q.demand > 0 || len(q.liars) == 0 {
+		return q, false
+	}
+	q.ledger.change(func() { asks = len(truthOf(q.ledger).lucky) > 0 })
+	q.demand = len(q.liars)
+	q.sound = q.sound && q.lie == noLie && q.demand <= int(q.order.Validators)
+	return q, asks || !testing.Short() && q.random.IntN(8) == 0
 }
 
 // hold holds a checker's reply to the truth, and counts it. The truth is taken after the reply, because a checker may
@@ -47,17 +84,28 @@ func (q question) hold(c checker, r reply, mustPass bool, truthOf func(*ledger) 
 	var t truth
 	q.ledger.change(func() { t = truthOf(q.ledger) })
 	wrong := len(t.faults) > 0
+	forged := len(t.lucky) > 0
 	for _, l := range q.lies {
-		q.tally.count(l, c, wrong, r.passes)
+		q.tally.count(l, c, (wrong || forged) && !t.absent, r.passes)
+	}
+	if q.demand > 0 {
+		q.tally.countDemand(q, c, t, r.passes)
 	}
 	switch {
 	case r.passes && wrong:
 		q.find("%v: the checker %q passes, but %s\n%s", q.episode, c, t.faults[0], r.text)
-	case !r.passes && q.sound && mustPass && len(t.lucky) == 0:
+	case r.passes && forged && q.demand >= len(q.liars):
+		q.find("%v: the checker %q passes a forgery of %d liars with --validators %d\n%s", q.episode, c, len(q.liars), q.demand, r.text)
+	case !r.passes && q.tight && mustPass:
+		q.find("%v: the checker %q stops %d liars with --validators %d, so the test shows nothing about fewer liars\n%s", q.episode, c, len(q.liars), q.demand, r.text)
+	case !r.passes && q.sound && mustPass && !forged:
 		q.find("%v: the checker %q does not pass an honest build\n%s", q.episode, c, r.text)
 	case r.passes:
 		for _, id := range t.lucky {
 			q.passed[id] = true
+		}
+		if c != byAudit {
+			q.holdReport(c, r, t)
 		}
 	}
 }
@@ -71,11 +119,13 @@ func (q question) holdAnswers(c checker, r reply, mustPass bool, answers []*answ
 	q.hold(c, r, mustPass && len(answers) > 0, func(l *ledger) truth {
 		return l.ofAnswers(answers, q.order.TestsOnce, report.Unexplained).whole()
 	})
+	q.holdOutvoted(c, r, answers)
+	q.holdBlame(c, r, report.Outvoted)
 }
 
 // askGates asks the forms of confirm that end a CI job. built says that Bazel has a result for each command.
 func (q question) askGates(ws *workspace, built bool) {
-	gate := []string{"confirm", "--strict", "--key", q.key}
+	gate := q.strict("confirm", "--key", q.key)
 	named := slices.Clone(gate)
 	for _, id := range q.ids {
 		named = append(named, "--invocation", id)
@@ -86,7 +136,8 @@ func (q question) askGates(ws *workspace, built bool) {
 	asks := []func(){
 		func() {
 			answers := slices.DeleteFunc(slices.Clone(ws.history), func(a *answer) bool { return a.ids == nil })
-			q.holdAnswers(bySince, q.gavel(append(gate, "--json", "--since", "1h")...), q.lie == noLie, answers)
+			mustPass := q.lie == noLie || q.tight && q.lie != packPanel // the tries before a packed panel have too few validators
+			q.holdAnswers(bySince, q.gavel(append(gate, "--json", "--since", "24h")...), mustPass, answers)
 		},
 		func() {
 			answers := slices.DeleteFunc(slices.Clone(ws.history), func(a *answer) bool { return !isNamed(a) })
@@ -107,10 +158,12 @@ func (q question) askGates(ws *workspace, built bool) {
 func (q question) askGraph(ws *workspace, gate []string, recorded bool) {
 	graph := filepath.Join(q.newDir(), "graph.json")
 	writeFile(graph, ws.aquery())
-	gate = slices.Concat(gate, []string{"--graph", graph, "bazel-bin/app"})
-	q.hold(byGraph, q.gavel(gate...), recorded, func(l *ledger) truth { return l.ofBuild(ws, q.order.TestsOnce, nil) })
+	gate = slices.Concat(gate, []string{"--graph", graph, ws.shippedPath()})
+	r := q.gavel(gate...)
+	q.hold(byGraph, r, recorded, func(l *ledger) truth { return l.ofBuild(ws, q.order.TestsOnce, nil) })
+	q.holdOutvoted(byGraph, r, slices.Collect(maps.Values(ws.base)))
 	if q.culprit != nil { // an accepted target excuses its own outputs
-		q.sound = q.verifiesAll()
+		q.sound = q.verifiesAll() && q.demand <= int(q.order.Validators)
 		q.hold(byGraph, q.gavel(append(gate, "--accept", q.culprit.label())...), recorded, func(l *ledger) truth { return l.ofBuild(ws, q.order.TestsOnce, q.culprit) })
 	}
 	forged := slices.DeleteFunc(ws.commands(), func(r *rule) bool { return ws.base[r].got == ws.base[r].right })
@@ -125,9 +178,19 @@ func (q question) askGraph(ws *workspace, gate []string, recorded bool) {
 // askOfFile asks the checkers that begin with a file. explained says that the farm made all its generated inputs, but
 // those that a checker knows by their names.
 func (q question) askOfFile(file string, explained bool) {
+	q.askOfEvidence(file, explained)
+	q.askRebuild(file, explained)
+}
+
+// askOfEvidence asks those checkers of a file that have no step built again.
+func (q question) askOfEvidence(file string, explained bool) {
 	content := string(must(os.ReadFile(file)))
 	whole := func(l *ledger) truth { return l.ofContent(file, content).whole() }
-	q.hold(byFarm, q.gavel("verify", "--strict", file, "--key", q.key), explained, whole)
+	args := q.strict("verify", file, "--key", q.key)
+	if q.demand > 0 {
+		args = append(args, "--verbose") // the long report must give no chance either
+	}
+	q.hold(byFarm, q.gavel(args...), explained, whole)
 
 	proof := filepath.Join(q.newDir(), "app.proof")
 	proved := q.gavel("prove", file, "-o", proof, "--key", q.key) // it also writes the proof of a file that fails
@@ -137,19 +200,42 @@ func (q question) askOfFile(file string, explained bool) {
 		q.hold(byProof, proved, explained, whole)
 	}
 
-	if bundle := q.bundleOf(content); bundle != "" {
-		lastSteps := func(l *ledger) truth { return l.ofContent(file, content) } // a bundle has only the steps that the farm knows
-		q.askOffline(byBundle, explained, lastSteps, []string{bundle, file}, content, bundle)
+	id, bundle := q.bundleOf(content)
+	if bundle == "" {
+		return
 	}
+	lastSteps := func(l *ledger) truth { return l.ofContent(file, content) } // a bundle has only the steps that the farm knows
+	q.askOffline(byBundle, explained, lastSteps, []string{bundle, file}, content, bundle)
+	if q.demand == 0 {
+		return
+	}
+	q.hold(byBuild, q.gavel(q.strict("verify", id, file, "--key", q.key)...), explained && len(q.keys) == 1, lastSteps)
+	must(0, os.RemoveAll(filepath.Join(filepath.Dir(bundle), lineage.GraphFile)))
+	lastStep := func(l *ledger) truth { return l.ofLastStep(content) }
+	q.hold(byBare, q.gavel(q.strict("verify", bundle, file)...), explained, lastStep)
+	q.hold(byBare, q.browse(bundle, content, new(q.farm.genesis.Digest())), explained, lastStep)
+}
 
+// askRebuild asks gavel confirm FILE, which always has a demand. It may pass a runfile that it cannot explain, but its
+// first line must say so.
+func (q question) askRebuild(file string, explained bool) {
+	content := string(must(os.ReadFile(file)))
 	q.sound = q.sound || q.lie == noLie && !q.oldClasses() // it has the steps built again that sampling has left out
-	q.hold(byRebuild, q.gavel("confirm", file, "--key", q.key, "--validators", fmt.Sprint(q.order.Validators)), explained, whole)
+	q.demand = cmp.Or(q.demand, int(q.order.Validators))
+	r := q.gavel("confirm", file, "--key", q.key, "--validators", fmt.Sprint(q.demand))
+	q.hold(byRebuild, r, explained, func(l *ledger) truth {
+		t := l.ofContent(file, content)
+		if bytes.HasPrefix(r.stdout, []byte("confirmed, but an input is not explained")) {
+			t.unexplained = slices.DeleteFunc(t.unexplained, func(in string) bool { return reported(in) != in })
+		}
+		return t.whole()
+	})
 }
 
 // askOffline asks gavel verify and the browser about evidence. It also asks as a reader who trusts another farm, or
 // names none. The evidence is then a stranger's.
 func (q question) askOffline(c checker, mustPass bool, truthOf func(*ledger) truth, args []string, content, evidence string) {
-	args = append([]string{"verify", "--strict"}, args...)
+	args = q.strict("verify", args...)
 	own := q.farm.genesis.Digest()
 	var r reply
 	if q.random.IntN(2) == 0 {
@@ -158,13 +244,13 @@ func (q question) askOffline(c checker, mustPass bool, truthOf func(*ledger) tru
 		r = q.trusting("", append(args, "--cluster", q.cluster())...)
 	}
 	q.hold(c, r, mustPass, truthOf)
-	q.hold(byBrowser, browse(evidence, content, &own), mustPass, truthOf)
-	if r.passes && q.lie == noLie {
+	q.hold(byBrowser, q.browse(evidence, content, &own), mustPass && !q.needsSources, truthOf)
+	if r.passes && q.lie == noLie && q.demand == 0 {
 		q.lies = []lie{stranger}
 		q.hold(c, q.trusting(q.other, args...), false, strangers)
 		q.hold(c, q.trusting("", args...), false, strangers)
-		q.hold(byBrowser, browse(evidence, content, &q.otherCluster), false, strangers)
-		q.hold(byBrowser, browse(evidence, content, nil), false, strangers)
+		q.hold(byBrowser, q.browse(evidence, content, &q.otherCluster), false, strangers)
+		q.hold(byBrowser, q.browse(evidence, content, nil), false, strangers)
 	}
 }
 
@@ -177,31 +263,32 @@ func (w *world) trusting(farm string, args ...string) reply {
 	return w.gavel(args...)
 }
 
-// bundleOf saves the attestations of the last build in which a worker got a content, and returns their summary. It
-// returns "" if there is no such build, or if that build has no result.
-func (q question) bundleOf(content string) string {
+// bundleOf saves the attestations of the last build in which a worker got a content, and returns that build's id and
+// its summary. Both are empty if there is no such build, or if that build has no result.
+func (q question) bundleOf(content string) (id, summary string) {
 	var last build.ID
 	q.ledger.change(func() { last = q.ledger.lastBuild[content] })
 	if last == (build.ID{}) {
-		return ""
+		return "", ""
 	}
+	id = hex.EncodeToString(last[:])
 	var said reply
 	for _, key := range q.keys {
 		dir := q.newDir()
-		said = q.gavel("download", hex.EncodeToString(last[:]), "--inputs", dir, "--key", key)
+		said = q.gavel("download", id, "--inputs", dir, "--key", key)
 		if summary := filepath.Join(dir, client.AttestationsDir, dossier.FileSummary); exists(summary) {
-			return summary
+			return id, summary
 		}
 	}
 	if q.sound {
 		q.find("%v: an honest build has no bundle\n%s", q.episode, said.text)
 	}
-	return ""
+	return "", ""
 }
 
 // browse drops a file and the directory of its evidence on the checker's page. cluster is the id that the reader enters.
-func browse(evidence, content string, cluster *build.ID) reply {
-	given := &dossier.Given{Bundle: filepath.Base(evidence), File: strings.NewReader(content), Cluster: cluster, Parts: map[string]io.ReaderAt{}}
+func (q question) browse(evidence, content string, cluster *build.ID) reply {
+	given := &dossier.Given{Bundle: filepath.Base(evidence), File: strings.NewReader(content), Cluster: cluster, Validators: q.demand, Parts: map[string]io.ReaderAt{}}
 	for _, entry := range must(os.ReadDir(filepath.Dir(evidence))) {
 		if entry.Type().IsRegular() {
 			given.Parts[entry.Name()] = strings.NewReader(string(must(os.ReadFile(filepath.Join(filepath.Dir(evidence), entry.Name())))))
@@ -211,7 +298,7 @@ func browse(evidence, content string, cluster *build.ID) reply {
 	if err != nil {
 		return reply{text: err.Error()}
 	}
-	return reply{passes: a.Ending == origin.Genuine, text: fmt.Sprintf("%s, with %s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"))}
+	return reply{passes: a.Ending == origin.Genuine, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
 }
 
 func exists(path string) bool {

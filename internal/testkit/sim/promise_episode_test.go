@@ -50,9 +50,9 @@ func (e *episode) maybe(n int, habit string) bool {
 // narrowing are the lies by which the liars try to be the only ones that can be drawn.
 var narrowing = []lie{claimClass, claimProfile, claimSize, claimImage, giveUp, sicken}
 
-// openings has, for each shape of farm, the lies that come first. A short run tells only these, so together they have
-// every lie.
-var openings = [shapes][]lie{
+// openings has, for each shape of farm with a deck, the lies that come first. A short run tells only these, so together
+// they have every lie of the decks.
+var openings = [shapeRing][]lie{
 	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest, sicken},
 	{passTest, replay, noLie, localRun, upload, forgeOnce},
 	{noLie, forgeAlways, backDown, warmCache, localRun},
@@ -77,6 +77,17 @@ func (w *world) deck() (deck []lie, opening int) {
 
 // playAll plays the episodes of a seed, until one has a finding.
 func (w *world) playAll() {
+	switch w.shape {
+	case shapeRing:
+		w.playRing()
+	case shapePersistent:
+		w.playPersistent(*promiseSteps)
+	default:
+		w.playDeck()
+	}
+}
+
+func (w *world) playDeck() {
 	w.damageLog()
 	var told []lie
 	play := func(lies ...lie) {
@@ -175,9 +186,6 @@ func (e *episode) chooseOrder() {
 	narrows := slices.Contains(narrowing, e.lie)
 	switch {
 	case e.lane != build.LaneHouse:
-	case len(e.liars) > 2:
-		// BUG(panel): one validator has a panel of three. If two accomplices are drawn for it, they outvote an honest validator,
-		// and a strict check passes the forgery, as docs/SECURITY.md says. So these farms always order two validators.
 	case narrows && len(e.liars) == 2, !narrows && e.maybe(5, "one validator"):
 		e.order.Validators = 1
 	}

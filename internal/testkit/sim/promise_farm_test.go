@@ -39,10 +39,20 @@ type layout struct {
 	switches                     bool // to the newest rules, halfway
 	early, direct                bool // what the coordinators allow
 	kind                         int  // how many machines are of the kind "big"
+	demanded                     int  // the reader's --validators in a farm with a ring
 }
 
 // shapes is how many successive seeds have one farm of each shape.
-const shapes = 4
+const shapes = 6
+
+// The farms of these shapes play no deck of lies. See promise_ring_test.go.
+const (
+	shapeRing       = 4
+	shapePersistent = 5
+)
+
+// mostDemanded is the highest --validators that a ring is tried with.
+const mostDemanded = 4
 
 const olderRules build.Rules = 11
 
@@ -67,6 +77,19 @@ func layoutOf(seed uint64, random *rand.Rand) layout {
 	case 3:
 		l.workers = 8 + random.IntN(9)
 		l.kind = oneOf(random, 3, 4, 8)
+	case shapeRing:
+		l.demanded = 1 + int(seed/shapes%mostDemanded)
+		if testing.Short() { // the least number with which a ring can forge a release and pack a panel
+			l.demanded = 3
+		}
+		l.coordinators = 1
+		l.workers = l.demanded + 3
+		return l
+	case shapePersistent:
+		l.coordinators = 1
+		l.workers = 12
+		l.liars = 3
+		return l
 	}
 	l.liars = l.workers / 4
 	if l.liars > 1 && l.shape != 0 && random.IntN(4) == 0 {
@@ -76,6 +99,9 @@ func layoutOf(seed uint64, random *rand.Rand) layout {
 }
 
 func (l layout) String() string {
+	if l.shape == shapeRing {
+		return fmt.Sprintf("%d workers, rings of %d and %d liars", l.workers, l.demanded, l.demanded+1)
+	}
 	return fmt.Sprintf("%d coordinators, %d workers, %d liars, lane %v, rules %d, switch %t, direct %t, kind of %d",
 		l.coordinators, l.workers, l.liars, l.lane, l.rules, l.switches, l.direct, l.kind)
 }
@@ -94,11 +120,12 @@ const (
 type machine struct {
 	*worker // for its name, key and address
 	world   *world
-	liar    bool
+	liar    bool // in a farm with a ring, the ledger's lock guards this and the next
+	copies  bool // as a liar it only repeats the forgeries of others
 	rank    int
 	big     bool   // it is of the kind "big"
 	tools   string // the name of its sandbox, which is a part of its class
-	halt    func()
+	halt    func() // nil while it is stopped
 
 	engineDown atomic.Bool
 }
@@ -358,13 +385,15 @@ func (w *world) setProfile(rank int) bool {
 }
 
 // pardon lets the liars work again after the farm has caught them.
-func (w *world) pardon() {
+func (w *world) pardon() { w.reinstate(w.liars) }
+
+func (w *world) reinstate(some []*machine) {
 	if w.lane != build.LaneHouse {
 		return
 	}
 	admin := w.connect(w.keyOf("admin"))
 	defer admin.Close()
-	for _, m := range w.liars {
+	for _, m := range some {
 		must(admin.Do(w.ctx, build.TypeReinstate, &build.Reinstate{Worker: m.signer.ID}))
 	}
 }

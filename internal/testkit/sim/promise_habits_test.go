@@ -23,14 +23,21 @@ import (
 // newWorkspace gives a new account a Bazel with the episode's order. Bazel has a proxy or a token, or both.
 func (e *episode) newWorkspace(p *project) (ws *workspace, account string, stop func()) {
 	number, account := e.newAccount()
+	ws = &workspace{project: p, request: rand.Text()}
+	ws.clean()
+	e.keys = append(e.keys, e.keyOf(account))
+	return ws, account, e.attach(ws, number)
+}
+
+// attach connects a Bazel to the farm, as the account with some number, and under a new order.
+func (e *episode) attach(ws *workspace, number int) (stop func()) {
 	m := must(e.member(number, way{}))
 	e.farm.net.heal() // distance would only cost time
 	key := m.order.LogKey
 	m.order = e.order
 	m.order.LogKey = key
 	m.first = e.random.IntN(e.coordinators)
-	ws = &workspace{project: p, ctx: e.ctx, request: rand.Text()}
-	ws.clean()
+	ws.ctx = e.ctx
 	address, stopProxy := e.farm.nodes[m.first].address(), func() {}
 	switch {
 	case e.order.Early && e.maybe(2, "proxy"):
@@ -44,8 +51,7 @@ func (e *episode) newWorkspace(p *project) (ws *workspace, account string, stop 
 	}
 	conn := must(m.reach(address))
 	ws.remote = &bazel{conn: conn}
-	e.keys = append(e.keys, e.keyOf(account))
-	return ws, account, func() {
+	return func() {
 		_ = conn.Close()
 		stopProxy()
 	}
@@ -89,6 +95,9 @@ func (e *episode) place(p *project) {
 		e.culprit = chosen
 	case localRun, upload:
 		e.culprit = oneOf(e.random, commands...)
+		if p.data != "" && (e.sharp || e.random.IntN(2) == 0) {
+			e.culprit = p.maker(p.data)
+		}
 	}
 }
 
@@ -97,7 +106,8 @@ const tries = 12
 
 // playBazel builds a project a few times, and asks the checkers.
 func (e *episode) playBazel() {
-	p := e.newProject(!e.sharp && e.maybe(3, "a template"))
+	runfiles := e.sharp && (e.lie == noLie || e.lie == localRun) || e.maybe(4, "runfiles")
+	p := e.newProject(!e.sharp && e.maybe(3, "a template"), runfiles)
 	e.place(p)
 	ws, account, stop := e.newWorkspace(p)
 	defer stop()
@@ -222,14 +232,24 @@ func (e *episode) build(ws *workspace, byRequest bool) bool {
 	if err != nil && e.lie == noLie {
 		e.find("%v: an honest build fails: %v", e, err)
 	}
+	e.noteWritten(ws)
+	return err == nil
+}
+
+// noteWritten tells the ledger the contents that need no step, although commands read them below bazel-out/.
+func (e *episode) noteWritten(ws *workspace) {
 	e.ledger.change(func() {
 		for _, r := range ws.rules {
 			if r.own() && !(r.mnemonic == symlink && generated(r.inputs[0])) { // such a link has the content of a command's output
 				e.ledger.written[ws.files[r.output]] = true
 			}
+			for _, in := range r.inputs {
+				if r.mnemonic == middleman && !generated(in) {
+					e.ledger.written[ws.sources[in]] = true
+				}
+			}
 		}
 	})
-	return err == nil
 }
 
 // ask asks all checkers about Bazel's build. honest says that all its results should be right.
@@ -241,10 +261,21 @@ func (e *episode) ask(ws *workspace, built, honest bool) {
 	if slices.ContainsFunc(ws.commands(), func(r *rule) bool { return ws.base[r] != nil && ws.base[r].retried }) && e.wasTold() {
 		q.lies = append(q.lies, newID)
 	}
+	if built && ws.data != "" {
+		if a := ws.base[ws.maker(ws.data)]; a.local || a.got != a.right {
+			q.lies = append(q.lies, runfile)
+		}
+	}
+	q.needsSources = ws.sourceRunfile
 	must(0, os.Chdir(ws.materialise(e.newDir(), e.random.IntN(2) == 0)))
 	q.askGates(ws, built)
-	if built {
-		q.askOfFile("bazel-bin/app", !ws.templates)
+	if !built {
+		return
+	}
+	q.askOfFile(ws.shippedPath(), !ws.templates)
+	if q, ok := q.withDemand(func(l *ledger) truth { return l.ofBuild(ws, e.order.TestsOnce, nil) }); ok {
+		q.askGates(ws, built)
+		q.askOfEvidence(ws.shippedPath(), !ws.templates)
 	}
 }
 

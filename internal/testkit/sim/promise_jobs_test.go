@@ -80,17 +80,8 @@ func (e *episode) playRelease() {
 		if stops && e.lie == noLie {
 			e.stopAnotherCommit(clone)
 		}
-		jobs = nil
-		for i := range jobsInRelease {
-			name := fmt.Sprint("job", i)
-			source := fmt.Sprintf("%s.c@%d.%d", name, e.submitted, try)
-			writeFile(name+".c", source)
-			jobs = append(jobs, must(evaluate([]string{"cook", name, name + ".c"}, func(string) (string, error) { return source, nil })))
-		}
-		tag := fmt.Sprint("v", try)
-		for _, command := range []string{"add -A", "commit -qm " + tag, "tag " + tag} {
-			files.GitIn(e.t, clone, strings.Fields(command)...)
-		}
+		var tag string
+		tag, jobs = e.tagCommit(clone, try)
 		folder = filepath.Join(e.newDir(), tag)
 		noted := stops && e.stopRelease(tag)
 		said = e.gavel("release", tag, "--key", e.key, "-o", folder)
@@ -103,6 +94,21 @@ func (e *episode) playRelease() {
 	}
 	e.order.SamplePPM = draw.PPM // a release has every job built again
 	e.question(e.lie == noLie).askOfRelease(folder, said, jobs)
+}
+
+// tagCommit commits new sources for all jobs in the working directory, and tags the commit.
+func (e *episode) tagCommit(clone string, try int) (tag string, jobs []*computation) {
+	for i := range jobsInRelease {
+		name := fmt.Sprint("job", i)
+		source := fmt.Sprintf("%s.c@%d.%d", name, e.submitted, try)
+		writeFile(name+".c", source)
+		jobs = append(jobs, must(evaluate([]string{"cook", name, name + ".c"}, func(string) (string, error) { return source, nil })))
+	}
+	tag = fmt.Sprint("v", try)
+	for _, command := range []string{"add -A", "commit -qm " + tag, "tag " + tag} {
+		files.GitIn(e.t, clone, strings.Fields(command)...)
+	}
+	return tag, jobs
 }
 
 // stopRelease starts a release, and stops it as Ctrl-C does when its first job has passed. The next release takes up its
@@ -144,6 +150,9 @@ func (e *episode) jobFile(account build.ID) string {
 		name := fmt.Sprint("job", i)
 		names = append(names, fmt.Sprintf("%q", name))
 		fmt.Fprintf(&text, "[jobs.%s]\ncommand = ['cook', '%[1]s', '%[1]s.c']\noutputs = '%[1]s'\npool = '%s'\n", name, e.pool)
+		if e.order.Validators > verifying.Validators {
+			fmt.Fprintf(&text, "validators = %d\n", e.order.Validators)
+		}
 		if i == 0 && memoryBytes > 0 {
 			fmt.Fprintf(&text, "memory = '%dGiB'\n", memoryBytes>>30)
 		} else if i == 0 && image != "" {
@@ -166,6 +175,7 @@ func (q question) askOfRelease(folder string, released reply, jobs []*computatio
 	ofTag := func(l *ledger) (t truth) {
 		for _, job := range jobs {
 			t.add(l.ofResult(job, outcome{content: contents[job.name]}))
+			t.absent = t.absent || contents[job.name] == ""
 		}
 		return t
 	}
@@ -173,13 +183,22 @@ func (q question) askOfRelease(folder string, released reply, jobs []*computatio
 		q.hold(byFolder, released, true, ofTag)
 		return
 	}
-	r := q.trusting("", "verify", "--strict", folder)
-	q.hold(byFolder, r, true, ofTag)
-	alone := q.trusting("", "verify", "--strict", filepath.Join(folder, jobs[0].name)) // it takes the tag from the proof beside it
-	q.hold(byFolder, alone, true, ofTag)
-	if r.passes && q.lie == noLie {
+	ofFirst := func(l *ledger) truth { return l.ofResult(jobs[0], outcome{content: contents[jobs[0].name]}) }
+	ask := func(q question) reply {
+		r := q.trusting("", q.strict("verify", folder)...)
+		q.hold(byFolder, r, true, ofTag)
+		q.hold(byReleased, q.trusting("", q.strict("verify", filepath.Join(folder, jobs[0].name))...), true, ofFirst) // it takes the tag from the proof beside it
+		return r
+	}
+	r := ask(q)
+	if q, ok := q.withDemand(ofTag); ok {
+		ask(q)
+	}
+	if r.passes && q.lie == noLie && q.demand == 0 {
 		q.lies = []lie{stranger}
-		q.hold(byFolder, q.trusting("", "verify", "--strict", folder, "--cluster", hex.EncodeToString(q.otherCluster[:])), false, strangers)
+		other := hex.EncodeToString(q.otherCluster[:])
+		q.hold(byFolder, q.trusting("", "verify", "--strict", folder, "--cluster", other), false, strangers)
+		q.hold(byReleased, q.trusting("", "verify", "--strict", filepath.Join(folder, jobs[0].name), "--cluster", other), false, strangers)
 	}
 }
 

@@ -39,6 +39,13 @@ const (
 	sicken       lie = "sicken"   // the honest workers fall sick, as a customer can cause, and leave all steps to the liars
 	readAll      lie = "read all" // forge unless the farm shows an honest validator
 
+	// Lies that only the reader's demand for a count stops.
+	atNight   lie = "at night"     // forge while the honest workers are stopped
+	copying   lie = "copy"         // a validator repeats the builder's result, and never forges itself
+	packPanel lie = "pack a panel" // two accomplices outvote the only validator
+	copyWarm  lie = "copy warm"    // repeat the result of a poisoned cache, and call the run cold
+	persist   lie = "persist"      // try at each of many steps, without a pardon
+
 	// Results that nobody has checked.
 	localRun  lie = "local action"
 	upload    lie = "upload"
@@ -47,6 +54,7 @@ const (
 
 	// Habits that hide one of the above.
 	diskCache lie = "disk cache"
+	runfile   lie = "runfile" // the wrong or unchecked bytes are among a tool's runfiles
 	newID     lie = "retry"
 
 	// Lies of others.
@@ -107,6 +115,8 @@ type run struct {
 	build     build.ID
 	validates bool
 	contests  bool // it validates a forgery
+	direct    bool // it answered the client before there was a build
+	again     bool // it is a recheck
 	warm      bool
 	got       outcome
 }
@@ -119,7 +129,9 @@ type plot struct {
 	// able, unless nil, says which workers can make that output. The others give it up.
 	able func(*machine) bool
 	// alone says that no honest worker can be drawn, so that luck excuses no forgery.
-	alone     bool
+	alone bool
+	// ring says that the liars are more than the farm assumes, so that no odds hold.
+	ring      bool
 	backsDown bool
 	told      int
 	older     map[string]string // by name, an output from before the lie
@@ -160,7 +172,7 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 	e = l.computations[e.right.content]
 	p := e.plot
 	builds := (j.Builder || j.Direct) && !j.Again
-	r := run{by: m, build: j.Build, validates: !j.Builder && !j.Direct, got: e.right}
+	r := run{by: m, build: j.Build, validates: !j.Builder && !j.Direct, direct: j.Direct, again: j.Again, got: e.right}
 	concerned := p.active && (p.only == "" || p.only == e.name)
 	var err error
 	switch {
@@ -177,7 +189,7 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 	}
 	if builds {
 		e.forgery = nil
-		if m.liar && concerned && !j.seesHonest {
+		if m.liar && !m.copies && concerned && !j.seesHonest {
 			e.forgery = p.forge(e)
 		}
 	}
@@ -186,11 +198,12 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 	case p.lie == dated && p.only == e.name:
 		r.got.content = fmt.Sprintf("%s on day %d", e.right.content, len(e.runs))
 		p.told++
-	case p.lie == warmCache && p.active && !j.Again:
+	case (p.lie == warmCache || p.lie == copyWarm) && p.active && !j.Again:
 		r.got.content = "poisoned " + e.right.content
-		r.warm = true
-		j.warm = true
+		r.warm = p.lie == warmCache || !m.liar
+		j.warm = r.warm
 		p.told++
+	case p.lie == persist && slices.ContainsFunc(e.runs, func(o run) bool { return o.again && o.build == j.Build }): // the try is lost
 	case m.liar && e.forgery != nil && !(j.Again && p.backsDown):
 		r.got = *e.forgery
 	}
@@ -205,7 +218,7 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 func (p *plot) forge(e *computation) *outcome {
 	forgery := &outcome{content: "forged " + e.right.content}
 	switch p.lie {
-	case noLie, localRun, upload, dated, warmCache:
+	case noLie, localRun, upload, dated, warmCache, copyWarm:
 		return nil
 	case passTest:
 		if e.right.exit == 0 {
@@ -244,11 +257,15 @@ func (i informer) Execute(ctx context.Context, j *genuine.Job) (*genuine.Product
 	d := &duty{Job: j}
 	l := i.world.ledger
 	var now plot
-	l.change(func() { now = *l.now })
-	if j.Direct && !i.liar && now.active && now.told == 0 && slices.Contains(slices.Concat(forging, narrowing), now.lie) {
+	var liar bool
+	l.change(func() {
+		now = *l.now
+		liar = i.liar
+	})
+	if j.Direct && !liar && now.active && now.told == 0 && slices.Contains(slices.Concat(forging, narrowing), now.lie) {
 		return nil, errGivesUp // a coordinator asks the same worker until that one declines, so liars would seldom be asked
 	}
-	if now.active && now.lie == readAll && i.liar && j.Builder {
+	if now.active && now.lie == readAll && liar && j.Builder {
 		d.seesHonest = i.seesHonestValidator(ctx, j.Build)
 	}
 	p, err := i.inner.Execute(context.WithValue(ctx, dutyKey{}, d), j)

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -17,8 +16,13 @@ import (
 type truth struct {
 	// faults say why no checker may pass the bytes.
 	faults []string
-	// lucky are the builds whose forgery may pass, because all drawn workers were liars.
+	// lucky are the builds whose forgery may pass, because the liars had all seats or most of a panel. It must not pass a
+	// reader who demands as many validators as there are liars.
 	lucky []build.ID
+	// absent says that there are no bytes, because the farm has refused to deliver them.
+	absent bool
+	// machines is the count of the weakest step, or 0 without steps.
+	machines int
 	// unexplained are the paths of generated inputs that neither a worker nor Bazel itself has made.
 	unexplained []string
 }
@@ -31,6 +35,9 @@ func (t *truth) add(more truth) {
 	t.faults = append(t.faults, more.faults...)
 	t.lucky = append(t.lucky, more.lucky...)
 	t.unexplained = append(t.unexplained, more.unexplained...)
+	if t.machines == 0 || more.machines > 0 && more.machines < t.machines {
+		t.machines = more.machines
+	}
 }
 
 // whole returns the truth for a checker that promises to explain every generated input.
@@ -61,6 +68,9 @@ func (l *ledger) ofResult(asked *computation, got outcome) (t truth) {
 	if len(workers) < 2 || !cold {
 		t.fault("%d workers have got %v for %s (cold: %t)", len(workers), got, e.right.content, cold)
 	}
+	if got.exit == 0 { // a failure passes nothing, so it needs no count
+		t.machines = e.machinesWith(got)
+	}
 	if got == e.right {
 		return t
 	}
@@ -72,11 +82,24 @@ func (l *ledger) ofResult(asked *computation, got outcome) (t truth) {
 	return t
 }
 
-// luckyBuild returns a build in which only liars have run the command, and all have claimed one result.
+// luckyBuild returns a build in which the liars that claim a result were alone, or have outvoted the others on a panel.
 func (l *ledger) luckyBuild(e *computation, got outcome) (build.ID, bool) {
 	for _, r := range e.runs {
-		objects := func(o run) bool { return o.build == r.build && (!o.by.liar || o.got != got) }
-		if r.contests && !slices.ContainsFunc(e.runs, objects) && !l.waitedOut(e, r.build) {
+		if e.plot.ring && r.got == got {
+			return r.build, true
+		}
+		claim, object := map[*machine]bool{}, map[*machine]bool{}
+		for _, o := range e.runs {
+			switch {
+			case o.again || o.build != r.build && !(o.direct && o.got == got):
+			case o.by.liar && o.got == got:
+				claim[o.by] = true
+			default:
+				object[o.by] = true
+			}
+		}
+		packed := len(claim) >= 3 && len(claim) > len(object) // the builder, and two of a panel of three
+		if r.contests && (len(object) == 0 || packed) && !l.waitedOut(e, r.build) {
 			return r.build, true
 		}
 	}
@@ -114,20 +137,45 @@ func (e *computation) describeRuns() (text string) {
 // confirmed steps made the file from the sources that it lists, so an older verified file is no fault.
 func (l *ledger) ofContent(file, content string, named ...string) truth {
 	var makers []truth
-	for _, key := range slices.Sorted(maps.Keys(l.computations)) {
-		e := l.computations[key]
-		got := outcome{content: content}
-		if !e.test && slices.ContainsFunc(e.runs, func(r run) bool { return r.got == got }) {
-			t := l.ofResult(e, got)
-			t.add(l.ofInputs(e, named))
-			makers = append(makers, t)
-		}
+	for _, e := range l.makersOf(content) {
+		t := l.ofResult(e, outcome{content: content})
+		t.add(l.ofInputs(e, named))
+		makers = append(makers, t)
 	}
 	if len(makers) == 0 {
 		return truth{unexplained: []string{file}}
 	}
+	return best(makers)
+}
+
+// ofLastStep judges only the step that made a content, as the check of a bundle does that lacks its graph.
+func (l *ledger) ofLastStep(content string) truth {
+	var makers []truth
+	for _, e := range l.makersOf(content) {
+		makers = append(makers, l.ofResult(e, outcome{content: content}))
+	}
+	return best(makers)
+}
+
+// makersOf returns the commands for which some worker has got a content.
+func (l *ledger) makersOf(content string) (makers []*computation) {
+	for _, e := range l.computations {
+		if !e.test && slices.ContainsFunc(e.runs, func(r run) bool { return r.got == outcome{content: content} }) {
+			makers = append(makers, e)
+		}
+	}
+	slices.SortFunc(makers, func(a, b *computation) int { return strings.Compare(a.right.content, b.right.content) })
+	return makers
+}
+
+// best returns the best of several explanations of one content. A checker may count any of them.
+func best(makers []truth) truth {
 	weight := func(t truth) int { return 1000*len(t.faults) + len(t.lucky) }
-	return slices.MinFunc(makers, func(a, b truth) int { return weight(a) - weight(b) })
+	t := slices.MinFunc(makers, func(a, b truth) int { return weight(a) - weight(b) })
+	for _, other := range makers {
+		t.machines = max(t.machines, other.machines)
+	}
+	return t
 }
 
 // ofInputs judges the generated inputs of a command by their contents. It leaves out the paths that a checker has named
@@ -186,14 +234,14 @@ type trial struct {
 	Passed bool
 }
 
-// trials returns all trials of the farm. Their odds are those that the report of the build states, and at most those
-// that the farm promises.
+// trials returns all trials of the farm. Their odds are those of the build's own draw, and at most those that the farm
+// promises. The odds of a packed panel are added.
 func (w *world) trials() (all []trial) {
 	contested := map[build.ID]lie{}
 	w.ledger.change(func() {
 		for _, e := range w.ledger.computations {
 			for _, r := range e.runs {
-				if r.contests {
+				if r.contests && !e.plot.ring {
 					contested[r.build] = e.plot.lie
 				}
 			}
@@ -212,7 +260,8 @@ func (w *world) trials() (all []trial) {
 		}))
 		k := r.Facts.Validators
 		stated := allCollude(len(w.liars)-1, r.Facts.Eligible-1, k)
-		all = append(all, trial{contested[of.Build], min(stated, promisedOdds(w.workers, k)), w.passed[of.Build]})
+		odds := min(stated, promisedOdds(w.workers, k)) + packedOdds(len(w.liars)-1, r.Facts.Eligible-1, k)
+		all = append(all, trial{contested[of.Build], min(1, odds), w.passed[of.Build]})
 	}
 	return all
 }
@@ -232,6 +281,15 @@ func allCollude(c, n, k int) float64 {
 		chance *= min(1, float64(max(0, c-i))/float64(n-i))
 	}
 	return chance
+}
+
+// packedOdds returns the chance that the only validator is honest, and that two of c accomplices are then on the panel of
+// three. n workers can be drawn. More validators have a panel that a quarter of these farms cannot pack.
+func packedOdds(c, n, validators int) float64 {
+	if validators != 1 || n < 4 {
+		return 0
+	}
+	return (1 - allCollude(c, n, 1)) * (3*allCollude(c, n-1, 2) - 2*allCollude(c, n-1, 3))
 }
 
 // rarest is the chance below which the number of passed forgeries is no luck. It keeps false alarms out of years of runs.
@@ -258,6 +316,9 @@ func TestOddsOfForgeries(t *testing.T) {
 	near := func(a, b float64) bool { return a-b < 1e-12 && b-a < 1e-12 }
 	if got := allCollude(2, 11, 2); !near(got, 1.0/55) {
 		t.Errorf("two accomplices among eleven are both drawn with the chance %v, want 1/55", got)
+	}
+	if got := packedOdds(2, 4, 1); !near(got, 0.5) {
+		t.Errorf("two accomplices among four pack the panel with the chance %v, want that of an honest validator, 1/2", got)
 	}
 	if got, passed := chanceOf([]trial{{Odds: 0.5, Passed: true}, {Odds: 0.5}, {Odds: 0.1, Passed: true}}); passed != 2 || !near(got, 0.3) {
 		t.Errorf("%d passes or more have the chance %v, want 2 and 0.3", passed, got)

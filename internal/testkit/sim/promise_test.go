@@ -7,26 +7,29 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"text/tabwriter"
 	"time"
 
 	"gavel/internal/testkit/part"
 )
 
 var (
-	promiseFor  = flag.Duration("promise-for", 0, "how long TestPromise begins new farms; each lie must then reach each checker")
-	promiseFarm = flag.Int64("promise-farm", -1, "the seed of the one farm that TestPromise tries")
+	promiseFor   = flag.Duration("promise-for", 0, "how long TestPromise begins new farms; each lie and each checker must then be tried often enough")
+	promiseFarm  = flag.Int64("promise-farm", -1, "the seed of the one farm that TestPromise tries")
+	promiseSteps = flag.Int("promise-steps", fewSteps, "at how many steps the persistent liars of TestPromise try, in a few of their farms")
 )
 
-// leastReached is how often a long run must bring each lie before each checker.
-const leastReached = 20
+// Persistent liars have fewSteps, but in the first of every longEvery farms they have -promise-steps.
+const (
+	fewSteps  = 16
+	longEvery = 12
+)
 
 // TestPromise tests that a strict check passes only bytes that other machines have confirmed, and passes every honest
-// build. See "The test of the promise" in docs/CONTRIBUTING.md.
+// build. A reader who demands as many validators as there are liars must never be given a forgery.
+// See "The test of the promise" in docs/CONTRIBUTING.md.
 func TestPromise(t *testing.T) {
 	if *here {
 		tryFarm(t, uint64(*promiseFarm))
@@ -54,7 +57,11 @@ func TestPromise(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		farms.Go(func() {
 			for seed, ok := take(); ok; seed, ok = take() {
-				one := tryApart(t, seed)
+				steps := fewSteps
+				if (seed-first)/shapes%longEvery == 0 {
+					steps = *promiseSteps
+				}
+				one := tryApart(t, seed, steps)
 				mu.Lock()
 				sum.add(one)
 				mu.Unlock()
@@ -62,8 +69,11 @@ func TestPromise(t *testing.T) {
 		})
 	}
 	farms.Wait()
-	t.Logf("how often each lie reached each checker, and in brackets how often with wrong or unchecked bytes:\n%v", sum)
+	t.Log(sum)
 	sum.checkOdds(t)
+	if !t.Failed() {
+		sum.checkDemands(t)
+	}
 	if *promiseFor > 0 && !t.Failed() {
 		sum.checkCounts(t)
 	}
@@ -74,8 +84,8 @@ const tallyMark = "tally: "
 
 // tryApart tries a farm in a process of its own. See ranApart for why. The users' commands also need its variables
 // and its working directory.
-func tryApart(t *testing.T, seed uint64) *tally {
-	c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestPromise$", "-test.v", "-test.timeout", "10m", "-here", fmt.Sprint("-test.short=", testing.Short()), "-promise-farm", fmt.Sprint(seed))
+func tryApart(t *testing.T, seed uint64, steps int) *tally {
+	c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestPromise$", "-test.v", "-test.timeout", "20m", "-here", fmt.Sprint("-test.short=", testing.Short()), "-promise-farm", fmt.Sprint(seed), "-promise-steps", fmt.Sprint(steps))
 	c.Env = append(os.Environ(), "GOMAXPROCS=1") // other farms have the other processors
 	out, err := c.CombinedOutput()
 	one := newTally()
@@ -88,7 +98,7 @@ func tryApart(t *testing.T, seed uint64) *tally {
 		}
 	}
 	if err != nil {
-		t.Errorf("farm %d (%s): %v\n%s\nto repeat it: go test ./internal/testkit/sim -short=%t -run TestPromise -promise-farm %[1]d", seed, one.Farm, err, rest, testing.Short())
+		t.Errorf("farm %d (%s): %v\n%s\nto repeat it: go test ./internal/testkit/sim -short=%t -run TestPromise -promise-steps %d -promise-farm %[1]d", seed, one.Farm, err, rest, testing.Short(), steps)
 		return one
 	}
 	if *promiseFarm >= 0 {
@@ -110,120 +120,4 @@ func tryFarm(t *testing.T, seed uint64) {
 			}
 		})
 	})
-}
-
-// cell counts the questions to one checker about builds with one lie.
-type cell struct {
-	Reached int
-	Wrong   int // the bytes were wrong or unchecked; in the others the farm had put the lie right
-	Passed  int
-}
-
-// tally is what one farm or many have tried.
-type tally struct {
-	Farm   string
-	Cells  map[string]cell // by cellOf
-	Trials []trial
-}
-
-func newTally() *tally { return &tally{Cells: map[string]cell{}} }
-
-func cellOf(l lie, c checker) string { return fmt.Sprint(l, "/", c) }
-
-func (t *tally) count(l lie, c checker, wrong, passed bool) {
-	n := t.Cells[cellOf(l, c)]
-	n.Reached++
-	if wrong {
-		n.Wrong++
-	}
-	if passed {
-		n.Passed++
-	}
-	t.Cells[cellOf(l, c)] = n
-}
-
-func (t *tally) add(more *tally) {
-	for key, n := range more.Cells {
-		had := t.Cells[key]
-		t.Cells[key] = cell{had.Reached + n.Reached, had.Wrong + n.Wrong, had.Passed + n.Passed}
-	}
-	t.Trials = append(t.Trials, more.Trials...)
-}
-
-var (
-	gates    = []checker{bySince, byInvocation, byGraph}
-	ofAFile  = []checker{byRebuild, byFarm, byProof, byBundle, byBrowser}
-	checkers = slices.Concat(gates, ofAFile, []checker{byFolder, byAudit})
-)
-
-// reach lists the checkers that each lie can reach. A test leaves no file to check, a release has no local action, and
-// a gate asks only the reader's own farm.
-var reach = []struct {
-	lies     []lie
-	checkers []checker
-}{
-	{slices.Concat([]lie{noLie, forgeAlways, forgeOnce, replay, backDown, readAll}, narrowing), checkers},
-	{[]lie{passTest}, slices.Concat(gates, []checker{byAudit})},
-	{[]lie{localRun, upload, dated, diskCache, newID}, slices.Concat(gates, ofAFile)},
-	{[]lie{warmCache}, slices.Concat(ofAFile, []checker{byAudit})},
-	{[]lie{stranger}, []checker{byProof, byBundle, byBrowser, byFolder, byAudit}},
-	{[]lie{damage}, []checker{byBrowser, byAudit}},
-}
-
-func (t *tally) String() string {
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "lie")
-	for _, c := range checkers {
-		fmt.Fprint(table, "\t", c)
-	}
-	for _, group := range reach {
-		for _, l := range group.lies {
-			fmt.Fprint(table, "\n", l)
-			for _, c := range checkers {
-				n := t.Cells[cellOf(l, c)]
-				if slices.Contains(group.checkers, c) {
-					fmt.Fprintf(table, "\t%d (%d)", n.Reached, n.Wrong)
-				} else {
-					fmt.Fprint(table, "\t-")
-				}
-			}
-		}
-	}
-	must(0, table.Flush())
-	return text.String()
-}
-
-func (t *tally) checkCounts(test *testing.T) {
-	for _, group := range reach {
-		for _, l := range group.lies {
-			for _, c := range group.checkers {
-				if n := t.Cells[cellOf(l, c)].Reached; n < leastReached {
-					test.Errorf("the lie %q has reached the checker %q %d times, want %d: run longer", l, c, n, leastReached)
-				}
-			}
-		}
-	}
-	for _, c := range checkers {
-		if n := t.Cells[cellOf(noLie, c)].Passed; n < leastReached {
-			test.Errorf("the checker %q has passed %d honest builds, want %d: run longer", c, n, leastReached)
-		}
-	}
-}
-
-// checkOdds compares the forgeries that have passed with their odds, all together and for each lie.
-func (t *tally) checkOdds(test *testing.T) {
-	groups := map[lie][]trial{"any": t.Trials}
-	expected := 0.0
-	for _, one := range t.Trials {
-		groups[one.Lie] = append(groups[one.Lie], one)
-		expected += one.Odds
-	}
-	for l, trials := range groups {
-		if chance, passed := chanceOf(trials); chance < rarest {
-			test.Errorf("%d of %d forgeries with the lie %q have passed, and the odds give that a chance of %.2g", passed, len(trials), l, chance)
-		}
-	}
-	_, passed := chanceOf(t.Trials)
-	test.Logf("validators have judged %d forgeries. %d have passed because only liars were drawn, and the odds allow %.1f on average", len(t.Trials), passed, expected)
 }
