@@ -120,7 +120,7 @@ const (
 type machine struct {
 	*worker // for its name, key and address
 	world   *world
-	liar    bool // in a farm with a ring, the ledger's lock guards this and the next
+	liar    bool // the ledger's lock guards this and the next
 	copies  bool // as a liar it only repeats the forgeries of others
 	rank    int
 	big     bool   // it is of the kind "big"

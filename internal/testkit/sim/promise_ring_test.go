@@ -248,8 +248,18 @@ func (e *episode) copyWarmRuns() {
 	e.ringQuestion().askOfFile("out/job", true)
 }
 
-// playPersistent builds many steps one after the other. The liars forge each step that one of them builds, and back down
-// when they lose. Nobody pardons them.
+// restLiars has each liar build honestly while it has half the points of a suspension. Otherwise the farm would suspend
+// all liars within about 200 steps, and their tries would end.
+func (w *world) restLiars() {
+	for _, m := range w.liars {
+		var points uint32
+		w.farm.nodes[0].machine().Read(func(s *raftfsm.State) { points, _ = s.PenaltyPoints(m.signer.ID) })
+		w.ledger.change(func() { m.copies = points > build.SuspensionPoints/2 })
+	}
+}
+
+// playPersistent builds many steps one after the other. The liars forge the steps that they build, and back down when
+// they lose. Nobody pardons them.
 func (w *world) playPersistent(steps int) {
 	liars := len(w.liars)
 	e := &episode{world: w, number: 1, lie: persist, sharp: true, plot: &plot{lie: persist, older: map[string]string{}, backsDown: true}}
@@ -265,6 +275,7 @@ func (w *world) playPersistent(steps int) {
 	e.act(true)
 	var objects []string
 	for i := 0; i < steps || !e.wasTold(); i++ {
+		w.restLiars()
 		objects = append(objects, ws.add("CppCompile", fmt.Sprintf("part%d.o", i), fmt.Sprintf("part%d.c", i)))
 		must(ws.attempt(ws.rules[i:], false)) // alone, because the steps of one shift are one try
 	}
