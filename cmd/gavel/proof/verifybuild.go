@@ -63,12 +63,16 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 	name, outputs := "build "+client.ShortID(n.Report.Build), n.Report.Outputs
 	if len(outputs) == 0 {
 		s.request.File = filepath.Join(filepath.Dir(s.request.Bundle), dossier.FileManifest)
+		s.today = nil // the farm finds steps by their outputs
 		return s.check(ctx, name+", which has no output")
 	}
 	if err := n.Farm.Download(ctx, n.ID, dir); err != nil {
 		return nil, err
 	}
 	today, asked := s.today, map[string]bool{}
+	if _, inRow := attest.RowOf(outputs[len(outputs)-1].Path); inRow && outputs[0].Path == attest.EndsSubject {
+		asked[""] = true // no step of a shift makes its list of exit statuses
+	}
 	for _, o := range outputs {
 		var row string // all outputs of one step have the same steps below them
 		if n, ok := attest.RowOf(o.Path); ok {

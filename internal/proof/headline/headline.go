@@ -13,9 +13,10 @@ const Verified = "verified"
 
 // These caveats follow the word "but".
 const (
-	Unnamed    = "from a farm that you have not named"
-	Incomplete = "its record is not complete"
-	Empty      = "the file is empty"
+	Unnamed      = "from a farm that you have not named"
+	Incomplete   = "its record is not complete"
+	LastStepOnly = "only the last step is counted"
+	Empty        = "the file is empty"
 )
 
 // emptySHA256 is the digest that all empty files share, also a download that broke off.
@@ -51,7 +52,7 @@ func (f Facts) String() string {
 		remarks = append(remarks, "no second machine counts")
 	}
 	if f.LastStepOnly {
-		remarks = append(remarks, "only the last step is counted")
+		remarks = append(remarks, LastStepOnly)
 	}
 	if f.SHA256 == emptySHA256 {
 		remarks = append(remarks, Empty)

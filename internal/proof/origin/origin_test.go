@@ -209,7 +209,7 @@ func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
 		passes     Ending
 	}{
 		"a proof":  {proof, Check, 1, Genuine},
-		"a bundle": {bundle, Check, 2, Genuine},
+		"a bundle": {bundle, Check, 2, Unconfirmed}, // only its last step is counted
 		"a bundle with its graph": {bundle, func(g *dossier.Given) (*Answer, error) {
 			g.Parts[lineage.GraphFile] = proof().Parts["proof"]
 			return Check(g)
@@ -221,7 +221,7 @@ func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
 		"the farm's record of a build": {bundle, func(g *dossier.Given) (*Answer, error) {
 			g.Cluster, g.Build = nil, &id
 			return Check(g)
-		}, 2, Genuine},
+		}, 2, Unconfirmed},
 		"the public record": {bundle, OfPublicRecord, 2, Unconfirmed},
 	} {
 		for demand, want := range map[int]Ending{c.validators: c.passes, c.validators + 1: Rejected} {

@@ -16,6 +16,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/origin"
 	"gavel/raftfsm/build"
@@ -298,7 +299,8 @@ func (q question) browse(evidence, content string, cluster *build.ID) reply {
 	if err != nil {
 		return reply{text: err.Error()}
 	}
-	return reply{passes: a.Ending == origin.Genuine, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
+	passes := a.Ending == origin.Genuine || a.Title == "Genuine, but "+headline.LastStepOnly // the terminal ends with 0 too
+	return reply{passes: passes, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
 }
 
 func exists(path string) bool {
