@@ -43,6 +43,8 @@ type Confirmed struct {
 	Partial bool `json:"partial,omitempty"`
 	// Unfollowed says why some inputs or steps could not be checked. It is empty if all were checked.
 	Unfollowed string `json:"unfollowed,omitempty"`
+	// AlsoUnfollowed has all further reasons of that kind.
+	AlsoUnfollowed []string `json:"also_unfollowed,omitempty"`
 	// Invocations are the given ids of which the farm has a record, and Unrecorded are the others.
 	Invocations []string `json:"invocations,omitempty"`
 	Unrecorded  []string `json:"unrecorded,omitempty"`
@@ -69,7 +71,17 @@ type Shipped struct {
 	Tests int `json:"tests"` // each shard of a test counts
 	// Commands counts the commands of these files and tests, and all commands below them.
 	Commands int `json:"commands"`
-	// Written are the named files whose text Bazel wrote itself. They pass with any content.
+	// Unread counts the files that Bazel has not downloaded. Only their digests were judged.
+	Unread int `json:"unread,omitempty"`
+	// Uncompared counts the commands of earlier builds that have passed although the graph lacks a part of their arguments or variables.
+	Uncompared int `json:"uncompared,omitempty"`
+	// Flags are the flags of Bazel that send the local actions to the farm.
+	Flags []string `json:"flags,omitempty"`
+	// Ask lists the failed outputs that Bazel has kept from elsewhere. Once they are deleted, Bazel asks the farm for them. Rebuild lists
+	// the outputs with weak steps, for which Bazel must skip the cache too. These paths begin at the execution root.
+	Ask     []string `json:"ask,omitempty"`
+	Rebuild []string `json:"rebuild,omitempty"`
+	// Written are the shipped files whose text Bazel wrote itself, and which the graph lacks. They pass with any content.
 	Written []string `json:"written,omitempty"`
 	// Accepted lists each accepted target.
 	Accepted []AcceptedTarget `json:"accepted,omitempty"`
@@ -169,6 +181,7 @@ func (c *Confirmed) Holds(strict bool) bool {
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
 	c.Hits, c.Answers, c.TestsOnce, c.Flaky = c.Hits+o.Hits, c.Answers+o.Answers, c.TestsOnce+o.TestsOnce, append(c.Flaky, o.Flaky...)
+	c.AlsoUnfollowed = union(c.AlsoUnfollowed, o.AlsoUnfollowed)
 	c.Uploads, c.Unfollowed = append(c.Uploads, o.Uploads...), cmp.Or(c.Unfollowed, o.Unfollowed)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial
 	for _, x := range o.Fallen {

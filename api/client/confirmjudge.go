@@ -104,11 +104,20 @@ func (l *listing) judge(ctx context.Context, farm gate.Farm, checker walk.Checke
 		}
 		out.addOutvoted(worker, ids)
 	}
-	if err := cmp.Or(l.omitted, report.Incomplete); err != nil {
-		out.Unfollowed = refusal.Plain(err).Error()
+	for _, err := range append([]error{l.omitted}, report.Incomplete...) {
+		switch {
+		case err == nil:
+		case out.Unfollowed == "":
+			out.Unfollowed = refusal.Plain(err).Error()
+		default:
+			out.AlsoUnfollowed = append(out.AlsoUnfollowed, refusal.Plain(err).Error())
+		}
 	}
 	if s := l.Shipment; s != nil {
-		out.Shipped = &Shipped{Files: s.Files(), Tests: s.Tests(), Commands: report.Commands, Written: s.Written()}
+		out.Shipped = &Shipped{
+			Files: s.Files(), Tests: s.Tests(), Commands: report.Commands, Written: s.Written(), Unread: s.Unread(), Uncompared: report.Uncompared,
+			Flags: report.Repair.Flags, Ask: report.Repair.Ask, Rebuild: report.Repair.Rebuild,
+		}
 		for _, target := range s.Accepted() {
 			out.Shipped.Accepted = append(out.Shipped.Accepted, AcceptedTarget{target, report.Excused[target]})
 		}

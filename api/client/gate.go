@@ -31,12 +31,20 @@ type BazelBuild struct {
 	Workspace string
 	// Files are the files that ship, in Bazel's output directory. A directory stands for all files in it.
 	Files []string
+	// Run, unless nil, takes the place of Workspace and Files. It also says which tests of the graph must have passed.
+	Run *BazelRun
 	// Accept are the labels of targets whose own outputs need no confirmation. A refuted result is never accepted.
 	Accept []string
 	// Validators is how many parties besides the first must vouch for each step. A step with fewer is listed in Confirmed.NotRebuilt,
 	// so it fails a strict check. With 0 the check demands no count.
 	Validators int
 }
+
+// BazelRun is what the build events of one run of Bazel say. That run must have had a new id.
+type BazelRun = gate.Run
+
+// BazelOutput is a file that Bazel says it has built.
+type BazelOutput = gate.Output
 
 // ConfirmInvocation is ConfirmBazel for one id, without a graph.
 func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, error) {
@@ -50,7 +58,7 @@ func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, er
 // A test whose runs differ is listed as flaky if enough other machines got the status that Bazel was told. An early or direct answer may have no
 // verdict, for example because its coordinator died. ConfirmBazel then submits the action again.
 func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, error) {
-	if len(b.Invocations) == 0 || b.Graph == nil && len(b.Files)+len(b.Accept) > 0 {
+	if len(b.Invocations) == 0 || b.Graph == nil && (len(b.Files)+len(b.Accept) > 0 || b.Run != nil) {
 		return nil, errors.New("the check of a Bazel build needs an invocation, and files and accepted targets need a graph")
 	}
 	info, err := f.Info(ctx)
@@ -65,7 +73,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 		if err != nil {
 			return nil, err
 		}
-		if part.Some {
+		if part.Some || b.Run != nil { // Bazel need not call the farm if it has nothing to do
 			out.Invocations = append(out.Invocations, id)
 		} else {
 			out.Unrecorded = append(out.Unrecorded, id)
@@ -103,6 +111,9 @@ func (b *BazelBuild) shipment() (*gate.Shipment, error) {
 	graph, err := gate.ReadGraph(b.Graph)
 	if err != nil {
 		return nil, err
+	}
+	if b.Run != nil {
+		return gate.ShipmentOf(graph, b.Run, b.Accept)
 	}
 	return gate.NewShipment(graph, b.Workspace, b.Files, b.Accept)
 }

@@ -170,7 +170,9 @@ func (j *judge) judgeUploads(wrong map[lineage.Sum]string) {
 		for sum, path := range u.Wrong {
 			wrong[sum] = path
 		}
-		j.add(f)
+		if u.Withdrawn || !j.Shipment.judgesBytes(u) {
+			j.add(f)
+		}
 	}
 }
 

@@ -28,6 +28,10 @@ type node struct {
 	disputed *lineage.Producer
 	// unknown says why the gate cannot tell where the node comes from.
 	unknown error
+	// missing is the action whose output Bazel has not downloaded, if that is the reason.
+	missing *action
+	// mapped says that the farm has made the content only under Bazel's path mapping.
+	mapped bool
 
 	// stale says that the node is no command, and that its only way is not fresh.
 	stale bool
@@ -48,6 +52,10 @@ type way struct {
 	needs []*node    // all of them
 	// stale, unless empty, says how the way differs from today's workspace or graph. It follows the words "it was built".
 	stale string
+	// uncompared says that the graph lacks a part of the step's command.
+	uncompared bool
+	// copied says that Bazel has copied the needed file locally.
+	copied bool
 }
 
 // fresh reports whether neither the way nor a directory of its inputs is stale. It looks at no other command.
@@ -58,6 +66,7 @@ func (w *way) fresh() bool {
 type descent struct {
 	*judge
 	recorded map[string][]*walk.Step // the steps of the answers, by the path of each output
+	answered map[lineage.Sum]bool    // the actions of the answers
 	outputs  map[*walk.Step]outputs
 	nodes    map[any]*node
 	commands map[*action]bool                 // those on the best ways
@@ -70,7 +79,7 @@ type descent struct {
 func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	d := &descent{
 		judge: j, recorded: map[string][]*walk.Step{}, outputs: map[*walk.Step]outputs{}, nodes: map[any]*node{}, commands: map[*action]bool{},
-		dirs: map[lineage.Sum]map[string]entry{},
+		dirs: map[lineage.Sum]map[string]entry{}, answered: map[lineage.Sum]bool{},
 	}
 	for _, s := range twins {
 		d.record(s)
@@ -82,15 +91,22 @@ func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 			continue
 		}
 		d.record(s)
+		d.answered[s.Action] = true
 		if test := d.Shipment.graph.actionOf(s.Recipe.Outputs); test != nil && test.test() && s.Recipe.Test && (a.Early != nil || !s.Assurance.Failed) {
 			testRuns[test] = append(testRuns[test], s)
 		}
 	}
 	all := new(way)
+	shipped := map[*node]*artifact{}
 	for _, f := range d.Shipment.files {
-		all.need(d.generated(f.artifact, f.content, reading{}))
+		n := d.generated(f.artifact, f.content, reading{})
+		shipped[n] = f.artifact
+		all.need(n)
 	}
-	for _, test := range d.Shipment.graph.tests {
+	for _, a := range d.Shipment.absent {
+		all.need(d.current(a))
+	}
+	for _, test := range d.Shipment.tests {
 		all.need(d.test(test, testRuns[test]))
 	}
 	for _, n := range all.needs {
@@ -103,7 +119,17 @@ func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	for _, n := range all.needs {
 		d.rate(n)
 		d.reportOn(n)
+		if a := shipped[n]; a != nil && n.action == nil && n.rating == ratedStale {
+			d.repairs.ask(a.maker)
+		}
 	}
+	for _, f := range d.Shipment.flaws {
+		d.add(f)
+	}
+	for _, err := range d.Shipment.omitted {
+		d.incomplete(err)
+	}
+	d.repairs.Ask = append(d.repairs.Ask, d.Shipment.remake...)
 	j.report.Commands = len(d.commands)
 	j.incomplete(d.Shipment.disk.err)
 }
@@ -185,7 +211,7 @@ func (d *descent) explainByRecord(ctx context.Context, nodes []*node) (unexplain
 	for _, n := range nodes {
 		d.openBelow(n.ways...)
 		explains := func(w *way) bool {
-			return w.fresh() && !d.otherCommand(n, w.step) && w.step.Assurance.Meets(d.strict()) == nil
+			return w.fresh() && !w.uncompared && w.step.Assurance.Meets(d.strict()) == nil
 		}
 		if !slices.ContainsFunc(n.ways, explains) {
 			unexplained = append(unexplained, n)
@@ -225,7 +251,13 @@ func (d *descent) explainByFarm(ctx context.Context, nodes []*node) error {
 		d.explainBy(n, makers)
 	}
 	d.readHeaders(ctx)
+	if err := d.findPathMapping(ctx, nodes); err != nil {
+		return err
+	}
 	for _, n := range nodes {
+		if copied := d.asCopy(n); copied != nil {
+			n.ways = append(n.ways, copied)
+		}
 		accepted := d.Shipment.excuses(n.action.target, Local)
 		if len(n.ways) == 0 || accepted && !slices.ContainsFunc(n.ways, (*way).fresh) {
 			n.ways = []*way{d.withoutStep(n.action)}
@@ -254,13 +286,7 @@ func (d *descent) explainBy(n *node, makers map[lineage.Output][]lineage.Produce
 			}
 		}
 	}
-	recorded := len(n.ways)
 	d.addWays(n, steps)
-	for _, w := range n.ways[recorded:] { // a recorded step may differ, because the query may lack a flag of the build
-		if d.otherCommand(n, w.step) {
-			w.stale = "by another command than the graph has"
-		}
-	}
 }
 
 // addWays adds a way for each step that made the node's content.

@@ -20,6 +20,10 @@ type scene struct {
 	rules           []rule
 	disk            files
 	named, accepted []string
+	// more has further fields of the graph's actions, by their first outputs.
+	more map[string]map[string]any
+	// events, unless nil, makes the shipment that of a run.
+	events *Run
 }
 
 func newScene() *scene {
@@ -59,16 +63,23 @@ func (s *scene) withTest() (runfiles files) {
 	return files{dir + "a_test": "script", dir + "app": "A", dir + "data.txt": "data", dir + "__init__.py": ""}
 }
 
-func (s *scene) wants(t *testing.T, want string) {
+func (s *scene) wants(t *testing.T, want string) *Report {
 	t.Helper()
 	work := workspace(t, s.disk)
 	var names []string
 	for _, name := range s.named {
 		names = append(names, filepath.Join(work, "bazel-bin", name))
 	}
-	s.Shipment = must(NewShipment(must(ReadGraph(bytes.NewReader(printGraph(s.rules...)))), work, names, s.accepted))
+	graph := must(ReadGraph(bytes.NewReader(printGraphWith(s.more, s.rules...))))
+	if s.events == nil {
+		s.Shipment = must(NewShipment(graph, work, names, s.accepted))
+	} else {
+		s.events.Workspace = work
+		s.events.ExecRoot = execRootOf(work)
+		s.Shipment = must(ShipmentOf(graph, s.events, s.accepted))
+	}
 	s.Read = func(context.Context, []lineage.Digest) map[lineage.Sum][]byte { return s.blobs }
-	s.fakeFarm.wants(t, s.Question, want)
+	return s.fakeFarm.wants(t, s.Question, want)
 }
 
 func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
@@ -112,15 +123,10 @@ func TestEachCommandBelowAFileNeedsAConfirmedStep(t *testing.T) {
 		"a source was removed": {func(s *scene) {
 			s.got(s.run("compile", files{"lib.c": "source", "debug.c": "debug"}, files{bin + "lib": "L"}, confirmed), s.link())
 		}, oldLib},
-		"a newer input is on disk":     {func(s *scene) { s.compile(confirmed); s.link(); s.disk[bin+"lib"] = "newer" }, "outdated app"},
-		"a source that is not on disk": {func(s *scene) { s.compile(confirmed); s.link(); delete(s.disk, "lib.c") }, ""},
-		"a file of an older command":   {func(s *scene) { s.compile(confirmed); s.link(); s.rules[0].command = "compile -O2" }, oldLib},
-		"a graph with other flags":     {func(s *scene) { s.got(s.compile(confirmed), s.link()); s.rules[0].command = "compile -O2" }, ""},
-		"arguments in a file": {func(s *scene) {
-			s.run("compile @"+bin+"lib-0.params", files{"lib.c": "source", bin + "lib-0.params": "-O2"}, files{bin + "lib": "L"}, confirmed)
-			s.link()
-			s.rules[0].command = "compile -O2"
-		}, ""},
+		"a newer input is on disk":         {func(s *scene) { s.compile(confirmed); s.link(); s.disk[bin+"lib"] = "newer" }, "outdated app"},
+		"a source that is not on disk":     {func(s *scene) { s.compile(confirmed); s.link(); delete(s.disk, "lib.c") }, ""},
+		"a file of an older command":       {func(s *scene) { s.compile(confirmed); s.link(); s.rules[0].command = "compile -O2" }, oldLib},
+		"a graph with other flags":         {func(s *scene) { s.got(s.compile(confirmed), s.link()); s.rules[0].command = "compile -O2" }, oldLib},
 		"a refuted file from a disk cache": {func(s *scene) { s.refute(files{bin + "lib": "L"}); s.link() }, "refuted lib, refuted app with lib"},
 		"one that equals a verified file": {func(s *scene) {
 			s.compile(confirmed)

@@ -89,6 +89,9 @@ func (d *disk) useExecRoot(dir string) {
 	}
 }
 
+// local returns where a generated file lies.
+func (d *disk) local(name string) string { return filepath.Join(d.execRoot, filepath.FromSlash(name)) }
+
 // places returns where a path of the graph may lie. Other repositories are in the output base, which is two levels above the
 // execution root. With the sibling layout, the graph has them beside the execution root.
 func (d *disk) places(name string) (local []string) {

@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
 )
 
 type files = prooftest.Files
@@ -54,10 +56,14 @@ type fakeStep struct {
 
 func newFakeFarm() *fakeFarm { return &fakeFarm{blobs: lineage.Blobs{}} }
 
-// run adds a step. The command is one word. One that ends in "test" is a test.
+// run adds a step. Variables may stand before the command. A command that ends in "test" is a test.
 func (f *fakeFarm) run(command string, in, out files, is assurance.Assurance) *fakeStep {
 	task := prooftest.Task{In: in, Out: out, Change: func(a *farmaction.Action) {
 		a.Argv = strings.Fields(command)
+		for ; strings.Contains(a.Argv[0], "="); a.Argv = a.Argv[1:] {
+			name, value, _ := strings.Cut(a.Argv[0], "=")
+			a.Env = append(a.Env, attest.EnvVar{Name: name, Value: value})
+		}
 		if strings.HasSuffix(command, "test") {
 			a.Test = true
 			a.Annexed = true
@@ -165,10 +171,10 @@ func (f *fakeFarm) wants(t *testing.T, q Question, want string) *Report {
 	for _, target := range slices.Sorted(maps.Keys(report.Excused)) {
 		got = append(got, fmt.Sprintf("excused %s %d", target, report.Excused[target]))
 	}
-	if report.Incomplete != nil {
+	if err := errors.Join(report.Incomplete...); err != nil {
 		_, part, wanted := strings.Cut(want, "incomplete: ")
-		if !wanted || !strings.Contains(report.Incomplete.Error(), part) {
-			part = report.Incomplete.Error()
+		if !wanted || !strings.Contains(err.Error(), part) {
+			part = err.Error()
 		}
 		got = append(got, "incomplete: "+part)
 	}

@@ -120,6 +120,9 @@ type Finding struct {
 	Why string
 	// Outvoted says that the verdict has another status than a flaky test's answer.
 	Outvoted bool
+
+	mapped    bool // see node.mapped
+	ownAction bool // Bazel has made the file itself, so no flag sends its action to the farm
 }
 
 // Report is the judgement. The results hold only if it has no findings and is complete.
@@ -137,8 +140,11 @@ type Report struct {
 	Count *assurance.Count
 	// Outvoted maps each worker whose result other workers have overruled to the builds in which that happened.
 	Outvoted map[string][]build.ID
-	// Incomplete says why some results could not be judged.
-	Incomplete error
+	// Uncompared counts the commands of earlier builds that have passed although the graph lacks a part of them.
+	Uncompared int
+	Repair     Repair
+	// Incomplete has each reason why some results could not be judged.
+	Incomplete []error
 }
 
 // judge is the state of one call of Judge.
@@ -148,9 +154,11 @@ type judge struct {
 	survey *walk.Survey
 	report Report
 
-	runs   map[lineage.Sum]*runs // by action
-	listed map[listing]bool
-	blamed map[*action]Kind // the graph's actions for which a cause is reported, with the worst kind
+	repairs repairs
+	reasons map[string]bool       // of report.Incomplete
+	runs    map[lineage.Sum]*runs // by action
+	listed  map[listing]bool
+	blamed  map[*action]Kind // the graph's actions for which a cause is reported, with the worst kind
 }
 
 // Judge checks the evidence of all answers and of the steps below them. The error is that of ctx.
@@ -158,6 +166,7 @@ func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Re
 	j := &judge{
 		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Validators), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
 		runs: map[lineage.Sum]*runs{}, listed: map[listing]bool{}, blamed: map[*action]Kind{},
+		repairs: repairs{asked: map[*action]bool{}}, reasons: map[string]bool{},
 	}
 	var steps []lineage.Step
 	for _, a := range q.Answers {
@@ -177,13 +186,15 @@ func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Re
 		j.judgeShipment(ctx, twins)
 	}
 	slices.SortStableFunc(j.report.Findings, func(a, b Finding) int { return cmp.Compare(min(len(a.With), 1), min(len(b.With), 1)) })
+	j.report.Repair = j.repairs.result()
 	return &j.report, ctx.Err()
 }
 
-// incomplete keeps the first reason for which something could not be judged.
+// incomplete adds a reason for which something could not be judged. err may be nil.
 func (j *judge) incomplete(err error) {
-	if j.report.Incomplete == nil {
-		j.report.Incomplete = err
+	if err != nil && !j.reasons[err.Error()] {
+		j.reasons[err.Error()] = true
+		j.report.Incomplete = append(j.report.Incomplete, err)
 	}
 }
 
@@ -209,6 +220,9 @@ func (j *judge) add(f Finding) {
 	if f.With == "" && j.Shipment.excuses(f.Target, f.Kind) {
 		j.report.Excused[f.Target]++
 		return
+	}
+	if f.With == "" && of != nil && !f.ownAction {
+		j.repairs.note(f, of)
 	}
 	j.countFinding(f)
 	j.report.Findings = append(j.report.Findings, f)

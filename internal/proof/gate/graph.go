@@ -35,11 +35,20 @@ type artifact struct {
 type action struct {
 	target, mnemonic string
 	argv             []string
+	// env has the variables that the graph lists. It lacks those that the command inherits from Bazel's caller.
+	env []pair
+	// requirements are the keys of the action's execution requirements, such as no-remote.
+	requirements []string
+	// text says what Bazel writes for an action of its own, as far as the graph has that.
+	text ownText
 	// prunes says that Bazel runs the action again only if an input changes that it has used, such as an included header.
 	prunes  bool
 	inputs  []*depset
 	outputs []*artifact
 }
+
+// pair is a variable, a requirement or a substitution.
+type pair struct{ Key, Value string }
 
 // depset is a set of artifacts that several actions may share.
 type depset struct {
@@ -61,6 +70,14 @@ func (a *action) is(mnemonics []string) bool {
 
 func (a *action) test() bool { return a.mnemonic == "TestRunner" }
 
+// copies reports whether the action is one of the copying actions of Skylib and bazel-lib, which ask to run locally.
+func (a *action) copies() bool { return a.mnemonic == "CopyFile" || a.mnemonic == "CopyDirectory" }
+
+// linksPath reports whether the action makes a link to a path, and not to an input. Bazel 4 has no mnemonic of its own for that.
+func (a *action) linksPath() bool {
+	return a.is([]string{"UnresolvedSymlink"}) || a.is(linksInput) && len(allInputs(a)) == 0
+}
+
 // template reports whether Bazel expands the action into one command for each file of a directory. The graph has none of those commands.
 func (a *action) template() bool {
 	return len(a.argv) == 0 && !a.is(linksInput) && !a.is(gathersRunfile) && slices.ContainsFunc(a.outputs, func(o *artifact) bool { return o.tree })
@@ -76,11 +93,13 @@ type printedGraph struct {
 		IsTreeArtifact     bool
 	}
 	Actions []struct {
-		TargetID                  uint32
-		Mnemonic                  string
-		DiscoversInputs           bool
-		Arguments                 []string
-		InputDepSetIDs, OutputIDs []uint32
+		TargetID                            uint32
+		Mnemonic                            string
+		DiscoversInputs                     bool
+		Arguments                           []string
+		InputDepSetIDs, OutputIDs           []uint32
+		EnvironmentVariables, ExecutionInfo []pair
+		ownText
 	}
 	Targets []struct {
 		ID    uint32
@@ -143,6 +162,11 @@ func (p *printedGraph) link() (*Graph, error) {
 	var commands, unknown bool
 	for _, printed := range p.Actions {
 		a := &action{target: labels[printed.TargetID], mnemonic: printed.Mnemonic, argv: printed.Arguments, prunes: printed.DiscoversInputs}
+		a.env = printed.EnvironmentVariables
+		a.text = printed.ownText
+		for _, requirement := range printed.ExecutionInfo {
+			a.requirements = append(a.requirements, requirement.Key)
+		}
 		if a.inputs, err = lookUp(sets, printed.InputDepSetIDs); err != nil {
 			return nil, err
 		}

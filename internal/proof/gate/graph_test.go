@@ -3,6 +3,7 @@ package gate
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,7 +19,10 @@ type rule struct {
 func paths(list ...string) []string { return list }
 
 // printGraph returns the rules as bazel aquery prints them.
-func printGraph(rules ...rule) []byte {
+func printGraph(rules ...rule) []byte { return printGraphWith(nil, rules...) }
+
+// printGraphWith adds fields to some actions, which it finds by their first outputs.
+func printGraphWith(more map[string]map[string]any, rules ...rule) []byte {
 	type object = map[string]any
 	printed := map[string][]object{}
 	add := func(list string, o object) int {
@@ -47,6 +51,9 @@ func printGraph(rules ...rule) []byte {
 			"discoversInputs": strings.HasPrefix(r.command, "cc "),
 			"inputDepSetIds":  []int{add("depSetOfFiles", object{"transitiveDepSetIds": []int{inner}})}, "outputIds": ids(r.out),
 		})
+		if len(r.out) > 0 {
+			maps.Copy(printed["actions"][len(printed["actions"])-1], more[r.out[0]])
+		}
 	}
 	return must(json.Marshal(printed))
 }
@@ -54,11 +61,15 @@ func printGraph(rules ...rule) []byte {
 // emptyDirectory is a text that workspace writes as a directory.
 const emptyDirectory = "/"
 
-// workspace writes the files of a workspace and of its output base, and returns the workspace.
+func execRootOf(work string) string { return filepath.Join(work, "..", "base", "execroot", "main") }
+
+// workspace writes the files of a workspace and of its output base, and returns the workspace. In their texts, $WORK is the workspace
+// and $ROOT the execution root.
 func workspace(t testing.TB, all files) string {
 	dir := t.TempDir()
 	work, execRoot := filepath.Join(dir, "my work"), filepath.Join(dir, "base", "execroot", "main")
 	write := func(path, text string) {
+		text = strings.NewReplacer("$ROOT", execRoot, "$WORK", work).Replace(text)
 		err := os.MkdirAll(filepath.Dir(path), 0o755)
 		if target, link := strings.CutPrefix(text, "-> "); err == nil && link {
 			err = os.Symlink(target, path)

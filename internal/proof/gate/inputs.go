@@ -174,6 +174,8 @@ func (d *descent) generated(a *artifact, c content, how reading) *node {
 		return nil // it only stands for runfiles, which the step has read one by one
 	case !how.past && (maker.is(writesText) || maker.command()) && d.Shipment.disk.differs(c):
 		return stale("from another version of %s", c.path)
+	case !how.past && !maker.command() && d.Shipment.otherText(a, c):
+		return stale("from another text of %s than the graph has", c.path)
 	case !maker.command():
 		return d.ownOutput(a, c, how)
 	case c.single() || !how.parts && !maker.template():
@@ -256,7 +258,8 @@ func (d *descent) current(a *artifact) *node {
 		}
 		if len(n.ways) == 0 {
 			n.ways = []*way{w}
-			n.unknown = fmt.Errorf("%s is not on disk, and Bazel or a local command has read it: build with --remote_download_all", a.path)
+			n.unknown = fmt.Errorf("%s is not on disk, so the gate cannot tell which step made it: build with --remote_download_all", a.path)
+			n.missing = a.maker
 		}
 	})
 }

@@ -88,6 +88,11 @@ func (d *descent) flawOf(n *node, w *way) Finding {
 	}
 	f := Finding{Step: w.step, Target: n.action.target, Outputs: []string{n.path}}
 	switch {
+	case w.copied:
+	case w.step == nil && n.mapped:
+		f.Kind = Local
+		f.Why = "the farm built it under Bazel's path mapping, and the gate cannot compare such steps with the graph"
+		f.mapped = true
 	case w.step == nil:
 		f.Kind = Local
 		f.Why = "no worker made it, so Bazel ran its command locally, or took it from a disk cache or an upload"
@@ -95,6 +100,9 @@ func (d *descent) flawOf(n *node, w *way) Finding {
 	default:
 		if f.Lacks = w.step.Assurance.Meets(d.strict()); f.Lacks != nil {
 			f.Kind = kindOf(f.Lacks)
+		} else if w.uncompared && d.Shipment.run != nil {
+			f.Kind = Outdated
+			f.Why = "it is from an earlier build, and the graph lacks a part of its command"
 		}
 	}
 	return f
@@ -111,6 +119,9 @@ func (d *descent) reportOn(n *node) {
 	}
 	if n.unknown != nil {
 		d.incomplete(n.unknown)
+	}
+	if n.missing != nil {
+		d.repairs.ask(n.missing)
 	}
 	switch {
 	case n.doubted != nil:
@@ -133,6 +144,9 @@ func (d *descent) reportWay(n *node) {
 	}
 	if s := n.best.step; s != nil && !n.action.test() { // a test is counted as an answer
 		d.countStep(s)
+	}
+	if n.best.uncompared && !d.answered[n.best.step.Action] {
+		d.report.Uncompared++
 	}
 	below := n.cause
 	flaw := d.flawOf(n, n.best)
@@ -180,8 +194,10 @@ func stepOf(n *node, p *lineage.Producer) *walk.Step {
 func (d *descent) reportTestWithoutRun(n *node) {
 	test := n.action
 	if !d.Shipment.excuses(test.target, Local) || n.best.step != nil {
-		d.incomplete(fmt.Errorf("the farm's record has no passed run of the test %s with today's inputs. It failed, or Bazel did not run it, ran it locally, or kept its result from a "+
-			"build with another id. Run it with this id and --nocache_test_results, leave it out of the query, or give --accept %[1]s", test.target))
+		d.incomplete(d.noRunOf(test))
+		if d.Shipment.run != nil || len(test.staysLocal()) > 0 {
+			d.repairs.noteLocal(test)
+		}
 		return
 	}
 	if d.blamed[test] == 0 {
@@ -192,6 +208,14 @@ func (d *descent) reportTestWithoutRun(n *node) {
 	}
 }
 
+func (d *descent) noRunOf(test *action) error {
+	if d.Shipment.run != nil {
+		return fmt.Errorf("the farm has no passed run of the test %s, so Bazel ran it locally. Send it to the farm, or give --accept %[1]s", test.target)
+	}
+	return fmt.Errorf("the farm's record has no passed run of the test %s with today's inputs. It failed, or Bazel did not run it, ran it locally, or kept its result from a "+
+		"build with another id. gavel bazel test runs and checks the right tests. Or run it with this id and --nocache_test_results, leave it out of the query, or give --accept %[1]s", test.target)
+}
+
 // reportStale reports a file whose steps are all those of earlier builds.
 func (d *descent) reportStale(n *node) {
 	how := staleness(n.best)
@@ -200,6 +224,10 @@ func (d *descent) reportStale(n *node) {
 		return
 	}
 	why := "the farm built it only " + how + ", so the file is old, or a local command made it"
+	if n.best.stale != "" && n.best.step != nil && d.answered[n.best.step.Action] && d.Shipment.run == nil {
+		why = "the farm built it only " + how + ", so the file is old, or the query lacks a flag of the build"
+	}
+	d.askBelow(n.action)
 	d.addCause(n, Finding{Kind: Outdated, Target: n.action.target, Outputs: []string{n.path}, Why: why})
 }
 

@@ -16,13 +16,28 @@ import (
 // maxLinks limits the symbolic links between a named file and its place below bazel-out/.
 const maxLinks = 40
 
-// Shipment is the files that Bazel built and that will be used, together with the tests of a graph.
+// Shipment is the files that Bazel built and that will be used, together with some tests.
 type Shipment struct {
 	graph    *Graph
 	disk     *disk
-	files    []shipped
+	run      *Run // nil if a user has named the files
 	accepted []string
 
+	files  []shipped
+	absent []*artifact // shipped too, but Bazel has not downloaded them
+	tests  []*action
+	// undownloaded counts the files whose content is only known from Bazel's events.
+	undownloaded int
+	// flaws are the findings that need no evidence, and omitted says what cannot be judged. remake lists files of Bazel's own that are wrong.
+	flaws   []Finding
+	omitted []error
+	remake  []string
+
+	matched        bool            // a name has led to an artifact
+	added          map[string]bool // paths of the graph
+	followed       map[string]bool // real paths behind links
+	tested         map[string]bool // the targets that are tests of the run
+	textSums       sumsByArtifact
 	runfileSources map[string]bool // real paths; nil until they are needed
 }
 
@@ -32,27 +47,43 @@ type shipped struct {
 	content
 }
 
-// NewShipment finds the named files in the graph, and reads them. A name may also be a directory, such as a program's runfiles.
-// workspace is Bazel's workspace or a directory below it. accepted are the labels of the targets whose own outputs need no confirmation.
-func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipment, error) {
-	s := &Shipment{graph: g, disk: openDisk(workspace)}
+func newShipment(g *Graph, d *disk, accepted []string) (*Shipment, error) {
+	s := &Shipment{graph: g, disk: d, tests: g.tests, added: map[string]bool{}, followed: map[string]bool{}, tested: map[string]bool{}, textSums: sumsByArtifact{}}
 	for _, label := range accepted {
-		if !strings.Contains(label, "//") || strings.HasSuffix(label, "...") || strings.HasSuffix(label, ":all") || strings.HasSuffix(label, "*") {
-			return nil, fmt.Errorf("%q cannot be accepted: name one target by its whole label, such as //app:stamp", label)
+		if err := CheckAccepted(label); err != nil {
+			return nil, err
 		}
 		s.accepted = append(s.accepted, plainLabel(label))
 	}
-	slices.Sort(s.accepted)
-	s.accepted = slices.Compact(s.accepted)
+	s.accepted = sortedSet(s.accepted)
+	return s, nil
+}
+
+// CheckAccepted returns an error unless a label names one target.
+func CheckAccepted(label string) error {
+	if !strings.Contains(label, "//") || strings.HasSuffix(label, "...") || strings.HasSuffix(label, ":all") || strings.HasSuffix(label, "*") {
+		return fmt.Errorf("%q cannot be accepted: name one target by its whole label, such as //app:stamp", label)
+	}
+	return nil
+}
+
+// NewShipment finds the named files in the graph, and reads them. A name may also be a directory. A program brings its runfiles, and a link
+// brings what lies behind it. workspace is Bazel's workspace or a directory below it. accepted are the labels of the targets whose own
+// outputs need no confirmation.
+func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipment, error) {
+	s, err := newShipment(g, openDisk(workspace), accepted)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
-		before := len(s.files)
+		s.matched = false
 		if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s does not exist: build it first, and let Bazel download it (--remote_download_toplevel)", name)
 		}
 		if err := s.name(name); err != nil {
 			return nil, err
 		}
-		if len(s.files) == before {
+		if !s.matched {
 			return nil, fmt.Errorf("%s has no file that Bazel built: name the files below bazel-bin", name)
 		}
 	}
@@ -65,11 +96,18 @@ func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipmen
 	return s, nil
 }
 
-// Files counts the named files and directories that an action of the graph makes.
-func (s *Shipment) Files() int { return len(s.files) }
+// Files counts the shipped files and directories that an action of the graph makes.
+func (s *Shipment) Files() int { return len(s.files) + len(s.absent) }
 
-// Tests counts the graph's test actions. Each shard of a test is one.
-func (s *Shipment) Tests() int { return len(s.graph.tests) }
+// Unread counts the shipped files that Bazel has not downloaded, so that only their digests are judged.
+func (s *Shipment) Unread() int { return s.undownloaded + len(s.absent) }
+
+// Tests counts the test actions. Each shard of a test is one.
+func (s *Shipment) Tests() int { return len(s.tests) }
+
+func (s *Shipment) omit(format string, args ...any) {
+	s.omitted = append(s.omitted, fmt.Errorf(format, args...))
+}
 
 // Accepted returns the sorted labels of the accepted targets.
 func (s *Shipment) Accepted() []string { return s.accepted }
@@ -118,14 +156,47 @@ func (s *Shipment) addArtifact(real string) (found bool, _ error) {
 			return true, fmt.Errorf("%s is a report of the test %s, and no other machine confirms a report", name, a.maker.target)
 		}
 		s.disk.useExecRoot(filepath.FromSlash(slashed[:from]))
-		c, err := readContent(real, name)
-		if target, linkErr := os.Readlink(real); linkErr == nil && errors.Is(err, fs.ErrNotExist) { // an output may be a link to nothing
-			c = contentOf(name, lineage.File{Path: name, Target: target})
-		} else if err != nil {
-			return true, fmt.Errorf("reading %s: %w", name, err)
-		}
-		s.files = append(s.files, shipped{a, c})
-		return true, nil
+		s.matched = true
+		return true, s.add(a, name)
+	}
+}
+
+// add adds an artifact that is on disk, or the file with this path in it.
+func (s *Shipment) add(a *artifact, name string) error {
+	if s.added[name] {
+		return nil
+	}
+	s.added[name] = true
+	if a.maker.linksPath() && name == a.path {
+		return s.addLink(a)
+	}
+	local := s.disk.local(name)
+	c, err := readContent(local, name)
+	if target, linkErr := os.Readlink(local); linkErr == nil && errors.Is(err, fs.ErrNotExist) { // an output may be a link to nothing
+		c = contentOf(name, lineage.File{Path: name, Target: target})
+	} else if err != nil {
+		return fmt.Errorf("reading %s: %w", name, err)
+	}
+	s.files = append(s.files, shipped{a, c})
+	if err := s.followLinksIn(a, c); err != nil {
+		return err
+	}
+	return s.addRunfiles(a)
+}
+
+// addIfOnDisk adds an artifact that Bazel need not have downloaded. It leaves an empty directory in place of such a directory.
+func (s *Shipment) addIfOnDisk(a *artifact) error {
+	if s.added[a.path] || a.maker.linksPath() || s.disk.content(a.path) != nil {
+		return s.add(a, a.path)
+	}
+	s.addAbsent(a)
+	return nil
+}
+
+func (s *Shipment) addAbsent(a *artifact) {
+	if !s.added[a.path] {
+		s.added[a.path] = true
+		s.absent = append(s.absent, a)
 	}
 }
 
@@ -151,6 +222,10 @@ func (s *Shipment) nameOther(name, real string, linked bool) error {
 	if root, _, _ := strings.Cut(filepath.ToSlash(real), "/bazel-out/"); s.disk.execRoot == "" && root != "" {
 		s.disk.useExecRoot(filepath.FromSlash(root))
 	}
+	if program := s.programOf(real); program != nil {
+		s.matched = true
+		return s.add(program, program.path)
+	}
 	entries, err := os.ReadDir(real)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", name, err)
@@ -159,6 +234,16 @@ func (s *Shipment) nameOther(name, real string, linked bool) error {
 		if err := s.name(filepath.Join(name, e.Name())); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// programOf returns the program whose runfiles are in a real directory, or nil.
+func (s *Shipment) programOf(dir string) *artifact {
+	name, _ := generatedPart(dir)
+	name, isRunfiles := strings.CutSuffix(name, runfilesSuffix)
+	if a := s.graph.artifacts[name]; isRunfiles && a != nil && a.maker != nil && s.graph.runfilesOf(a) != nil {
+		return a
 	}
 	return nil
 }
@@ -181,14 +266,14 @@ func (s *Shipment) isRunfileSource(real string) bool {
 	return s.runfileSources[real]
 }
 
-// Written returns the paths of the named files whose text Bazel wrote itself. No machine can confirm them.
+// Written returns the paths of the shipped files whose text Bazel wrote itself, and which the graph lacks. Nothing can confirm them.
 func (s *Shipment) Written() (paths []string) {
 	for _, f := range s.files {
-		if f.maker.is(writesText) {
+		if f.maker.is(writesText) && !s.comparesText(f.artifact) {
 			paths = append(paths, f.content.path)
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(paths)))
+	return sortedSet(paths)
 }
 
 // actionOf is Graph.actionOf. s may be nil.
@@ -202,4 +287,11 @@ func (s *Shipment) actionOf(outputs []string) *action {
 // excuses reports whether a flaw in a target's own outputs is accepted. A refuted result never is. s may be nil.
 func (s *Shipment) excuses(target string, flaw Kind) bool {
 	return s != nil && flaw != Refuted && flaw != Flaky && flaw != Once && slices.Contains(s.accepted, target)
+}
+
+// judgesBytes reports whether an upload is no cause by itself, because the files that it gave Bazel are judged by the graph. A run may have
+// replaced the upload since, and a copy needs no step. s may be nil.
+func (s *Shipment) judgesBytes(u *Upload) bool {
+	a := s.actionOf(u.Outputs)
+	return s != nil && s.run != nil || a != nil && a.copies()
 }

@@ -3,20 +3,20 @@ package gate
 import (
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 )
 
-// This file holds a step against the graph's action.
+// This file compares a step's inputs with those of the action in Bazel's graph.
 
 // wayOf returns the way in which a step ran the node's command.
 func (d *descent) wayOf(n *node, s *walk.Step) *way {
 	how := reading{workspace: s.Recipe.Workspace(), parts: n.action.template(), pruned: n.action.prunes, past: n.past}
 	root := d.directory(s.Recipe.InputRoot, "", how)
-	w := &way{step: s, needs: []*node{root}}
+	command := d.compare(n, s)
+	w := &way{step: s, needs: []*node{root}, stale: command.differs, uncompared: command.unknown}
 	switch {
 	case len(root.old) > 0:
 		d.unread = append(d.unread, prunedWay{w, n.path, root.old})
@@ -46,18 +46,25 @@ type entry struct {
 	dir bool
 }
 
-// hasInput reports whether a step has a file at or below a path of the workspace.
-func (d *descent) hasInput(r *lineage.Recipe, name string) bool {
+// inputAt returns what a step has at a path of the workspace.
+func (d *descent) inputAt(r *lineage.Recipe, name string) (_ entry, found bool) {
 	at := entry{r.InputRoot, true}
 	for part := range strings.SplitSeq(path.Join(r.Workspace(), name), "/") {
-		next, found := d.entriesOf(at.Digest)[part]
-		if !at.dir || !found {
-			return false
+		if !at.dir {
+			return entry{}, false
 		}
-		at = next
+		if at, found = d.entriesOf(at.Digest)[part]; !found {
+			return entry{}, false
+		}
 	}
+	return at, true
+}
+
+// hasInput reports whether a step has a file at or below a path of the workspace.
+func (d *descent) hasInput(r *lineage.Recipe, name string) bool {
+	at, found := d.inputAt(r, name)
 	if !at.dir {
-		return true
+		return found
 	}
 	files, _ := d.survey.Blobs().Inputs(at.Digest) // descent.directory reports an error
 	return len(files) > 0
@@ -79,14 +86,4 @@ func (d *descent) entriesOf(digest lineage.Digest) map[string]entry {
 	}
 	d.dirs[digest.SHA256] = entries
 	return entries
-}
-
-// otherCommand reports whether a step's arguments differ from those of the graph's action. Bazel moves long arguments into a file, and
-// lists the files of a directory only when it runs the command. The arguments of such a step cannot be compared.
-func (d *descent) otherCommand(n *node, s *walk.Step) bool {
-	a := n.action
-	if n.past || a.template() || slices.Equal(a.argv, s.Recipe.Argv) {
-		return false
-	}
-	return !slices.ContainsFunc(s.Recipe.Argv, lineage.WrittenByBazel) && len(d.Shipment.graph.treesOf(a)) == 0
 }

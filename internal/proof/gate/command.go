@@ -1,0 +1,154 @@
+package gate
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/walk"
+)
+
+// This file compares a step's arguments and variables with those of the action in Bazel's graph.
+
+// comparison is the result of comparing two commands. The zero value says that they are equal.
+type comparison struct {
+	// differs, unless empty, says how the step differs. It follows the words "it was built".
+	differs string
+	// unknown says that the graph lacks a part of the command, so that a difference shows nothing.
+	unknown bool
+}
+
+// compare compares a step with the graph's action for a node.
+func (d *descent) compare(n *node, s *walk.Step) comparison {
+	switch a := n.action; {
+	case n.past, a.test():
+		return comparison{}
+	case d.Shipment.run != nil && d.answered[s.Action]: // Bazel has asked for this very command in this run
+		return comparison{}
+	case a.template():
+		return comparison{unknown: true}
+	}
+	arguments := d.compareArguments(n.action, s)
+	if arguments.differs != "" {
+		return arguments
+	}
+	variables := d.Shipment.compareVariables(n.action, s)
+	variables.unknown = variables.unknown || arguments.unknown
+	return variables
+}
+
+// javaCompilers are the actions from whose arguments Bazel may drop jars when it runs them.
+var javaCompilers = []string{"Javac", "JavacTurbine", "Turbine"}
+
+func (d *descent) compareArguments(a *action, s *walk.Step) comparison {
+	if d.sameArguments(a.argv, s) {
+		return comparison{}
+	}
+	trees := d.Shipment.graph.treesOf(a)
+	if len(trees) > 0 && d.sameArguments(d.expandDirectories(a.argv, trees, s), s) {
+		return comparison{}
+	}
+	namesTree := func(tree *artifact) bool { // a rule may write the files of a directory in any form
+		return slices.ContainsFunc(a.argv, func(arg string) bool { return strings.Contains(arg, tree.path) })
+	}
+	if slices.ContainsFunc(trees, namesTree) || slices.Contains(javaCompilers, a.mnemonic) {
+		return comparison{unknown: true}
+	}
+	return comparison{differs: "by another command than the graph has"}
+}
+
+// expandDirectories replaces each argument that ends in a generated directory with one argument for each file that the step has there.
+func (d *descent) expandDirectories(argv []string, trees []*artifact, s *walk.Step) (expanded []string) {
+	for _, arg := range argv {
+		at := slices.IndexFunc(trees, func(tree *artifact) bool { return strings.HasSuffix(arg, tree.path) })
+		if at < 0 {
+			expanded = append(expanded, arg)
+			continue
+		}
+		dir, _ := d.inputAt(s.Recipe, trees[at].path)
+		if !dir.dir {
+			continue
+		}
+		files, _ := d.survey.Blobs().Inputs(dir.Digest) // descent.directory reports an error
+		for _, f := range contentOf(arg, below(arg, files)...).files {
+			expanded = append(expanded, f.Path)
+		}
+	}
+	return expanded
+}
+
+// sameArguments reports whether a step's arguments are the graph's, once its parameter files are expanded.
+func (d *descent) sameArguments(graph []string, s *walk.Step) bool {
+	step := s.Recipe.Argv
+	for ; len(step) > 0; step = step[1:] {
+		if len(graph) > 0 && sameText(graph[0], step[0]) {
+			graph = graph[1:]
+			continue
+		}
+		file, found := d.parameterFile(s.Recipe, step[0])
+		if !found {
+			return false
+		}
+		graph, found = withoutParameters(graph, file)
+		if !found {
+			return false
+		}
+		if len(graph) > 0 && graph[0] == step[0] { // Bazel 4 lists a linker's parameters, and then their file too
+			graph = graph[1:]
+		}
+	}
+	return len(graph) == 0
+}
+
+// inheritedPaths are the variables that a command inherits unless --incompatible_strict_action_env is set.
+var inheritedPaths = []string{"PATH", "LD_LIBRARY_PATH"}
+
+// ofCompilers are the variables that Bazel 4 gives to C++ actions, whose variables its graph lacks.
+var ofCompilers = []pair{{"PWD", "/proc/self/cwd"}, {"PATH", "/bin:/usr/bin:/usr/local/bin"}}
+
+func (s *Shipment) compareVariables(a *action, step *walk.Step) (c comparison) {
+	has := map[string]string{}
+	for _, v := range step.Recipe.Env {
+		has[v.Name] = v.Value
+	}
+	for _, v := range a.env {
+		if value, set := has[v.Key]; !set || !sameText(v.Value, value) {
+			return comparison{differs: fmt.Sprintf("with another value of the variable %s than the graph has", v.Key)}
+		}
+	}
+	unlisted := len(a.env) == 0 && (a.mnemonic == "CppCompile" || a.mnemonic == "CppLink")
+	for _, v := range step.Recipe.Env {
+		listed := slices.ContainsFunc(a.env, func(p pair) bool { return p.Key == v.Name })
+		switch {
+		case listed, s.inherits(v.Name, v.Value), unlisted && slices.Contains(ofCompilers, pair{v.Name, v.Value}):
+		case unlisted:
+			c.unknown = true
+		default:
+			return comparison{differs: fmt.Sprintf("with the variable %s, which neither the graph nor the environment has", v.Name)}
+		}
+	}
+	if _, usesShell := has["PATH"]; usesShell && s.run != nil && !forTools(a) {
+		for _, name := range s.run.ActionVariables {
+			_, set := has[name]
+			c.unknown = c.unknown || !set // the graph does not say whether the action inherits variables
+		}
+	}
+	return c
+}
+
+// inherits reports whether a command may have got a variable from Bazel's caller. Without a run, only the gate's own environment
+// tells. The gate may then run in another shell than Bazel did, so any search path passes.
+func (s *Shipment) inherits(name, value string) bool {
+	if s.run != nil {
+		return slices.ContainsFunc(s.run.Variables[name], func(inRun string) bool { return sameText(inRun, value) })
+	}
+	own, set := os.LookupEnv(name)
+	return set && sameText(own, value) || slices.Contains(inheritedPaths, name)
+}
+
+// forTools reports whether an action builds a tool of the build, so that --action_env does not apply to it.
+func forTools(a *action) bool {
+	configuration := configurationOf(a.outputs[0].path)
+	return configuration == "host" || strings.Contains(configuration, "-exec")
+}

@@ -1,0 +1,95 @@
+package gate
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"gavel/internal/proof/lineage"
+)
+
+// A link from declare_symlink has no content of its own. Whoever uses a shipped link gets the bytes behind it, so the gate follows it.
+
+// addLink adds a link that Bazel has made to a path, and all that lies behind it.
+func (s *Shipment) addLink(a *artifact) error {
+	target, err := os.Readlink(s.disk.local(a.path))
+	if err != nil {
+		s.flaws = append(s.flaws, Finding{Kind: Outdated, Target: a.maker.target, Outputs: []string{a.path}, Why: "it is no link, as the graph says"})
+		return nil
+	}
+	s.files = append(s.files, shipped{a, contentOf(a.path, lineage.File{Path: a.path, Target: target})})
+	return s.follow(a, a.path, target)
+}
+
+// followLinksIn follows the links in a command's output that lead out of it. The content of a link to a file is read already.
+func (s *Shipment) followLinksIn(a *artifact, c content) error {
+	for _, f := range c.files {
+		inside := !path.IsAbs(f.Target) && strings.HasPrefix(path.Join(path.Dir(f.Path), f.Target)+"/", a.path+"/")
+		if f.Target == "" || inside {
+			continue
+		}
+		if err := s.follow(a, f.Path, f.Target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// follow adds what lies behind a link in an artifact. A link to nothing ships nothing, and a link to a source needs no step.
+func (s *Shipment) follow(of *artifact, link, target string) error {
+	behind := target
+	if !filepath.IsAbs(target) {
+		behind = filepath.Dir(s.disk.local(link)) + string(filepath.Separator) + target // Join would drop .. before it resolves links
+	}
+	real, err := filepath.EvalSymlinks(behind)
+	if errors.Is(err, fs.ErrNotExist) {
+		if name, generated := generatedPart(filepath.Clean(behind)); generated {
+			if a := s.graph.holding(name); a != nil && a.maker != nil {
+				return s.addIfOnDisk(a)
+			}
+		}
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("following %s: %w", link, err)
+	}
+	if _, generated := generatedPart(real); generated {
+		s.nameBehind(link, real)
+	} else if !s.disk.hasSourceAt(real) {
+		why := "it leads to " + real + ", which is neither a source nor an output"
+		s.flaws = append(s.flaws, Finding{Kind: Local, Target: of.maker.target, Outputs: []string{link}, Why: why, ownAction: true})
+	}
+	return nil
+}
+
+// nameBehind adds the outputs at a real path behind a link.
+func (s *Shipment) nameBehind(link, real string) {
+	if s.followed[real] {
+		return
+	}
+	s.followed[real] = true
+	if err := s.name(real); err != nil {
+		s.omit("behind the link %s: %v", link, err)
+	}
+}
+
+// generatedPart returns the part of a local path that begins with bazel-out/.
+func generatedPart(local string) (name string, generated bool) {
+	slashed := filepath.ToSlash(local)
+	at := strings.LastIndex(slashed, "/bazel-out/")
+	return slashed[at+1:], at >= 0
+}
+
+// hasSourceAt reports whether a real path lies in the workspace, or in a repository that Bazel has fetched.
+func (d *disk) hasSourceAt(real string) bool {
+	for _, root := range append(d.places(lineage.External), d.workspace) {
+		if dir, err := filepath.EvalSymlinks(root); err == nil && root != "" && strings.HasPrefix(real+string(filepath.Separator), dir+string(filepath.Separator)) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,113 @@
+package gate
+
+import (
+	"crypto/sha256"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"gavel/internal/proof/lineage"
+)
+
+// Bazel writes launchers, manifests and links itself, so no worker can confirm them. The graph of Bazel 6 and newer says what they hold.
+
+// maxTextBytes limits a template or a manifest of runfiles that is read whole.
+const maxTextBytes = 256 << 20
+
+// ownText is what the graph says about a file or a link that Bazel makes itself. An empty field says nothing.
+type ownText struct {
+	FileContents            string // only with aquery --include_file_write_contents
+	TemplateContent         string // the template, or templateArtifact and its path
+	Substitutions           []pair
+	UnresolvedSymlinkTarget string
+}
+
+const templateArtifact = "ARTIFACT: "
+
+// texts returns the texts that an action of Bazel's own may write, one for each spelling. It returns nil if the graph does not tell.
+func (s *Shipment) texts(a *action) (all []string) {
+	template := a.text.TemplateContent
+	if name, isArtifact := strings.CutPrefix(template, templateArtifact); isArtifact {
+		template = s.disk.text(name)
+	}
+	for _, spell := range spellings {
+		switch {
+		case a.text.FileContents != "":
+			all = append(all, spell(a.text.FileContents))
+		case template != "":
+			text := template
+			for _, sub := range a.text.Substitutions {
+				text = strings.ReplaceAll(text, spell(sub.Key), spell(sub.Value))
+			}
+			all = append(all, text, spell(text))
+		}
+	}
+	return all
+}
+
+// otherText reports whether the graph has another text or link target for a file that Bazel makes itself.
+func (s *Shipment) otherText(a *artifact, c content) bool {
+	if !c.single() {
+		return false
+	}
+	if target := a.maker.text.UnresolvedSymlinkTarget; target != "" {
+		return c.files[0].Target != "" && !sameText(target, c.files[0].Target)
+	}
+	sums, known := s.textSums[a]
+	if !known {
+		for _, text := range s.texts(a.maker) {
+			sums = append(sums, sha256.Sum256([]byte(text)))
+		}
+		s.textSums[a] = sums
+	}
+	return sums != nil && !slices.Contains(sums, c.files[0].SHA256)
+}
+
+// text returns the file at a path of the graph, or "" if it is missing or too large.
+func (d *disk) text(name string) string {
+	for _, local := range d.places(name) {
+		if info, err := os.Stat(local); err == nil && info.Mode().IsRegular() && info.Size() <= maxTextBytes {
+			raw, _ := os.ReadFile(local)
+			return string(raw)
+		}
+	}
+	return ""
+}
+
+// spellings turn a text of the graph into what Bazel may have written or sent. Bazel keeps each byte of UTF-8 as one character of
+// Latin-1, and its versions differ in where they convert that back.
+var spellings = []func(string) string{func(text string) string { return text }, encodedTwice, encodedOnce}
+
+func encodedTwice(text string) string {
+	runes := make([]rune, len(text))
+	for i := range len(text) {
+		runes[i] = rune(text[i])
+	}
+	return string(runes)
+}
+
+// encodedOnce is the inverse of encodedTwice. It leaves any other text as it is.
+func encodedOnce(text string) string {
+	var raw []byte
+	for _, r := range text {
+		if r > 0xff {
+			return text
+		}
+		raw = append(raw, byte(r))
+	}
+	if !utf8.Valid(raw) {
+		return text
+	}
+	return string(raw)
+}
+
+func sameText(ofGraph, other string) bool {
+	return slices.ContainsFunc(spellings, func(spell func(string) string) bool { return spell(ofGraph) == other })
+}
+
+// comparesText reports whether the graph has the text of a file that Bazel writes.
+func (s *Shipment) comparesText(a *artifact) bool { return s.texts(a.maker) != nil }
+
+// sumsByArtifact caches the digests of the texts that the graph has for Bazel's own files.
+type sumsByArtifact map[*artifact][]lineage.Sum
