@@ -87,15 +87,9 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect
 	if err != nil {
 		return refusal.Plain(err)
 	}
-	workers, err := farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-	if err != nil {
-		return refusal.Plain(err)
-	}
 	rc := bazelrc{address: cmp.Or(f.address, proxyAddress), proxy: f.proxy, helper: f.helper, bes: !f.noBES, pages: pages}
-	for _, w := range workers.Workers {
-		if !w.Absent && !w.Draining {
-			rc.slots += int(w.Slots)
-		}
+	if rc.slots, err = slotsOf(ctx, farm); err != nil {
+		return err
 	}
 	if !f.proxy {
 		if err := f.forToken(ctx, farm, &rc, call.Term); err != nil {
@@ -105,6 +99,23 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect
 	_, err = io.WriteString(call.Term.Out, rc.String())
 	return err
 }
+
+// slotsOf counts the slots of the farm's workers that take work.
+func slotsOf(ctx context.Context, farm *client.Farm) (slots int, _ error) {
+	workers, err := farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+	if err != nil {
+		return 0, refusal.Plain(err)
+	}
+	for _, w := range workers.Workers {
+		if !w.Absent && !w.Draining {
+			slots += int(w.Slots)
+		}
+	}
+	return slots, nil
+}
+
+// jobsFor returns Bazel's --jobs for a farm with so many slots.
+func jobsFor(slots int) int { return min(max(minJobs, jobsPerSlot*slots), maxJobs) }
 
 // forToken sets the address and the certificate with which Bazel reaches the farm itself.
 func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *bazelrc, term *cli.Terminal) error {
@@ -185,7 +196,7 @@ func (rc bazelrc) String() string {
 	if rc.certificate != "" {
 		option("tls_certificate", rc.certificate)
 	}
-	option("jobs", fmt.Sprint(min(max(minJobs, jobsPerSlot*rc.slots), maxJobs)))
+	option("jobs", fmt.Sprint(jobsFor(rc.slots)))
 	option("remote_retries", fmt.Sprint(retries))
 	if rc.bes = rc.bes && rc.pages != ""; rc.bes {
 		option("bes_backend", endpoint)

@@ -34,6 +34,8 @@ type confirmFlags struct {
 	recoveries     [][32]byte
 	// demanded is --validators if the user gave it, and else 0.
 	demanded int
+	// ofRun says that the report is that of gavel bazel.
+	ofRun bool
 	// These are for a FILE.
 	orderFlags
 	source string
@@ -45,20 +47,22 @@ func ConfirmCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "confirm [FILE...]",
 		Short: "check that other machines built the files that you ship",
-		Long: `With --graph, this is the gate for a Bazel build. Run it in the workspace, after
-Bazel and before you publish its files:
+		Long: `gavel bazel runs Bazel and then this gate, and needs none of these flags.
+
+With --graph, this is the gate for a Bazel build that you run yourself. Run it in
+the workspace, after Bazel and before you publish its files:
 
   id=$(uuidgen)
-  bazel test --build_request_id=$id //... &&
-    bazel aquery --output=jsonproto 'deps(//...)' |
+  bazel build --build_request_id=$id //:app &&
+    bazel aquery --output=jsonproto 'deps(//:app)' |
     gavel confirm --strict --invocation $id --graph - bazel-bin/app
 
 Each command below the FILEs and below the graph's tests needs a step that other
-machines have confirmed. The gate checks the evidence of each step as gavel
-verify does. It also waits for the verdicts on all answers that Bazel got under
-this id. Give aquery the flags of the build. A FILE may be a directory, such as
-bazel-bin/app.runfiles. Keep one id as long as you keep Bazel's output base: a
-test needs a run under one of the given ids. The record stays for three days
+machines have confirmed, with the graph's arguments and variables. So give aquery
+the flags of the build. The gate checks the evidence of each step as gavel verify
+does. It also waits for the verdicts on all answers that Bazel got under this id.
+A program brings its runfiles, a link is followed, and a FILE may be a directory.
+A test needs a run under one of the given ids. The record stays for three days
 after its first answer. A majority of the coordinators is enough, except for
 files from earlier ids on a farm that gives early answers.
 
@@ -242,14 +246,18 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 		}
 	}
 	failed := found.Failed(f.strict)
+	term := cli.NewTerminal(c)
 	if err := f.overlooked(found); err != nil && !failed {
+		for _, also := range found.AlsoUnfollowed {
+			term.Say("not checked: %s", cli.Visible(also))
+		}
+		adviseOnFlags(term, found.Shipped)
 		return cli.Refused(err)
 	}
-	term := cli.NewTerminal(c)
-	if found.Unfollowed != "" {
-		term.Say("warning: %s", unfollowed(found))
-	}
 	if f.asJSON {
+		if found.Unfollowed != "" {
+			term.Say("warning: %s", unfollowed(found))
+		}
 		if err := term.JSON(found); err != nil {
 			return err
 		}

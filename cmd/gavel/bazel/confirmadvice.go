@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kballard/go-shellquote"
+
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
@@ -12,6 +14,7 @@ import (
 
 // advise says how to repair each kind of cause that was found, and then how to build again.
 func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
+	adviseOnFlags(term, found.Shipped)
 	if !found.Failed(true) {
 		return
 	}
@@ -33,7 +36,18 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	if counts[client.CauseNotReproducible] > 0 {
 		term.Say("nothing can confirm an action whose result differs from build to build: gavel flaky says why it differs")
 	}
-	if counts[client.CauseLocal]+len(found.Uploads) > 0 {
+	if f.ofRun {
+		f.adviseOnRun(term, found, counts)
+		f.adviseToAccept(term, acceptable)
+		return
+	}
+	if len(found.Uploads) > 0 && found.Shipped != nil {
+		term.Say("build once with --noremote_accept_cached, or the cache gives Bazel the upload again")
+	}
+	if counts[client.CauseOutdated] > 0 {
+		term.Say("give bazel aquery each flag of the build, also those of .bazelrc's lines for test, and give the gate the build's variables. gavel bazel does both for you")
+	}
+	if counts[client.CauseLocal]+len(found.Uploads) > 0 && found.Shipped == nil {
 		term.Say("let the farm run each command: give Bazel --remote_executor, and remove the tags no-remote, no-remote-exec, local and exclusive. Turn off --remote_local_fallback and dynamic execution. " +
 			"Build once with --noremote_accept_cached, or the cache gives Bazel the upload again")
 	}
@@ -60,6 +74,26 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 		term.Say("run bazel clean, and empty Bazel's --disk_cache if you use one: both keep these results. Then %s", f.onlyNewAnswers())
 	}
 	f.adviseToAccept(term, acceptable)
+}
+
+// adviseOnFlags names the flags that send Bazel's local actions to the farm. A library's rule may keep an action local without any tag.
+func adviseOnFlags(term *cli.Terminal, shipped *client.Shipped) {
+	if shipped != nil && len(shipped.Flags) > 0 {
+		term.Say("let the farm run these actions: give Bazel %s, and turn off --remote_local_fallback and dynamic execution", cli.Visible(shellquote.Join(shipped.Flags...)))
+	}
+}
+
+// adviseOnRun gives the advice of gavel bazel, which has tried each repair that needs no person.
+func (f *confirmFlags) adviseOnRun(term *cli.Terminal, found *client.Confirmed, counts map[string]int) {
+	if len(found.Fallen) > 0 {
+		term.Say("run this command again: it replaces the wrong files")
+	}
+	if counts[client.CauseOutdated] > 0 {
+		term.Say("if the workspace has changed during the build, run this command again")
+	}
+	if counts[client.CauseTooFew]+counts[client.CauseOther] > 0 {
+		term.Say("--validators %d needs %d honest workers that are present: gavel worker list shows which workers can check each other", f.demanded, f.demanded+1)
+	}
 }
 
 func adviseOnWorkers(term *cli.Terminal, fallen []client.Fallen) {
@@ -89,7 +123,7 @@ func (f *confirmFlags) adviseToAccept(term *cli.Terminal, targets []string) {
 		return
 	}
 	flags := "--accept " + cli.Visible(strings.Join(targets, " --accept "))
-	if f.graph == "" {
+	if f.graph == "" && !f.ofRun {
 		flags = "--graph and " + flags
 	}
 	term.Say("or trust those results without confirmation: give %s", flags)

@@ -39,6 +39,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	list.addUploads(found.Uploads)
 	list.addUnconfirmed(found.NotRebuilt)
 	list.show(term)
+	showUnfollowed(term, found)
 	showTrusted(term, found.Shipped)
 	if n := len(found.Unexplained); n > 0 {
 		term.Print("not checked: %s that no step of the farm made: %s", words.Count(n, "generated input"), words.Paths(found.Unexplained))
@@ -57,6 +58,8 @@ func gravestCaveat(found *client.Confirmed) string {
 		return ", but no second machine counts"
 	case found.Shipped != nil && slices.ContainsFunc(found.Shipped.Accepted, excused):
 		return ", apart from those that you accept"
+	case found.Shipped != nil && found.Shipped.Uncompared > 0:
+		return ", but some commands are not compared"
 	case found.TestsOnce > 0:
 		return ", but some tests ran only once"
 	}
@@ -84,6 +87,8 @@ func showOutvoted(term *cli.Terminal, workers []client.OutvotedWorker) {
 func (f *confirmFlags) checked(found *client.Confirmed) string {
 	answers := fmt.Sprintf("%s in %s", words.Count(found.Answers, "answer"), words.Count(len(found.Invocations), "invocation"))
 	switch s := found.Shipped; {
+	case s != nil && f.ofRun:
+		return fmt.Sprintf("%s and %s, from %s", words.Count(s.Files, "file"), words.Count(s.Tests, "test"), words.Count(s.Commands, "command"))
 	case s != nil:
 		return fmt.Sprintf("%s and %s, from %s; %s", words.Count(s.Files, "file"), words.Count(s.Tests, "test"), words.Count(s.Commands, "command"), answers)
 	case len(f.invocations) > 0:
@@ -94,13 +99,30 @@ func (f *confirmFlags) checked(found *client.Confirmed) string {
 	return fmt.Sprintf("%s in the last %v", words.Count(found.Builds, "build"), f.since)
 }
 
+// showUnfollowed gives each reason why something was not checked.
+func showUnfollowed(term *cli.Terminal, found *client.Confirmed) {
+	if found.Unfollowed == "" {
+		return
+	}
+	term.Say("warning: %s", unfollowed(found))
+	for _, also := range found.AlsoUnfollowed {
+		term.Say("not checked: %s", cli.Visible(also))
+	}
+}
+
 // showTrusted names what has passed without a confirmation.
 func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 	if shipped == nil {
 		return
 	}
 	if n := len(shipped.Written); n > 0 {
-		term.Print("taken on trust: %s whose text Bazel wrote itself: %s", words.Count(n, "named file"), words.Paths(shipped.Written))
+		term.Print("taken on trust: %s whose text Bazel wrote itself: %s", words.Count(n, "file"), words.Paths(shipped.Written))
+	}
+	if shipped.Unread > 0 {
+		term.Print("not read: %s that Bazel has not downloaded, so only their digests were judged", words.Count(shipped.Unread, "file"))
+	}
+	if shipped.Uncompared > 0 {
+		term.Print("not compared: %s of earlier builds, because the graph lacks a part of their arguments or variables. gavel bazel closes this gap", words.Count(shipped.Uncompared, "command"))
 	}
 	for _, a := range shipped.Accepted {
 		if a.Unconfirmed > 0 {

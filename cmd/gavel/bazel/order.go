@@ -23,12 +23,21 @@ type orderFlags struct {
 // add adds the flags to a command. lasts is the default of --for, and noTotal says what holds without --total.
 func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
 	flags := c.Flags()
-	flags.StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its default pool if that is private, or with --max-price or --budget)")
+	f.addPool(c)
 	f.addAmounts(c, noTotal)
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
-	flags.Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests follow --verify")
 	flags.DurationVar(&f.lasts, "for", lasts, "how long the order is valid")
-	flags.BoolVar(&f.early, "early", false, "give Bazel each result before others have built it again; only in a private pool")
+	f.addSpeed(c)
+}
+
+func (f *orderFlags) addPool(c *cobra.Command) {
+	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its default pool if that is private, or with --max-price or --budget)")
+}
+
+// addSpeed adds the flags that shorten Bazel's wait.
+func (f *orderFlags) addSpeed(c *cobra.Command) {
+	c.Flags().Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests are checked like other actions")
+	c.Flags().BoolVar(&f.early, "early", false, "give Bazel each result before others have built it again; only in a private pool")
 }
 
 // addAmounts adds the flags for validators and credits.

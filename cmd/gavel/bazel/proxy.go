@@ -1,5 +1,5 @@
 // Package bazel has the commands for people whose builds are made of many small actions, as
-// Bazel's are: one that lets Bazel build on a farm, and one that lists what does not reproduce.
+// Bazel's are. They let Bazel build on a farm, check what it has built, and list what does not reproduce.
 // It submits nothing itself; internal/reapi does. It keeps nothing between two runs.
 package bazel
 
@@ -144,6 +144,17 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 		return cli.Refused(fmt.Errorf("listening for Bazel: %w. Give another address with --listen", err))
 	}
 	defer listener.Close()
+	ready := func(pages string, until time.Time) { f.announce(call.Term, listener.Addr().String(), pages, until) }
+	return f.serve(ctx, call.Term, farm, order, listener, again(call.Farm, call.Key), ready)
+}
+
+// serve serves Bazel until ctx or the order ends. farmFlags name the farm and the key for other commands. It calls ready once Bazel can
+// connect.
+func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order, listener net.Listener, farmFlags string, ready func(pages string, until time.Time)) error {
+	info, err := farm.Info(ctx)
+	if err != nil {
+		return err
+	}
 	pages, err := farm.Pages(ctx)
 	if err != nil {
 		return err
@@ -178,13 +189,13 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 		}
 		defer func() {
 			if ctx.Err() != nil || valid.Err() == nil { // otherwise the order is over already
-				revoke(call.Term, token)
+				revoke(term, token)
 			}
 		}()
 		frontend.RegisterRelay(g, farm.BlobConn(), token.Token, userOf, notes)
 	} else {
-		session := frontend.Session{Notes: notes, Pages: pages, Flags: again(call.Farm, call.Key)}
-		s, err := f.server(ctx, farm, order, until, session, end, slog.New(slog.NewTextHandler(call.Term.Err, nil)))
+		session := frontend.Session{Notes: notes, Pages: pages, Flags: farmFlags}
+		s, err := f.server(ctx, farm, order, until, session, end, slog.New(slog.NewTextHandler(term.Err, nil)))
 		if err != nil {
 			return err
 		}
@@ -195,14 +206,14 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	defer context.AfterFunc(ctx, g.Stop)()
 	// Bazel can download nothing with a key or a token that the farm refuses.
 	defer context.AfterFunc(valid, func() { running.drain(ctx, g, token == nil && !errors.Is(context.Cause(valid), errKeyRefused)) })()
-	f.announce(call.Term, listener.Addr().String(), pages, until)
+	ready(pages, until)
 	if err := g.Serve(listener); err != nil && valid.Err() == nil {
 		return fmt.Errorf("serving Bazel: %w", err)
 	}
 	switch why := context.Cause(valid); {
 	case ctx.Err() != nil:
 	case errors.Is(why, errTimeOver):
-		call.Term.Say("the proxy ends, because %v. Without --for it runs until you stop it", why)
+		term.Say("the proxy ends, because %v. Without --for it runs until you stop it", why)
 	default:
 		return cli.Refused(fmt.Errorf("the proxy ends, because %w", why))
 	}

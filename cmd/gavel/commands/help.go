@@ -38,13 +38,19 @@ var everyday = []struct{ name, flags string }{
   --source CLONE  the inputs must be the commit of this clone
   --proof FILE    check offline, with the file of gavel prove
   --cluster ID    the farm that you trust
-  --strict        fail unless other machines reproduced every step`},
+  --strict        fail unless other machines reproduced every step
+  --validators 2  so many machines besides the builder must vouch for each step`},
 	{"submit", ""},
 	{"status", ""},
 	{"logs", ""},
 	{"download", ""},
 	{"explain", `
   --json          print the causes as JSON`},
+	{"bazel", `
+  --validators 3  how many machines besides the builder must vouch for each step
+  --early         give Bazel results before their verdicts
+  --accept LABEL  pass this target's outputs without confirmation
+  --farm FARM     the farm's directory or address (default: $GAVEL_FARM, ./farm)`},
 	{"proxy", `
   --early         give Bazel results before their verdicts
   --verify 5%     build only this share again
@@ -54,7 +60,7 @@ var everyday = []struct{ name, flags string }{
 	{"confirm", `
   --invocation ID  without FILE: judge the results of this run of Bazel
   --strict         without FILE: fail unless all results are confirmed
-  --validators 3   with FILE: how many machines must confirm each step`},
+  --validators 3   how many machines besides the builder must vouch for each step`},
 	{"worker", `
   --config FILE   the configuration that gavel worker join has written
   --slots 4       how many builds it runs at once

@@ -1,0 +1,192 @@
+package bazel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/bazelcall"
+	"gavel/cmd/gavel/internal/joblogin"
+	"gavel/internal/proof/gate"
+	"gavel/internal/reapi/tokens"
+)
+
+// The exit statuses of gavel bazel. Bazel uses none of them.
+const (
+	exitNotConfirmed = 80
+	exitNotChecked   = 81
+	exitNoFarm       = 82
+)
+
+// runFlags are the flags of gavel bazel.
+type runFlags struct {
+	proxyFlags
+	farm, key string
+	accept    []string
+}
+
+// Command makes gavel bazel.
+func Command() *cobra.Command {
+	f := runFlags{proxyFlags: proxyFlags{orderFlags: orderFlags{verify: "100%", lasts: 12 * time.Hour}, renews: true, onlyMe: runtime.GOOS == "linux"}}
+	c := &cobra.Command{
+		Use:   "bazel [flags] [STARTUP OPTIONS] build|test ...",
+		Short: "run Bazel on the farm, and check all that it has built",
+		Long: `Runs the bazel of your PATH on the farm, and then checks that other machines got
+the same results. It needs no proxy and no line in .bazelrc.
+
+  gavel bazel test //...
+  gavel bazel build -c opt //:app
+  gavel bazel --validators 3 --accept //:stamp build //:app
+
+Gavel's flags stand before the word build or test. Other flags there are Bazel's
+startup options, and all that follows goes to Bazel.
+
+It checks each top-level output with its runfiles, and each test of the run.
+Every command below them needs a step for which two machines besides the builder
+vouch, unless --validators gives another number. A copy by CopyFile or
+CopyDirectory needs only the bytes of its input.
+
+Bazel may have kept an output or a test's result that the farm cannot vouch for,
+such as one of a plain bazel build or of a disk cache. Gavel then deletes it, and
+runs Bazel again. It also has steps with too few validators built again.
+
+--accept names a target whose own outputs need no confirmation, such as one that
+writes the date. The report lists it, and its inputs are still checked.
+
+Gavel sets Bazel's --remote_executor, --remote_cache and --build_request_id, and
+Bazel uploads no local result. Gavel also chooses --jobs, unless you give it on
+the command line. Only on Linux does it refuse the other users of this machine.
+
+Exit status:
+  0   Bazel has passed, and other machines have confirmed all that it built
+  80  a result is wrong or not confirmed
+  81  not everything could be checked
+  82  the farm does not answer, or refuses the key or the order
+  2   wrong usage
+Any other status is Bazel's own.`,
+		DisableFlagParsing: true,
+		RunE: func(c *cobra.Command, args []string) error {
+			own, line, err := bazelcall.Split(args, c.Flags())
+			if err == nil {
+				err = c.Flags().Parse(own)
+			}
+			if err != nil {
+				return cli.Usage("%v", err)
+			}
+			if c.Flags().Changed("help") {
+				c.HelpFunc()(c, own)
+				return nil
+			}
+			return cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error { return f.run(ctx, c, line) })(c, nil)
+		},
+	}
+	cli.FarmFlag(c, &f.farm)
+	cli.KeyFlag(c, &f.key)
+	f.addPool(c)
+	f.addAmounts(c, "default: no limit")
+	f.addSpeed(c)
+	c.Flags().Lookup("validators").Usage = "demand that `N` machines besides the builder vouch for each step"
+	c.Flags().StringArrayVar(&f.accept, "accept", nil, "pass the outputs of the target `LABEL` without confirmation; can be repeated")
+	return c
+}
+
+// checkFlags returns the order of the flags, or a usage error.
+func (f *runFlags) checkFlags() (tokens.Order, error) {
+	if f.validators == 0 {
+		return tokens.Order{}, cli.Usage("--validators 0 confirms nothing: give 1 or more")
+	}
+	for _, label := range f.accept {
+		if err := gate.CheckAccepted(label); err != nil {
+			return tokens.Order{}, cli.Usage("%v", err)
+		}
+	}
+	return f.order()
+}
+
+func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Line) error {
+	order, err := f.checkFlags()
+	if err != nil {
+		return err
+	}
+	program, err := exec.LookPath("bazel")
+	if err != nil {
+		return cli.Refused(errors.New("the program bazel is not in the PATH: install Bazel, or Bazelisk under that name"))
+	}
+	dir, err := os.MkdirTemp("", "gavel-bazel-")
+	if err != nil {
+		return cli.Refused(err)
+	}
+	defer os.RemoveAll(dir)
+	term := cli.NewTerminal(c)
+	session, err := joblogin.Connect(ctx, term, f.farm, f.key)
+	if err != nil {
+		return withStatus(ctx, exitNoFarm, err)
+	}
+	defer session.Close()
+	farm := session.Farm()
+	slots, err := slotsOf(ctx, farm)
+	if err != nil {
+		return withStatus(ctx, exitNoFarm, err)
+	}
+	address, stop, err := f.startProxy(ctx, term, farm, order)
+	if err != nil {
+		return withStatus(ctx, exitNoFarm, err)
+	}
+	defer stop()
+	id := uuid.NewString()
+	b := &bazelcall.Bazel{
+		Program: program, Line: line, Dir: dir, Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr(),
+		Defaults: []string{fmt.Sprintf("--jobs=%d", jobsFor(slots)), fmt.Sprintf("--remote_retries=%d", retries)},
+		Forced:   []string{"--remote_executor=grpc://" + address, "--remote_cache=grpc://" + address, "--build_request_id=" + id, "--noremote_upload_local_results"},
+	}
+	r := &gatedRun{bazel: b, farm: farm, term: term, build: client.BazelBuild{Invocations: []string{id}, Accept: f.accept, Validators: int(f.validators)}}
+	return r.run(ctx)
+}
+
+// startProxy serves Bazel on a free port of this machine until stop is called. Ctrl-C does not end it, so Bazel can cancel its actions.
+func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order) (address string, stop func(), _ error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", nil, fmt.Errorf("listening for Bazel: %w", err)
+	}
+	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ready, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		defer listener.Close()
+		ended <- f.serve(serving, term, farm, order, listener, again(f.farm, f.key), func(string, time.Time) { close(ready) })
+	}()
+	stop = func() {
+		cancel()
+		if err := <-ended; err != nil && !cli.Interrupted(err) {
+			term.Say("%v", err)
+		}
+	}
+	select {
+	case <-ready:
+		return listener.Addr().String(), stop, nil
+	case err := <-ended:
+		cancel()
+		return "", nil, err
+	case <-ctx.Done():
+		stop()
+		return "", nil, ctx.Err()
+	}
+}
+
+// withStatus gives an error an exit status that Bazel does not use.
+func withStatus(ctx context.Context, status int, err error) error {
+	if ctx.Err() != nil {
+		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted, so nothing is confirmed")}
+	}
+	return &cli.Exit{Code: status, Err: err}
+}

@@ -1,0 +1,116 @@
+package bazelcall
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// The query must see the build's configuration. It cannot take that from the rc files, because their lines for the command test do not
+// apply to it. So it gets the build's canonical options, and of the rc files only the lines for startup.
+
+// notForQueries are the beginnings of the options that the query must not get. They are expanded already, choose targets, belong only to
+// the command test, drop the analysis, or write a file of the build's again.
+var notForQueries = []string{
+	"config", "announce_rc", "invocation_id", "target_pattern_file", "compile_one_dependency",
+	"build_tests_only", "build_tag_filters", "test_tag_filters", "test_size_filters", "test_timeout_filters", "test_lang_filters",
+	"verbose_test_summary", "test_verbose_timeout_warnings", "print_relative_test_log_paths",
+	"discard_analysis_cache", "track_incremental_state", "keep_state_after_build",
+	"bes_", "build_event_", "experimental_build_event_", "profile", "memory_profile", "starlark_cpu_profile", "explain",
+	"execution_log_", "experimental_execution_log_", "remote_grpc_log", "experimental_remote_grpc_log", "experimental_workspace_rules_log_file",
+}
+
+func forQueries(o option) bool {
+	return !slices.Contains(o.MetadataTags, "HIDDEN") && !slices.ContainsFunc(notForQueries, func(name string) bool {
+		return o.OptionName == name || strings.HasSuffix(name, "_") && strings.HasPrefix(o.OptionName, name)
+	})
+}
+
+// argument returns an option as one argument. Its combined form is what the user has typed, which may be two, as in "-c opt".
+func (o option) argument() string {
+	if name, _, _ := strings.Cut(o.CombinedForm, "="); strings.Contains(name, " ") {
+		return "--" + o.OptionName + "=" + o.OptionValue
+	}
+	return o.CombinedForm
+}
+
+// withTexts makes the graph say what Bazel writes into a file. Bazel 4 refuses this flag.
+const withTexts = "--include_file_write_contents"
+
+// exitCommandLine is Bazel's exit status for a wrong command line.
+const exitCommandLine = 2
+
+// Graph returns the output of bazel aquery for the targets of a build, and for all that they need.
+func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
+	startup, err := b.queryStartup(e)
+	if err != nil {
+		return nil, err
+	}
+	args := append(startup, "aquery")
+	for _, o := range e.options {
+		if forQueries(o) {
+			args = append(args, o.argument())
+		}
+	}
+	args = append(args, "--output=jsonproto")
+	expression := []string{"--", "deps(set("} // Bazel joins these words, and the system limits the length of each
+	for _, label := range e.Targets {
+		expression = append(expression, quoted(label))
+	}
+	expression = append(expression, "))")
+
+	var graph, said bytes.Buffer
+	status, err := b.call(ctx, slices.Concat(args, []string{withTexts}, expression), nil, &graph, &said)
+	if b.old = status == exitCommandLine; b.old && err == nil {
+		graph.Reset()
+		said.Reset()
+		status, err = b.call(ctx, slices.Concat(args, expression), nil, &graph, &said)
+	}
+	if err == nil && status != 0 {
+		_, _ = b.Stderr.Write(said.Bytes()) // the error follows there too
+		err = fmt.Errorf("bazel aquery ended with status %d", status)
+	}
+	return graph.Bytes(), err
+}
+
+// quoted returns a label as a word of a query, whose language has no escapes.
+func quoted(label string) string {
+	if strings.Contains(label, `"`) {
+		return "'" + label + "'"
+	}
+	return `"` + label + `"`
+}
+
+// queryStartup returns startup options that reach the build's server, and that read no options for commands.
+func (b *Bazel) queryStartup(e *Events) ([]string, error) {
+	var lines strings.Builder
+	for _, rc := range valuesOf(e.options, "rc_source") {
+		if text, err := os.ReadFile(rc); err == nil && filepath.IsAbs(rc) { // the first source is the word "client"
+			lines.WriteString(startupLines(string(text)))
+		}
+	}
+	rc := filepath.Join(b.Dir, "startup.bazelrc")
+	if err := os.WriteFile(rc, []byte(lines.String()), 0o600); err != nil {
+		return nil, err
+	}
+	options := slices.DeleteFunc(slices.Clone(b.Line.Startup), func(o string) bool { return strings.HasPrefix(o, "--bazelrc=") })
+	for _, base := range valuesOf(e.startup, "output_base") {
+		options = append(options, "--output_base="+base)
+	}
+	return append(options, "--nosystem_rc", "--noworkspace_rc", "--nohome_rc", "--bazelrc="+rc), nil
+}
+
+// startupLines returns the lines of an rc file that have startup options.
+func startupLines(rc string) string {
+	var kept strings.Builder
+	for line := range strings.Lines(strings.NewReplacer("\\\r\n", "", "\\\n", "").Replace(rc)) {
+		if words := strings.Fields(line); len(words) > 0 && (words[0] == "startup" || strings.HasPrefix(words[0], "startup:")) {
+			kept.WriteString(strings.TrimSpace(line) + "\n")
+		}
+	}
+	return kept.String()
+}
