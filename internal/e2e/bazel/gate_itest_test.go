@@ -36,25 +36,37 @@ const bazel7 = `
 [local_repository(name = "bazel_" + n, path = "/usr/share/bazel/tools/" + n) for n in ["skylib", "features"]]
 `
 
+// These are lines for .bazelrc. Bazel 4 would look for a program named python. A server that compiles less of its Java starts sooner.
+const (
+	bazel4Flags = "build --incompatible_use_python_toolchains=false --python_top=//:python\n"
+	bazel7Flags = "common --noenable_bzlmod --repository_disable_download\n"
+	quickStart  = "startup --host_jvm_args=-XX:TieredStopAtLevel=1\n"
+)
+
+func isBazel7(t *testing.T) bool {
+	return bytes.HasPrefix(must(exec.Command("bazel", "--version").Output())(t), []byte("bazel 7"))
+}
+
 func newGated(t *testing.T, f *farmtest.Farm) *gated {
 	w := &gated{workspace: newWorkspace(t, 0), farm: f, forged: filepath.Join(t.TempDir(), "forged")}
 	for _, e := range must(gateWorkspace.ReadDir("testdata/gate"))(t) {
-		w.write(e.Name(), string(must(fs.ReadFile(gateWorkspace, "testdata/gate/"+e.Name()))(t)))
+		w.replace(e.Name(), string(must(fs.ReadFile(gateWorkspace, "testdata/gate/"+e.Name()))(t)))
 	}
 	w.edit("BUILD", "FORGED", w.forged)
-	flags := "build --incompatible_strict_action_env --stamp --embed_label=v1\n"
-	if version := must(exec.Command("bazel", "--version").Output())(t); bytes.HasPrefix(version, []byte("bazel 7")) {
-		w.write("WORKSPACE", bazel7)
-		flags += "common --noenable_bzlmod --repository_disable_download\n"
-	} else { // Bazel 4 would look for a program named python
-		flags += "build --incompatible_use_python_toolchains=false --python_top=//:python\n"
+	flags := quickStart + "build --incompatible_strict_action_env --stamp --embed_label=v1\n"
+	if isBazel7(t) {
+		w.replace("WORKSPACE", bazel7)
+		flags += bazel7Flags
+	} else {
+		flags += bazel4Flags
 	}
-	w.write(".bazelrc", flags)
+	w.replace(".bazelrc", flags)
 	w.newID()
 	return w
 }
 
-func (w *gated) write(name, text string) {
+// replace writes a new executable file. The old one may be a link, or read-only.
+func (w *workspace) replace(name, text string) {
 	w.t.Helper()
 	path := filepath.Join(w.dir, name)
 	if err := errors.Join(os.RemoveAll(path), os.WriteFile(path, []byte(text), 0o755)); err != nil {
@@ -68,7 +80,7 @@ func (w *gated) edit(name, old, text string) {
 	if !strings.Contains(was, old) {
 		w.t.Fatalf("%s lacks %q", name, old)
 	}
-	w.write(name, strings.Replace(was, old, text, 1))
+	w.replace(name, strings.Replace(was, old, text, 1))
 }
 
 func (w *gated) newID() {
@@ -129,14 +141,14 @@ func (w *gated) honestBuilds() {
 	w.remote("test", "//...")
 	w.gate(client.ExitDone, "//...", all, "all results held", " 3 tests")
 
-	w.write("answer.txt", "43\n") // a warm output base, in which one test stays cached
+	w.replace("answer.txt", "43\n") // a warm output base, in which one test stays cached
 	w.remote("test", "//...")
 	w.gate(client.ExitDone, "//...", all, "all results held")
 
 	w.newID() // Bazel has nothing to do
 	w.remote("test", "//...")
 	w.gate(client.ExitDone, "//:package + //:packer", all, "all results held", "; 0 answers")
-	w.gate(client.ExitUsage, "//...", all, "has no passed run of the test")
+	w.gate(client.ExitUsage, "//...", all, "no passed run of the test //:cc_test", "no passed run of the test //:py_test", "no passed run of the test //:sh_test")
 
 	w.newID()
 	w.bazel("clean")
@@ -151,16 +163,16 @@ func (w *gated) honestBuilds() {
 func (w *gated) localCommands() {
 	for _, tag := range []string{`"no-remote"`, `"no-remote-exec"`} {
 		w.edit("BUILD", "tags = []", "tags = ["+tag+"]")
-		w.write("notes.in", tag+"\n")
+		w.replace("notes.in", tag+"\n")
 		w.newID()
 		w.remote("build", "//:package")
-		w.gate(client.ExitFailed, "//:package", packageFile, "//:notes", "locally", "built from these: 1 result")
+		w.gate(client.ExitFailed, "//:package", packageFile, "//:notes", "locally", "built from these: 1 result", "--modify_execution_info=Genrule=-"+strings.Trim(tag, `"`)+" ")
 		w.edit("BUILD", "tags = ["+tag+"]", "tags = []")
 	}
 	w.bazel("clean") // as the gate advises
 	w.green("--noremote_accept_cached")
 
-	w.write("notes.in", "fallback\n")
+	w.replace("notes.in", "fallback\n")
 	w.newID()
 	w.remote("build", "--remote_local_fallback", "--remote_default_exec_properties=Pool=none", "//:notes") // the farm refuses the action
 	w.gate(client.ExitFailed, "//:notes", []string{"bazel-bin/notes.txt"}, "//:notes", "locally")
@@ -168,11 +180,11 @@ func (w *gated) localCommands() {
 
 // diskCache has another job put a forged file into a disk cache. The second forgery is a file that the farm has verified for an older commit.
 func (w *gated) diskCache() {
-	w.write("notes.in", "old\n")
+	w.replace("notes.in", "old\n")
 	w.green()
 	cache := "--disk_cache=" + w.t.TempDir()
 	for forgery, why := range map[string]string{"forged\n": "no worker made it", "old\n": "from another version of notes.in"} {
-		w.write("notes.in", "new, and not "+forgery)
+		w.replace("notes.in", "new, and not "+forgery)
 		if err := os.WriteFile(w.forged, []byte(forgery), 0o644); err != nil {
 			w.t.Fatal(err)
 		}
@@ -200,9 +212,9 @@ func (w *gated) oldObject() {
 	w.remote("build", "--output_groups=compilation_outputs", "//:lib")
 	w.gate(client.ExitDone, "//:lib", []string{"bazel-bin/" + object}, "all results held")
 	old := w.file(object)
-	w.write("answer.txt", "44\n")
+	w.replace("answer.txt", "44\n")
 	w.remote("build", "--output_groups=compilation_outputs", "//:lib")
-	w.write("bazel-bin/"+object, old)
+	w.replace("bazel-bin/"+object, old)
 	w.gate(client.ExitFailed, "//:lib", []string{"bazel-bin/" + object}, "from another version of")
 	w.bazel("clean")
 }
