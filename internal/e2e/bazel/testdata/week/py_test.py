@@ -1,0 +1,1 @@
+assert "Straße".encode() in open("quoted.txt", "rb").read()

@@ -1,0 +1,2 @@
+#!/bin/sh
+test -s directory/sub/words && grep -x pass verdict.txt
