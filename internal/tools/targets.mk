@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-start bench-reapi bench-ceiling bench-gate footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients bazel7 real-managers chart cgroup2 container chaos cover-reapi fuzz bench-builds bench-start bench-reapi bench-ceiling bench-gate footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -79,6 +79,9 @@ machines: build ## farms of a dozen machines in network namespaces: founded, dam
 real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove on a farm, and the gate checks Bazel 7; CLIENTS=recc for one (needs root); not in CI
 	@root=$$(sh $(SCRIPTS)/clients-root) && testdata/machines/real-clients.sh bin/gavel "$$root"
 	@case " $${CLIENTS:-bazel} " in *" bazel "*) GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$(sh $(SCRIPTS)/clients-root)" ;; esac
+
+bazel7: $(INIT) ## the gate and gavel bazel with Bazel 7; WHOLE=1 plays a week of 40 steps (needs root); not in CI
+	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root"
 
 real-managers: build ## go, npm, cargo, pip, Poetry and Meson of Debian sid build and test on a farm (needs root); not in CI
 	@sh $(SCRIPTS)/real-managers
