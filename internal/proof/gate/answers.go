@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
@@ -122,9 +123,39 @@ func (j *judge) judgeAnswers(twins []*walk.Step) {
 		}
 	}
 	varying := varyingSteps(findings)
+	repeated := j.repeatedCommands(findings, heirs)
 	for _, f := range findings {
-		j.addWithInputs(f, heirs[f.Step], worstBelow(f.Step, varying))
+		below := worstBelow(f.Step, varying)
+		if repeated[commandOf(f.Step)] {
+			below = nil
+		}
+		j.addWithInputs(f, heirs[f.Step], below)
 	}
+}
+
+// commandID identifies a command of one run of Bazel, whatever its inputs are.
+type commandID struct {
+	outputs string
+	test    bool
+}
+
+func commandOf(s *walk.Step) commandID {
+	return commandID{strings.Join(s.Recipe.Outputs, "\x00"), s.Recipe.Test}
+}
+
+// repeatedCommands returns the commands for which a run has an answer without a refuted input. Bazel may have run such a command first
+// with a forgery that it had kept from an earlier run, and again after the repair. The descent finds which answer the files rest on.
+func (j *judge) repeatedCommands(findings []Finding, heirs map[*walk.Step]string) map[commandID]bool {
+	if j.Shipment == nil || j.Shipment.run == nil {
+		return nil
+	}
+	repeated := map[commandID]bool{}
+	for _, f := range findings {
+		if below := f.Step.Below; f.Kind != Refuted && heirs[f.Step] == "" && (below == nil || !below.Refuted) {
+			repeated[commandOf(f.Step)] = true
+		}
+	}
+	return repeated
 }
 
 // varyingSteps returns the steps whose answers are not reproducible, and none of them refuted.

@@ -381,3 +381,25 @@ func TestADirectoryNeedNotBeDownloaded(t *testing.T) {
 		}
 	}
 }
+
+// A run kept the forged file of an earlier run, and ran a test with it. Bazel then replaced the file and ran the test again, but the
+// first answer kept the gate red.
+func TestARunPassesOnceItHasReplacedAnEarlierForgery(t *testing.T) {
+	const spoiled = "refuted a_test with a_test.runfiles/main/app"
+	s := newScene()
+	runfiles := s.withTest()
+	s.events = &Run{Tests: map[string][]string{"//:a_test": nil}}
+	s.refute(files{bin + "app": "forged"})
+	forged := maps.Clone(runfiles)
+	forged[bin+"a_test.runfiles/main/app"] = "forged"
+	s.disk[bin+"app"] = "forged"
+	s.got(s.run("a_test", forged, nil, confirmed))
+	s.wants(t, "refuted app, "+spoiled)
+
+	s.got(s.compile(confirmed), s.link(), s.run("a_test", runfiles, nil, confirmed))
+	s.wants(t, "refuted app, refuted a_test with app") // the forgery is still on disk
+	s.disk[bin+"app"] = "A"
+	s.wants(t, "")
+	s.events = nil // a kept id does not say which answer Bazel has used
+	s.wants(t, spoiled)
+}
