@@ -58,7 +58,8 @@ func (d *descent) findPathMapping(ctx context.Context, nodes []*node) error {
 	var names []lineage.Output
 	for _, n := range nodes {
 		for _, name := range n.names() {
-			if name.Path = pathMapped(name.Path); len(n.ways) == 0 {
+			name.Path = pathMapped(name.Path)
+			if len(n.ways) == 0 {
 				asked[name] = n
 				names = append(names, name)
 			}

@@ -105,7 +105,8 @@ func TestARunIsJudgedByItsEvents(t *testing.T) {
 	s.link()
 	delete(s.disk, bin+"app")
 	s.events = &Run{Outputs: []Output{{bin + "app", sha256.Sum256([]byte("A"))}}}
-	if s.wants(t, ""); s.Shipment.Unread() != 1 || s.Shipment.Tests() != 0 {
+	s.wants(t, "")
+	if s.Shipment.Unread() != 1 || s.Shipment.Tests() != 0 {
 		t.Errorf("%d files are not read, and %d tests are checked", s.Shipment.Unread(), s.Shipment.Tests())
 	}
 	s.events.Tests = map[string][]string{"@@//:a_test": nil, "//:lost_test": nil}
