@@ -50,7 +50,8 @@ func BazelrcCommand() *cobra.Command {
 		Use:   "bazelrc",
 		Short: "print the lines with which Bazel uses a token or a proxy",
 		Long: `Prints the lines of a .bazelrc with which Bazel builds on a farm, with a token of
-gavel keys token. The lines have no secret, so you can commit them.
+gavel keys token. The lines have no secret, so you can commit them. They are for
+a plain bazel, because gavel bazel needs none.
 
   gavel bazelrc >> .bazelrc
 

@@ -55,10 +55,16 @@ func ProxyCommand() *cobra.Command {
 		Short: "let Bazel build on a farm, with your key",
 		Long: `Speaks the Remote Execution API to programs of this machine, such as Bazel, and
 has the farm build what they ask for. It runs until you stop it, or until its
-order is over.
+order is over. gavel bazel needs no proxy, and also checks what Bazel has built.
 
   gavel proxy --farm farm --total 50 &
   bazel build --remote_executor=grpc://127.0.0.1:8980 //...
+
+  --early         give Bazel results before their verdicts
+  --verify 5%     build only this share again
+  --tests once    run each test on one worker only
+  --total 50      the most credits that all actions may cost
+  --only-me       serve only you and root
 
 Each action is submitted with your key, under one order: the flags below say in
 which pool, how often it is built again, and what it may cost. What the actions
@@ -72,7 +78,7 @@ The actions go to the farm's rate pool, and cost their time. With --max-price or
 --budget and without --pool they go to its default pool.
 
 With --early Bazel gets each result before others have built it again, where a
-private pool allows that. Run gavel confirm before you publish what was built.
+private pool allows that. Build the files that you publish with gavel bazel.
 
 Results that were verified are kept, and are taken again for the same action. An
 action whose results differ gives a result all the same: gavel flaky lists them.

@@ -28,7 +28,7 @@ func TokenCommand() *cobra.Command {
 		Use:   "token",
 		Short: "make, list and revoke tokens for Bazel",
 		Long: `Prints a token with which Bazel on another machine builds for your account. That
-machine needs no gavel.
+machine needs no gavel. If it has gavel, use gavel bazel, which needs no token.
 
   gavel keys token --name laptop --total 50 --for 168h
   gavel bazelrc          # the lines for Bazel

@@ -51,12 +51,6 @@ var everyday = []struct{ name, flags string }{
   --early         give Bazel results before their verdicts
   --accept LABEL  pass this target's outputs without confirmation
   --farm FARM     the farm's directory or address (default: $GAVEL_FARM, ./farm)`},
-	{"proxy", `
-  --early         give Bazel results before their verdicts
-  --verify 5%     build only this share again
-  --tests once    run each test on one worker only
-  --total 50      the most credits that all actions may cost
-  --only-me       serve only you and root`},
 	{"confirm", `
   --invocation ID  without FILE: judge the results of this run of Bazel
   --strict         without FILE: fail unless all results are confirmed

@@ -61,7 +61,8 @@ const notCalled = "-"
 var speaking = map[string]string{
 	"submit": "--output out src -- make", "quote": "--output out src -- make", "init": "--output out src", "wait": "ab12", "status": "", "builds": "", "logs": "ab12",
 	"download": "ab12 -o new", "cancel": "ab12", "diff": "ab12", "explain": "", "flaky": "", "confirm": "", "proxy": "", "login": "--web",
-	"run": "--file src/gavel.toml", "release": "", "verify": "own.pub", "prove": "own.pub",
+	"bazel": notCalled, // it needs the program bazel, and has statuses of its own
+	"run":   "--file src/gavel.toml", "release": "", "verify": "own.pub", "prove": "own.pub",
 	"recall": "--worker worker-1", "audit": "", "statement": "", "audit export": "-o new", "challenge": notCalled, // it first reads a statement
 	"rebuild": "1a2b3c4d", "rebuild deb": notCalled, "rebuild gotoolchain": notCalled, // they first download what others published
 	"account": "", "account grant": "alice 1", "account mint": "alice 1", "account burn": "alice 1", "account admit": "acme own.pub", "account open": "alice",

@@ -123,7 +123,7 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"verify", file, proof}, client.ExitUsage, "--proof " + proof},
 		{[]string{"verify", os.DevNull}, client.ExitUsage, "not a regular file"},
 		{[]string{"prove", file, "-o", file}, client.ExitUsage, "is not a proof"},
-		{[]string{"confirm", "--validators", "3"}, client.ExitUsage, "needs a file"},
+		{[]string{"confirm", "--validators", "0"}, client.ExitUsage, "confirms nothing"},
 		{[]string{"confirm", file, "--since", "1h"}, client.ExitUsage, "cannot be used with FILE"},
 		{[]string{"confirm", "--invocation", "a", "--since", "1h"}, client.ExitUsage, "cannot be used with FILE or --since"},
 		{[]string{"confirm", "--invocation", ""}, client.ExitUsage, "--invocation is empty"},

@@ -123,7 +123,7 @@ var (
 	flagName = regexp.MustCompile(`^(?:--([a-z][a-z-]*)|-([a-z]))(?:=|$)`)
 	// foreign matches what only looks like gavel's: Helm's arguments, a label of the protocol, and flags of Bazel,
 	// Justbuild and cosign. Most of Bazel's have an underscore, and so are no flagName.
-	foreign = regexp.MustCompile(`^(helm |gavel standing order log key$|--subcommands|--compatible|--type |--insecure-ignore-tlog)`)
+	foreign = regexp.MustCompile(`^(helm |gavel standing order log key$|--subcommands|--strategy=|--profile$|--aspects$|--compatible|--type |--insecure-ignore-tlog)`)
 )
 
 // Each command and flag that the manual names exists, and is in the help.
@@ -154,7 +154,7 @@ func TestTheManualNamesCommandsAndFlagsThatExist(t *testing.T) {
 	if checked < 1000 {
 		t.Errorf("only %d pieces of code were found", checked)
 	}
-	for _, wrong := range []string{"gavel nothing", "gavel pool nothing", "$ gavel up --nothing 1", "x && gavel logs -q", "--nothing 1", "gavel manuals"} {
+	for _, wrong := range []string{"gavel nothing", "gavel pool nothing", "$ gavel up --nothing 1", "x && gavel logs -q", "gavel bazel --nothing build", "--nothing 1", "gavel manuals"} {
 		if checkCode(root, wrong) == nil {
 			t.Errorf("%q is accepted", wrong)
 		}
@@ -198,6 +198,9 @@ func checkCode(root *cobra.Command, code string) error {
 		c.InitDefaultHelpFlag()
 		c.InheritedFlags() // adds them to Flags
 		for _, w := range words {
+			if c.Name() == "bazel" && (w == "build" || w == "test") {
+				break // the flags that follow are Bazel's
+			}
 			if f := flagName.FindStringSubmatch(w); f != nil && !listed(c.Flags().Lookup(f[1])) && !listed(c.Flags().ShorthandLookup(f[2])) {
 				return fmt.Errorf("%s has no flag %s", c.CommandPath(), w)
 			}

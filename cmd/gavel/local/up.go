@@ -220,13 +220,13 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
 	if s := farm.settings; s.Private && !s.ServesKeyless() {
-		say("Bazel needs gavel proxy or a token, also on this machine: see --keyless in gavel up --help")
+		say("Bazel needs gavel bazel, gavel proxy or a token, also on this machine: see --keyless in gavel up --help")
 	}
 	switch s := farm.settings; {
 	case s.Direct:
-		say("Bazel gets direct answers and results before their verdicts: end each build with the gate of gavel confirm --help. --direct=false ends the direct answers")
+		say("Bazel gets direct answers and results before their verdicts: build what you publish with gavel bazel, which waits for the verdicts. --direct=false ends the direct answers")
 	case s.Early:
-		say("Bazel gets results before their verdicts: end each build with the gate of gavel confirm --help. --early=false ends that")
+		say("Bazel gets results before their verdicts: build what you publish with gavel bazel, which waits for the verdicts. --early=false ends that")
 	}
 	if s := farm.settings; s.HasTreasurer && !s.Private && !farm.made {
 		say(firstCredits, shellquote.Join(string(dir)), s.Workers)
