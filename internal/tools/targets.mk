@@ -119,7 +119,7 @@ fuzz: ## every fuzz target, for FUZZTIME each
 bin/bench: build
 	$(GO) build -tags gavel_init -o $@ ./internal/tools/bench
 
-bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same builds without a farm; BENCH='-rtt 62ms' adds a network (needs bazel and c++)
+bench-builds: bin/bench ## builds of Bazel on farms, as ratios to the same builds without a farm; BENCH='-rtt 62ms' adds a network, '-ways gavel-bazel' times only gavel bazel (needs bazel and c++)
 	@bin/bench builds $(BENCH)
 
 bench-start: bin/bench ## the time from gavel submit to the command's start, with an auction; BENCH='-against FILE' compares with another gavel

@@ -59,6 +59,22 @@ func TestDistantTable(t *testing.T) {
 	}
 }
 
+func TestOneLineTable(t *testing.T) {
+	var out strings.Builder
+	err := oneLineTimes{
+		byHand: []sample{{wall: 30}, {wall: 20}, {wall: 10}}, oneLine: []sample{{wall: 21}},
+		idleBazel: []sample{{wall: 0.5}}, idleOneLine: []sample{{wall: 2}},
+	}.print(&out, 1000)
+	want := `
+		gavel bazel, 1000 actions  wall s  compared with                 wall s  figure       aim
+		all actions run            21.00   a proxy and the gate by hand  20.00   1.05 times   1.1
+		nothing to do              2.00    Bazel alone                   0.50    1.50 s more  2
+`
+	if err != nil || "\n"+out.String() != strings.ReplaceAll(want, "\t", "") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
+
 func TestReport(t *testing.T) {
 	const (
 		kept  = "INFO: Analyzed target //:chain (0 packages loaded, 0 targets configured).\n"

@@ -19,6 +19,7 @@ type options struct {
 	builds              []build
 	runs, warm, workers int
 	metrics             int
+	actions             int // of the way gavel-bazel
 	keep                bool
 	against             string        // another program, whose farms take turns with those of -gavel
 	trip                time.Duration // between the coordinators' site and the other; 0 for one machine
@@ -34,6 +35,7 @@ func buildsCommand() runner {
 	flag.IntVar(&o.runs, "runs", 5, "timed runs of each build in each way")
 	flag.IntVar(&o.warm, "warm", 2, "runs before these, which warm Bazel and the farms")
 	flag.IntVar(&o.workers, "workers", 4, "workers of a private farm")
+	flag.IntVar(&o.actions, "actions", manyActions, "short actions in the build of the way gavel-bazel")
 	flag.BoolVar(&o.keep, "keep", false, "afterwards keep the farms and Bazel up for profiling, until Ctrl-C")
 	flag.StringVar(&o.against, "against", "", "also time each way with this `PROGRAM`, such as the last release, and print the ratios to it")
 	flag.IntVar(&o.metrics, "metrics", 0, "the nodes serve metrics and profiles from this `PORT` on, 100 ports for each farm")
@@ -76,10 +78,22 @@ func choose[T fmt.Stringer](all []T, text string) ([]T, error) {
 func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 	o.ways = slices.DeleteFunc(o.ways, func(w way) bool { return !slices.ContainsFunc(o.builds, w.runs) })
 	switch {
-	case o.runs < 1 || o.warm < 0:
-		return errors.New("-runs must be at least 1, and -warm must be at least 0")
+	case o.runs < 1 || o.actions < 1 || o.warm < 0:
+		return errors.New("-runs and -actions must be at least 1, and -warm must be at least 0")
 	case len(o.ways) == 1:
-		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", \"auction\" only \"chain\", and \"rate\" runs only \"c\", \"many\" and \"chain\"")
+		return errors.New("none of the chosen ways runs the chosen builds: the way \"priced\" runs only the build \"wide\", \"auction\" only \"chain\", \"gavel-bazel\" only \"many\", and \"rate\" runs only \"c\", \"many\" and \"chain\"")
+	}
+	if at := slices.IndexFunc(o.ways, func(w way) bool { return w.name == oneLine.name }); at >= 0 {
+		o.ways = slices.Delete(o.ways, at, at+1)
+		if f.line == nil {
+			err = timeOneLine(ctx, f, o)
+		} else if len(o.ways) == 1 {
+			err = errors.New("the way gavel-bazel and -rtt do not go together")
+		}
+		if err != nil || len(o.ways) == 1 {
+			return err
+		}
+		fmt.Println()
 	}
 	for _, program := range []string{"bazel", "cc", "c++", "openssl"} {
 		if _, err := exec.LookPath(program); err != nil {

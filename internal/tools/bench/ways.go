@@ -31,7 +31,10 @@ var (
 	pricedAims      = map[string]float64{"c": 1.15, "wide": 1.3, "many": 1.3, "chain": 1.5}
 
 	local = way{name: "local"}
-	ways  = []way{
+	// oneLine is gavel bazel. It has a workspace and a table of its own.
+	oneLine = way{name: "gavel-bazel", farm: "private", builds: []string{"many"}}
+	ways    = []way{
+		oneLine,
 		// Each action of a chain has an auction. The workers of gavel up ask 1.1 to 1.8 credits, so the dearest passes.
 		{name: "auction", farm: "priced", flags: []string{"--max-price", "1.75"}, builds: []string{"chain"}, against: "proxy", againstAims: pricedAims},
 		{name: "proxy-early", trips: 7, farm: "direct", early: true, builds: usualBuilds, aims: provisionalAims, against: "proxy", againstAims: confirmedAims},
