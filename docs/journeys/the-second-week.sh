@@ -27,11 +27,6 @@ clone() {
 	chmod +x "$app"/*.sh
 	printf 'pears 3\napples 2\n' >"$app/prices.in"
 	for name in report notes; do echo $name >"$app/$name.in"; done
-	cat >"$app/check.sh" <<-'END'
-		id=$(cat /proc/sys/kernel/random/uuid)
-		bazel clean && bazel $1 $FLAGS --build_request_id=$id $2 &&
-		  bazel aquery $FLAGS --output=jsonproto "deps($2)" | gavel confirm --strict --invocation $id --graph - $3
-	END
 	for name; do
 		give "$name" . "$app"
 		as_user on "$name" 'mv app /tmp/app && ln -s ../../tmp/app app && echo startup --output_user_root=/tmp/bazel >.bazelrc'
@@ -77,7 +72,7 @@ forge() {
 	printf '%s %s\n' "$@" >&8
 	slow_down
 	{
-		await "the gate waits" pgrep -f '^gavel confirm'
+		await "gavel asks for Bazel's graph" on ci sh -c 'ls /tmp/gavel-bazel-*/startup.bazelrc'
 		speed_up
 	} &
 }

@@ -2,7 +2,7 @@
 #
 # The farm's admin runs
 #   gavel ci add app --github OWNER/REPOSITORY --branch main --pull-requests --lifetime 2h
-# The proxy does not log in again, so the lifetime must cover Bazel's whole run.
+# gavel bazel does not log in again while it runs, so the lifetime must cover Bazel's whole run.
 # The repository's settings, under "Secrets and variables", need
 #   the variable GAVEL_FARM     the farm's addresses, as that command printed them
 #   the variable GAVEL_CLUSTER  the farm's id, as that command printed it
@@ -47,16 +47,7 @@ jobs:
           gavel ci login "$RUNNER_TEMP/gavel-key"
           echo "GAVEL_KEY=$RUNNER_TEMP/gavel-key" >>"$GITHUB_ENV"
       - name: Build and test on the farm
-        run: |
-          mkfifo "$RUNNER_TEMP/ready"
-          gavel proxy --listen 127.0.0.1:0 >"$RUNNER_TEMP/ready" &
-          trap 'kill $!' EXIT
-          read -r _ address <"$RUNNER_TEMP/ready"
-          id=$(cat /proc/sys/kernel/random/uuid)
-          bazel test --build_request_id="$id" --remote_executor="grpc://$address" //...
-          # Replace bazel-bin/hello with the files that you ship. Give aquery the flags of the build.
-          bazel aquery --output=jsonproto 'deps(//...)' |
-            gavel confirm --strict --invocation "$id" --graph - bazel-bin/hello
+        run: gavel bazel test //... # it fails unless other machines have confirmed each output and each test
       - name: Log out
         if: always() && env.GAVEL_KEY != ''
         run: gavel ci logout

@@ -48,11 +48,15 @@ examples README --published
 
 cd ~/workspace && rm farm && echo two >in
 instead bazel-bin/app bazel-bin/app.txt
-examples README uuid 'gavel confirm'
-
-# The gate's manual expects a test, and a .bazelrc that names the farm.
 mkdir app && echo 'sh_test(name = "main", srcs = ["main.sh"])' >app/BUILD
 echo '#!/bin/sh' >app/main.sh && chmod +x app/main.sh
+examples README 'gavel bazel'
+test "$(cat bazel-bin/app.txt)" = two
+echo 'genrule(name = "stamp", outs = ["stamp.txt"], cmd = "echo today >$@")' >>BUILD
+examples 'gavel bazel'
+
+# The gate's manual expects a .bazelrc that names the farm.
+echo three >in
 echo "build --remote_executor=grpc://$(jq -r '.endpoints[0]' ~/farm/farm.json)" >>.bazelrc
 uuidgen() { cat /proc/sys/kernel/random/uuid; }
 examples 'gavel confirm' uuidgen --graph
