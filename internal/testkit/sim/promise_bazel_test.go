@@ -1,12 +1,12 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -35,6 +35,10 @@ const (
 	symlink        = "Symlink"
 	middleman      = "Middleman"
 	testRunner     = "TestRunner"
+	pathLink       = "UnresolvedSymlink" // from declare_symlink
+	runfilesList   = "SourceSymlinkManifest"
+	runfilesTree   = "SymlinkTree"
+	copyFile       = "CopyFile" // Bazel runs this command locally
 )
 
 // rule is an action of Bazel's graph.
@@ -44,14 +48,25 @@ type rule struct {
 	properties             []*repb.Platform_Property
 	// local has Bazel run the command itself. It then uploads the result or not, and its machine is poisoned or not.
 	local, uploads, poisoned bool
+	// leaves, unless empty, is what a local command or a copy writes in place of the right content.
+	leaves string
+	// mode is the value of the command's variable MODE, and parameter is the argument in its parameter file. Both may be empty.
+	mode, parameter string
+	// target is the output to which a pathLink leads. It is no input.
+	target string
 }
 
 // label returns the rule's target. A program's target also has its runfiles, and a test's also has its program.
-func (r *rule) label() string { return "//:" + strings.TrimSuffix(r.name, "-runfiles") }
+func (r *rule) label() string {
+	program, _, _ := strings.Cut(r.name, ".runfiles")
+	return "//:" + strings.TrimSuffix(program, "-runfiles")
+}
 
-// own reports whether Bazel carries the action out without a command.
+func (r *rule) parameterFile() string { return r.output + "-0.params" }
+
+// own reports whether the action needs no step of the farm. Bazel carries it out without a command, or it is a copy.
 func (r *rule) own() bool {
-	return slices.Contains([]string{fileWrite, templateExpand, symlink, middleman}, r.mnemonic)
+	return slices.Contains([]string{fileWrite, templateExpand, symlink, middleman, pathLink, runfilesList, runfilesTree, copyFile}, r.mnemonic)
 }
 
 // project is a workspace's graph and sources.
@@ -61,6 +76,8 @@ type project struct {
 	sources map[string]string
 	edits   int
 	shipped string
+	// fronts are launchers, links and copies. If there are any, the user names them to the gate in place of the shipped file.
+	fronts []*rule
 	// templates says that the shipped file depends on a file that Bazel expanded. Only the graph explains such a file.
 	templates bool
 	// data is the output among the runfiles of a tool that the shipped file depends on, or empty.
@@ -69,8 +86,10 @@ type project struct {
 	sourceRunfile bool
 }
 
-// shippedPath returns the path by which a user names the shipped file.
-func (p *project) shippedPath() string { return "bazel-bin/" + strings.TrimPrefix(p.shipped, binDir) }
+// usersPath returns the path by which a user names an output.
+func usersPath(output string) string { return "bazel-bin/" + strings.TrimPrefix(output, binDir) }
+
+func (p *project) shippedPath() string { return usersPath(p.shipped) }
 
 // add adds an action, and the sources that it reads. It returns the output.
 func (p *project) add(mnemonic, name string, inputs ...string) string {
@@ -180,8 +199,19 @@ func (p *project) aquery() string {
 			targets[r.label()] = add("targets", object{"label": r.label()})
 		}
 		a := object{"targetId": targets[r.label()], "mnemonic": r.mnemonic, "outputIds": []int{artifact(output)}}
-		if !r.own() {
+		switch {
+		case r.mnemonic == copyFile:
+			a["arguments"] = []string{"/bin/bash", "-c", `cp -f "$1" "$2"`, "", r.inputs[0], r.output}
+			a["executionInfo"] = []object{{"key": "no-remote", "value": "1"}}
+		case r.mnemonic == pathLink:
+			a["unresolvedSymlinkTarget"] = path.Base(r.target)
+		case r.parameter != "": // the graph has no parameter file
+			a["arguments"] = append(p.argv(r), r.parameter)
+		case !r.own():
 			a["arguments"] = p.argv(r)
+		}
+		if r.mode != "" {
+			a["environmentVariables"] = []object{{"key": modeVariable, "value": r.mode}}
 		}
 		for _, in := range r.inputs { // each set has one file, and the set of the inputs before it
 			set := object{"directArtifactIds": []int{artifact(in)}}
@@ -211,6 +241,7 @@ func (p *project) staged(r *rule) (pairs [][2]string) {
 	return pairs
 }
 
+// argv returns a command's arguments, without its parameter.
 func (p *project) argv(r *rule) []string {
 	argv := []string{"cook", r.name}
 	if r.mnemonic == testRunner {
@@ -220,6 +251,14 @@ func (p *project) argv(r *rule) []string {
 		argv = append(argv, pair[0])
 	}
 	return argv
+}
+
+// sentArgv returns the arguments that Bazel sends to the farm.
+func (p *project) sentArgv(r *rule) []string {
+	if r.parameter == "" {
+		return p.argv(r)
+	}
+	return append(p.argv(r), "@"+r.parameterFile())
 }
 
 // answer is the result that Bazel has for a command.
@@ -241,6 +280,7 @@ type workspace struct {
 	ctx            context.Context // has the token, if any
 	request        string          // --build_request_id
 	withoutSources bool            // the gate runs in a job that has only the output base
+	damage         *runfileDamage  // nil if the launchers have the runfiles that Bazel gave them
 
 	mu      sync.Mutex
 	base    map[*rule]*answer  // the output base
@@ -303,7 +343,7 @@ func (ws *workspace) read(file string) string {
 // written returns a file that Bazel writes itself.
 func (p *project) written(r *rule, read func(string) string) string {
 	switch r.mnemonic {
-	case symlink:
+	case symlink, copyFile:
 		return read(r.inputs[0])
 	case templateExpand:
 		return "expanded(" + read(r.inputs[0]) + ")"
@@ -317,7 +357,10 @@ func (p *project) evaluate(r *rule, read func(string) string) *computation {
 	for _, pair := range p.staged(r) {
 		inputs[pair[0]] = read(pair[1])
 	}
-	return must(evaluate(p.argv(r), func(file string) (string, error) { return inputs[file], nil }))
+	if r.parameter != "" {
+		inputs[r.parameterFile()] = r.parameter + "\n"
+	}
+	return must(evaluate(p.sentArgv(r), r.mode, func(file string) (string, error) { return inputs[file], nil }))
 }
 
 // rightFiles runs the whole graph honestly.
@@ -338,7 +381,7 @@ func (p *project) rightFiles() map[string]string {
 // remote cache, and a run. It keeps no failure.
 func (ws *workspace) carryOut(ctx context.Context, r *rule, m *repb.RequestMetadata, retried bool) error {
 	if r.own() {
-		content := ws.written(r, ws.read)
+		content := cmp.Or(r.leaves, ws.written(r, ws.read))
 		ws.mu.Lock()
 		defer ws.mu.Unlock()
 		ws.files[r.output] = content
@@ -346,7 +389,7 @@ func (ws *workspace) carryOut(ctx context.Context, r *rule, m *repb.RequestMetad
 	}
 	a := &answer{computation: ws.evaluate(r, ws.read), retried: retried}
 	all := blobs{}
-	action := addAction(all, r, ws.argv(r), a.inputs)
+	action := addAction(all, r, ws.sentArgv(r), a.inputs)
 	a.action = action.Hash
 	ws.mu.Lock()
 	kept := ws.base[r]
@@ -392,6 +435,9 @@ func addAction(all blobs, r *rule, argv []string, inputs map[string]string) *rep
 			{Name: "TEST_TMPDIR", Value: "_tmp"}, {Name: "XML_OUTPUT_FILE", Value: r.output},
 		}
 	}
+	if r.mode != "" {
+		command.EnvironmentVariables = []*repb.Command_EnvironmentVariable{{Name: modeVariable, Value: r.mode}}
+	}
 	//lint:ignore SA1019 Bazel sends the platform in both places
 	return all.addMessage(&repb.Action{CommandDigest: all.addMessage(command), InputRootDigest: all.addTree(files), Platform: command.Platform})
 }
@@ -399,6 +445,7 @@ func addAction(all blobs, r *rule, argv []string, inputs map[string]string) *rep
 func (a *answer) runHere(r *rule) {
 	a.local = true
 	a.got = a.right
+	a.got.content = cmp.Or(r.leaves, a.got.content)
 	if r.poisoned && !a.test {
 		a.got.content = "poisoned " + a.got.content
 	}
@@ -440,7 +487,7 @@ func (ws *workspace) ask(ctx context.Context, r *rule, a *answer, action *repb.D
 }
 
 // materialise writes the workspace and its output base below dir, and returns the workspace. With minimal, Bazel has
-// downloaded only the shipped file, the templates and the inputs of local commands.
+// downloaded only the shipped files, the templates, and the inputs of local commands and copies.
 func (ws *workspace) materialise(dir string, minimal bool) string {
 	top := filepath.Join(dir, "workspace")
 	execRoot := filepath.Join(dir, "base", "execroot", "__main__")
@@ -450,9 +497,9 @@ func (ws *workspace) materialise(dir string, minimal bool) string {
 			writeFile(filepath.Join(top, file), content)
 		}
 	}
-	wanted := []string{ws.shipped}
+	wanted := append(ws.behindFronts(), ws.shipped)
 	for _, r := range slices.Backward(ws.rules) {
-		if r.local || r.mnemonic == templateExpand {
+		if r.local || r.mnemonic == templateExpand || r.mnemonic == copyFile {
 			wanted = append(wanted, r.inputs...)
 		}
 		if r.own() && slices.Contains(wanted, r.output) {
@@ -463,11 +510,12 @@ func (ws *workspace) materialise(dir string, minimal bool) string {
 		}
 	}
 	for _, file := range wanted {
-		if content, made := ws.files[file]; made && ws.maker(file).mnemonic != middleman {
+		if content, made := ws.files[file]; made && !slices.Contains([]string{middleman, pathLink, runfilesList, runfilesTree}, ws.maker(file).mnemonic) {
 			writeFile(filepath.Join(execRoot, file), content)
 		}
 	}
-	must(0, os.Symlink(filepath.Join(execRoot, "bazel-out"), filepath.Join(top, "bazel-out")))
-	must(0, os.Symlink(filepath.Join(execRoot, binDir), filepath.Join(top, "bazel-bin")))
+	ws.materialiseFronts(top, execRoot)
+	writeLink(filepath.Join(top, "bazel-out"), filepath.Join(execRoot, "bazel-out"))
+	writeLink(filepath.Join(top, "bazel-bin"), filepath.Join(execRoot, binDir))
 	return top
 }

@@ -127,10 +127,7 @@ func (q question) holdAnswers(c checker, r reply, mustPass bool, answers []*answ
 // askGates asks the forms of confirm that end a CI job. built says that Bazel has a result for each command.
 func (q question) askGates(ws *workspace, built bool) {
 	gate := q.strict("confirm", "--key", q.key)
-	named := slices.Clone(gate)
-	for _, id := range q.ids {
-		named = append(named, "--invocation", id)
-	}
+	named := q.gateOfIDs()
 	isNamed := func(a *answer) bool {
 		return slices.ContainsFunc(a.ids, func(id string) bool { return slices.Contains(q.ids, id) })
 	}
@@ -148,7 +145,7 @@ func (q question) askGates(ws *workspace, built bool) {
 	if built {
 		asks = append(asks, func() {
 			oldTest := slices.ContainsFunc(ws.commands(), func(r *rule) bool { return r.mnemonic == testRunner && !isNamed(ws.base[r]) })
-			q.askGraph(ws, named, !q.unrecorded && !oldTest)
+			q.askGraph(ws, !q.unrecorded && !oldTest)
 		})
 	}
 	for _, i := range q.random.Perm(len(asks)) { // the first meets the answers that have no verdict yet
@@ -156,10 +153,23 @@ func (q question) askGates(ws *workspace, built bool) {
 	}
 }
 
-func (q question) askGraph(ws *workspace, gate []string, recorded bool) {
+// gateOfIDs returns the arguments of the gate for the ids that the user knows.
+func (q question) gateOfIDs() []string {
+	gate := q.strict("confirm", "--key", q.key)
+	for _, id := range q.ids {
+		gate = append(gate, "--invocation", id)
+	}
+	return gate
+}
+
+// askGraph asks the gate with a graph, and returns its reply without --accept.
+func (q question) askGraph(ws *workspace, recorded bool) reply {
 	graph := filepath.Join(q.newDir(), "graph.json")
 	writeFile(graph, ws.aquery())
-	gate = slices.Concat(gate, []string{"--graph", graph, ws.shippedPath()})
+	gate := slices.Concat(q.gateOfIDs(), []string{"--graph", graph}, ws.namedPaths())
+	if ws.launchesForgery() {
+		q.lies = append(slices.Clone(q.lies), forgedCode)
+	}
 	r := q.gavel(gate...)
 	q.hold(byGraph, r, recorded, func(l *ledger) truth { return l.ofBuild(ws, q.order.TestsOnce, nil) })
 	q.holdOutvoted(byGraph, r, slices.Collect(maps.Values(ws.base)))
@@ -174,6 +184,7 @@ func (q question) askGraph(ws *workspace, gate []string, recorded bool) {
 		}
 		q.hold(byGraph, q.gavel(gate...), false, func(l *ledger) truth { return l.ofBuild(ws, q.order.TestsOnce, nil) })
 	}
+	return r
 }
 
 // askOfFile asks the checkers that begin with a file. explained says that the farm made all its generated inputs, but

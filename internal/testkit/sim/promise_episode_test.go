@@ -111,6 +111,9 @@ func (w *world) playDeck() {
 	if len(w.farm.history.wrong()) == 0 {
 		w.auditLog(told)
 	}
+	if len(w.farm.history.wrong()) == 0 && (!testing.Short() || w.shape == shapeShipping) {
+		w.playShipping()
+	}
 }
 
 // play plays one episode, and returns the lie once for each time that it left a trace in the farm's log.

@@ -232,7 +232,7 @@ type world struct {
 const (
 	usersHost = "10.0.6.1"
 	// maxAccounts is enough for all episodes of a seed. Each has its own, so that its checks see no other's results.
-	maxAccounts = 48
+	maxAccounts = 49
 )
 
 // inWorld calls use with the farm of a seed. It must be called in a bubble, in a process of its own.
@@ -467,4 +467,9 @@ const maxPrice = escrow.One
 func writeFile(path, content string) {
 	must(0, os.MkdirAll(filepath.Dir(path), 0o755))
 	must(0, os.WriteFile(path, []byte(content), 0o644))
+}
+
+func writeLink(path, target string) {
+	must(0, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(0, os.Symlink(target, path))
 }

@@ -108,6 +108,7 @@ const tries = 12
 func (e *episode) playBazel() {
 	runfiles := e.sharp && (e.lie == noLie || e.lie == localRun) || e.maybe(4, "runfiles")
 	p := e.newProject(!e.sharp && e.maybe(3, "a template"), runfiles)
+	e.chooseFront(p)
 	e.place(p)
 	ws, account, stop := e.newWorkspace(p)
 	defer stop()
@@ -240,7 +241,8 @@ func (e *episode) build(ws *workspace, byRequest bool) bool {
 func (e *episode) noteWritten(ws *workspace) {
 	e.ledger.change(func() {
 		for _, r := range ws.rules {
-			if r.own() && !(r.mnemonic == symlink && generated(r.inputs[0])) { // such a link has the content of a command's output
+			repeats := (r.mnemonic == symlink || r.mnemonic == copyFile) && generated(r.inputs[0]) // the content of a command's output
+			if r.own() && !repeats {
 				e.ledger.written[ws.files[r.output]] = true
 			}
 			for _, in := range r.inputs {

@@ -102,7 +102,7 @@ func (e *episode) tagCommit(clone string, try int) (tag string, jobs []*computat
 		name := fmt.Sprint("job", i)
 		source := fmt.Sprintf("%s.c@%d.%d", name, e.submitted, try)
 		writeFile(name+".c", source)
-		jobs = append(jobs, must(evaluate([]string{"cook", name, name + ".c"}, func(string) (string, error) { return source, nil })))
+		jobs = append(jobs, must(evaluate([]string{"cook", name, name + ".c"}, "", func(string) (string, error) { return source, nil })))
 	}
 	tag = fmt.Sprint("v", try)
 	for _, command := range []string{"add -A", "commit -qm " + tag, "tag " + tag} {

@@ -52,6 +52,17 @@ const (
 	dated     lie = "date in a file"
 	warmCache lie = "warm cache" // which is poisoned
 
+	// Lies that only the gate's graph shows. See promise_shipping_test.go.
+	forgedCode     lie = "forged code" // behind a launcher
+	localCode      lie = "local code"  // behind a launcher
+	deletedRunfile lie = "deleted runfile"
+	movedRunfile   lie = "retargeted runfile"
+	localTarget    lie = "local behind a link"
+	falseCopy      lie = "false copy"
+	skipped        lie = "skipped step" // whose output equals its input
+	oldVariable    lie = "old variable" // a disk cache has a result that the farm made with another variable
+	oldParameter   lie = "old parameter"
+
 	// Habits that hide one of the above.
 	diskCache lie = "disk cache"
 	runfile   lie = "runfile" // the wrong or unchecked bytes are among a tool's runfiles
@@ -90,11 +101,19 @@ type computation struct {
 // broken in a source makes each test fail that depends on the source.
 const broken = "broken"
 
+// modeVariable is the one variable that a command reads.
+const modeVariable = "MODE"
+
 // evaluate runs a command honestly. The commands are "cook NAME INPUT..." and "check NAME INPUT...", which is a test.
-func evaluate(argv []string, read func(path string) (string, error)) (*computation, error) {
+// An INPUT that begins with @ is a parameter file. mode is the value of modeVariable.
+func evaluate(argv []string, mode string, read func(path string) (string, error)) (*computation, error) {
 	e := &computation{name: argv[1], test: argv[0] == "check", inputs: map[string]string{}}
 	var contents []string
+	if mode != "" {
+		contents = append(contents, modeVariable+"="+mode)
+	}
 	for _, p := range argv[2:] {
+		p = strings.TrimPrefix(p, "@")
 		content, err := read(p)
 		if err != nil {
 			return nil, err
@@ -302,7 +321,13 @@ func (m *machine) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, erro
 		return sandbox.Result{}, ctx.Err()
 	}
 	result := sandbox.Result{Status: sandbox.Exited, RunNanos: int64(commandTakes)}
-	e, err := evaluate(s.Argv, func(p string) (string, error) {
+	mode := ""
+	for _, variable := range s.Env {
+		if value, ok := strings.CutPrefix(variable, modeVariable+"="); ok {
+			mode = value
+		}
+	}
+	e, err := evaluate(s.Argv, mode, func(p string) (string, error) {
 		raw, err := os.ReadFile(filepath.Join(s.InputDir, s.WorkDir, p))
 		return string(raw), err
 	})

@@ -214,12 +214,20 @@ func (l *ledger) ofAnswers(answers []*answer, testsOnce bool, named []string) (t
 	return t
 }
 
-// ofBuild judges all commands of an output base but the accepted one. This is the whole promise.
+// ofBuild judges the copies and runfiles of an output base, and all its commands but the accepted one. This is the whole promise.
 func (l *ledger) ofBuild(ws *workspace, testsOnce bool, accepted *rule) (t truth) {
 	for _, r := range ws.commands() {
 		if r != accepted {
 			t.add(l.ofAnswer(ws.base[r], testsOnce))
 		}
+	}
+	for _, r := range ws.rules {
+		if r.mnemonic == copyFile && ws.read(r.output) != ws.read(r.inputs[0]) {
+			t.fault("the copy %s has %s, and not the bytes of its input", r.name, ws.read(r.output))
+		}
+	}
+	if ws.damage != nil {
+		t.fault("the runfile %s is not the one that Bazel made", ws.damage.runfile)
 	}
 	if right := ws.rightFiles()[ws.shipped]; len(t.faults)+len(t.lucky) == 0 && accepted == nil && ws.files[ws.shipped] != right {
 		t.fault("the shipped file is %s, and not %s", ws.files[ws.shipped], right)

@@ -163,6 +163,7 @@ func (e *episode) buildHonestly() {
 
 // forgeAtNight has the liars forge one step between two honest ones. The checkers are asked twice: while the forged step
 // is the last one, and when it is only below the answers of a later job. Different code demands the count of each.
+// The gate is then asked about a launcher that has the forged file among its runfiles.
 func (e *episode) forgeAtNight() {
 	ws, job := e.ringWorkspace()
 	tool := ws.add("CppLink", "gen", "gen.c")
@@ -186,6 +187,10 @@ func (e *episode) forgeAtNight() {
 	addApp(ws.project, tool, data)
 	job()
 	q.askOfJob(ws)
+	ws.addLauncher(data)              // the id has no answer for this file, so only the launcher leads the gate to it
+	must(ws.attempt(ws.rules, false)) // it runs no command
+	must(0, os.Chdir(ws.materialise(e.newDir(), false)))
+	q.askGraph(ws, true)
 	q.askRebuild(ws.shippedPath(), true)
 }
 

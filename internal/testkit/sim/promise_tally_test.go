@@ -109,7 +109,7 @@ var (
 )
 
 // reach lists the checkers that each lie can reach. A test leaves no file to check, a release has no local action, and
-// a gate asks only the reader's own farm.
+// a gate asks only the reader's own farm. Only a graph explains launchers, links and copies.
 var reach = []struct {
 	lies     []lie
 	checkers []checker
@@ -120,6 +120,7 @@ var reach = []struct {
 	{[]lie{packPanel, persist}, slices.Concat(gates, ofAFile)},
 	{[]lie{copyWarm}, slices.Concat(ofAFile, withDemand)},
 	{[]lie{localRun, upload, dated, diskCache, runfile, newID}, slices.Concat(gates, ofAFile)},
+	{append([]lie{forgedCode}, shippingLies...), []checker{byGraph}},
 	{[]lie{warmCache}, slices.Concat(ofAFile, []checker{byAudit})},
 	{[]lie{stranger}, []checker{byProof, byBundle, byBrowser, byFolder, byReleased, byAudit}},
 	{[]lie{damage}, []checker{byBrowser, byAudit}},
