@@ -73,7 +73,7 @@ type Shipped struct {
 	Commands int `json:"commands"`
 	// Unread counts the files that Bazel has not downloaded. Only their digests were judged.
 	Unread int `json:"unread,omitempty"`
-	// Uncompared counts the commands of earlier builds that have passed although the graph lacks a part of their arguments or variables.
+	// Uncompared counts the commands that have passed although the graph lacks a part of their arguments or variables.
 	Uncompared int `json:"uncompared,omitempty"`
 	// Flags are the flags of Bazel that send the local actions to the farm.
 	Flags []string `json:"flags,omitempty"`

@@ -122,7 +122,7 @@ func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 		term.Print("not read: %s that Bazel has not downloaded, so only their digests were judged", words.Count(shipped.Unread, "file"))
 	}
 	if shipped.Uncompared > 0 {
-		term.Print("not compared: %s of earlier builds, because the graph lacks a part of their arguments or variables. gavel bazel closes this gap", words.Count(shipped.Uncompared, "command"))
+		term.Print("not compared: %s, because the graph lacks a part of their arguments or variables. gavel bazel closes this gap", words.Count(shipped.Uncompared, "command"))
 	}
 	for _, a := range shipped.Accepted {
 		if a.Unconfirmed > 0 {

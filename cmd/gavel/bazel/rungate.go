@@ -107,19 +107,19 @@ func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 // nextRepair chooses the outputs that Bazel must make again. An output first gets its chance with the farm's cache. The cache may answer
 // with an upload, so such an output gets another one without the cache, as weak steps do.
 func (r *gatedRun) nextRepair(s *client.Shipped) bazelcall.Again {
-	if ask := chooseRare(s.Ask, r.asked, 1); len(ask) > 0 {
+	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
 		r.term.Say("Bazel runs again, to ask the farm for %s that it has kept from elsewhere, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
 		return bazelcall.Again{Delete: ask}
 	}
-	rebuild := slices.Concat(chooseRare(s.Rebuild, r.rebuilt, maxRebuilds), chooseRare(s.Ask, r.rebuilt, 1))
+	rebuild := slices.Concat(triedFewerThan(s.Rebuild, r.rebuilt, maxRebuilds), triedFewerThan(s.Ask, r.rebuilt, 1))
 	if len(rebuild) > 0 {
-		r.term.Say("Bazel runs again without the cache, because too few machines vouch for %s, such as %s", words.Count(len(rebuild), "output"), cli.Visible(rebuild[0]))
+		r.term.Say("Bazel runs again without the farm's cache, to get better evidence for %s, such as %s", words.Count(len(rebuild), "output"), cli.Visible(rebuild[0]))
 	}
 	return bazelcall.Again{Delete: rebuild, SkipCache: true}
 }
 
-// chooseRare returns the outputs that were chosen fewer than limit times, and counts this choice.
-func chooseRare(outputs []string, times map[string]int, limit int) (chosen []string) {
+// triedFewerThan returns the outputs that were chosen fewer than limit times, and counts this choice.
+func triedFewerThan(outputs []string, times map[string]int, limit int) (chosen []string) {
 	for _, name := range outputs {
 		if times[name] < limit {
 			times[name]++

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"gavel/internal/proof/walk"
+	"gavel/raftfsm/build"
+	"gavel/verify/attest"
 )
 
 // This file compares a step's arguments and variables with those of the action in Bazel's graph.
@@ -22,10 +24,12 @@ type comparison struct {
 // compare compares a step with the graph's action for a node.
 func (d *descent) compare(n *node, s *walk.Step) comparison {
 	switch a := n.action; {
-	case n.past, a.test():
+	case n.past:
 		return comparison{}
 	case d.Shipment.run != nil && d.answered[s.Action]: // Bazel has asked for this very command in this run
 		return comparison{}
+	case a.test():
+		return compareTest(a, s)
 	case a.template():
 		return comparison{unknown: true}
 	}
@@ -36,6 +40,16 @@ func (d *descent) compare(n *node, s *walk.Step) comparison {
 	variables := d.Shipment.compareVariables(n.action, s)
 	variables.unknown = variables.unknown || arguments.unknown
 	return variables
+}
+
+// compareTest compares the arguments of a test. A run with --test_arg or --test_filter may have tested less than the graph's test does.
+// The graph has no filter, and few of a test's variables.
+func compareTest(test *action, s *walk.Step) comparison {
+	if len(test.argv) > 0 && !slices.EqualFunc(test.argv, s.Recipe.Argv, sameText) {
+		return comparison{differs: "with other arguments than the graph has"}
+	}
+	filtered := slices.ContainsFunc(s.Recipe.Env, func(v attest.EnvVar) bool { return v.Name == "TESTBRIDGE_TEST_ONLY" })
+	return comparison{unknown: filtered}
 }
 
 // javaCompilers are the actions from whose arguments Bazel may drop jars when it runs them.
@@ -107,6 +121,9 @@ var inheritedPaths = []string{"PATH", "LD_LIBRARY_PATH"}
 // ofCompilers are the variables that Bazel 4 gives to C++ actions, whose variables its graph lacks.
 var ofCompilers = []pair{{"PWD", "/proc/self/cwd"}, {"PATH", "/bin:/usr/bin:/usr/local/bin"}}
 
+// ofImages are the variables that the farm gives to each command in an image.
+var ofImages = []pair{{"LANG", "C.UTF-8"}, {"LC_ALL", ""}}
+
 func (s *Shipment) compareVariables(a *action, step *walk.Step) (c comparison) {
 	has := map[string]string{}
 	for _, v := range step.Recipe.Env {
@@ -117,24 +134,31 @@ func (s *Shipment) compareVariables(a *action, step *walk.Step) (c comparison) {
 			return comparison{differs: fmt.Sprintf("with another value of the variable %s than the graph has", v.Key)}
 		}
 	}
+	inImage := build.ImageOf(step.Recipe.Root) != ""
 	unlisted := len(a.env) == 0 && (a.mnemonic == "CppCompile" || a.mnemonic == "CppLink")
 	for _, v := range step.Recipe.Env {
 		listed := slices.ContainsFunc(a.env, func(p pair) bool { return p.Key == v.Name })
 		switch {
-		case listed, s.inherits(v.Name, v.Value), unlisted && slices.Contains(ofCompilers, pair{v.Name, v.Value}):
-		case unlisted:
+		case listed, s.inherits(v.Name, v.Value), inImage && v.Name == "PATH", unlisted && slices.Contains(ofCompilers, pair{v.Name, v.Value}):
+		case inImage && slices.Contains(ofImages, pair{v.Name, v.Value}):
+		case unlisted, inImage: // the farm adds an image's own variables, and a step does not tell them from Bazel's
 			c.unknown = true
 		default:
 			return comparison{differs: fmt.Sprintf("with the variable %s, which neither the graph nor the environment has", v.Name)}
 		}
 	}
-	if _, usesShell := has["PATH"]; usesShell && s.run != nil && !forTools(a) {
+	if s.run != nil && s.usesShellVariables(has["PATH"]) && !forTools(a) {
 		for _, name := range s.run.ActionVariables {
 			_, set := has[name]
 			c.unknown = c.unknown || !set // the graph does not say whether the action inherits variables
 		}
 	}
 	return c
+}
+
+// usesShellVariables reports whether a command with this PATH has the variables of --action_env. Any other command sets its own.
+func (s *Shipment) usesShellVariables(path string) bool {
+	return path != "" && (s.inherits("PATH", path) || slices.Contains(ofCompilers, pair{"PATH", path}))
 }
 
 // inherits reports whether a command may have got a variable from Bazel's caller. Without a run, only the gate's own environment

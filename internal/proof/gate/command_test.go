@@ -3,6 +3,10 @@ package gate
 import (
 	"slices"
 	"testing"
+
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/verify/attest"
 )
 
 const oldLibAndApp = "outdated lib, outdated app with lib"
@@ -87,4 +91,26 @@ func TestTheFilesOfADirectoryMayStandForItInTheArguments(t *testing.T) {
 			t.Errorf("%s: %d commands were not compared, want %d", step, r.Uncompared, uncompared)
 		}
 	}
+}
+
+// The farm adds a locale and the image's own variables to a command in an image, and the gate called such a step old.
+func TestTheVariablesOfAnImageAreNoDifference(t *testing.T) {
+	s := &Shipment{}
+	step := &walk.Step{Recipe: &lineage.Recipe{Root: "sha256:01", Env: []attest.EnvVar{{Name: "LANG", Value: "C.UTF-8"}, {Name: "LC_ALL"}}}}
+	if c := s.compareVariables(new(action), step); c != (comparison{}) {
+		t.Errorf("the locale gives %+v", c)
+	}
+	step.Recipe.Env = append(step.Recipe.Env, attest.EnvVar{Name: "OF_THE_IMAGE", Value: "1"})
+	if c := s.compareVariables(new(action), step); c != (comparison{unknown: true}) {
+		t.Errorf("another variable gives %+v", c)
+	}
+}
+
+func TestARunOfATestWithOtherArgumentsIsNoRunOfIt(t *testing.T) {
+	s := newScene()
+	runfiles := s.withTest()
+	s.got(s.compile(confirmed), s.link(), s.run("a_test", runfiles, nil, confirmed))
+	s.wants(t, "")
+	s.more = map[string]map[string]any{logDir("a_test") + "/test.log": {"arguments": paths("a_test", "--all")}}
+	s.wants(t, "incomplete: no passed run")
 }

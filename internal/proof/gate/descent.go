@@ -129,7 +129,7 @@ func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	for _, err := range d.Shipment.omitted {
 		d.incomplete(err)
 	}
-	d.repairs.Ask = append(d.repairs.Ask, d.Shipment.remake...)
+	d.repairs.Ask = append(d.repairs.Ask, d.Shipment.wrongOwnFiles...)
 	j.report.Commands = len(d.commands)
 	j.incomplete(d.Shipment.disk.err)
 }

@@ -140,7 +140,7 @@ type Report struct {
 	Count *assurance.Count
 	// Outvoted maps each worker whose result other workers have overruled to the builds in which that happened.
 	Outvoted map[string][]build.ID
-	// Uncompared counts the commands of earlier builds that have passed although the graph lacks a part of them.
+	// Uncompared counts the commands that have passed although the graph lacks a part of them.
 	Uncompared int
 	Repair     Repair
 	// Incomplete has each reason why some results could not be judged.
@@ -166,7 +166,7 @@ func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Re
 	j := &judge{
 		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Validators), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
 		runs: map[lineage.Sum]*runs{}, listed: map[listing]bool{}, blamed: map[*action]Kind{},
-		repairs: repairs{asked: map[*action]bool{}}, reasons: map[string]bool{},
+		repairs: repairs{asked: map[*action]bool{}, searched: map[*action]bool{}}, reasons: map[string]bool{},
 	}
 	var steps []lineage.Step
 	for _, a := range q.Answers {

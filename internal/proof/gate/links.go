@@ -86,7 +86,14 @@ func generatedPart(local string) (name string, generated bool) {
 
 // hasSourceAt reports whether a real path lies in the workspace, or in a repository that Bazel has fetched.
 func (d *disk) hasSourceAt(real string) bool {
-	for _, root := range append(d.places(lineage.External), d.workspace) {
+	roots := []string{d.workspace}
+	for _, external := range d.places(lineage.External) {
+		repositories, _ := os.ReadDir(external) // a workspace may have none
+		for _, r := range repositories {        // a local_repository is a link to a directory elsewhere
+			roots = append(roots, filepath.Join(external, r.Name()))
+		}
+	}
+	for _, root := range roots {
 		if dir, err := filepath.EvalSymlinks(root); err == nil && root != "" && strings.HasPrefix(real+string(filepath.Separator), dir+string(filepath.Separator)) {
 			return true
 		}

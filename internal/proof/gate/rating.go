@@ -145,7 +145,7 @@ func (d *descent) reportWay(n *node) {
 	if s := n.best.step; s != nil && !n.action.test() { // a test is counted as an answer
 		d.countStep(s)
 	}
-	if n.best.uncompared && !d.answered[n.best.step.Action] {
+	if n.best.uncompared && d.Shipment.run == nil { // a run has a finding instead
 		d.report.Uncompared++
 	}
 	below := n.cause

@@ -16,7 +16,8 @@ type Repair struct {
 type repairs struct {
 	Repair
 	local []*action
-	asked map[*action]bool
+	// asked has the actions of Ask, and searched those that askBelow has met.
+	asked, searched map[*action]bool
 }
 
 // note adds the repair of a cause. a is the graph's action for it.
@@ -51,7 +52,7 @@ func (r *repairs) ask(a *action) {
 
 // askBelow adds the commands below an old file that Bazel has not asked for in this run. The gate cannot see which of them are old too.
 func (d *descent) askBelow(top *action) {
-	seen := map[*action]bool{}
+	seen := d.repairs.searched
 	for queue := []*action{top}; len(queue) > 0; queue = queue[1:] {
 		for _, in := range allInputs(queue[0]) {
 			if in.maker == nil || seen[in.maker] || d.repairs.asked[in.maker] {

@@ -104,7 +104,11 @@ func (s *Shipment) addOutput(a *artifact, listed []Output) error {
 			s.addAbsent(a)
 			return s.addRunfiles(a)
 		}
-		files = append(files, lineage.File{Path: o.Path, Digest: lineage.Digest{SHA256: o.Sum}})
+		if onDisk := s.disk.content(o.Path); onDisk != nil { // Bazel may have downloaded a part of a directory
+			files = append(files, onDisk.files...)
+		} else {
+			files = append(files, lineage.File{Path: o.Path, Digest: lineage.Digest{SHA256: o.Sum}})
+		}
 	}
 	if !s.added[a.path] {
 		s.added[a.path] = true

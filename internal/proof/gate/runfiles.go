@@ -57,28 +57,34 @@ func (s *Shipment) addRunfiles(program *artifact) error {
 	return nil
 }
 
-// compareRunfiles compares a program's directory of runfiles with its manifest. With --nobuild_runfile_links there is no such directory.
+// compareRunfiles compares a program's manifest with the graph, and its directory of runfiles with that manifest.
 func (s *Shipment) compareRunfiles(program *artifact, runfiles []*artifact) {
-	name := program.path + runfilesSuffix
-	dir := s.disk.local(name)
-	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	differs := func(why string) {
+	if why := s.runfilesDiffer(program, runfiles); why != "" {
+		name := program.path + runfilesSuffix
 		s.flaws = append(s.flaws, Finding{Kind: Outdated, Target: program.maker.target, Outputs: []string{name}, Why: why})
-		s.remake = append(s.remake, name, program.path+manifestSuffix)
+		s.wrongOwnFiles = append(s.wrongOwnFiles, name, program.path+manifestSuffix)
 	}
-	manifest := s.disk.text(program.path + manifestSuffix)
-	if a, c := s.graph.artifacts[program.path+manifestSuffix], s.disk.content(program.path+manifestSuffix); a != nil && c != nil && s.otherText(a, *c) {
-		differs("its manifest differs from the graph's")
-		return
-	}
+}
+
+// runfilesDiffer says how a program's runfiles differ from the graph's, or returns "".
+func (s *Shipment) runfilesDiffer(program *artifact, runfiles []*artifact) string {
+	name := program.path + manifestSuffix
+	manifest := s.disk.text(name)
 	links := readManifest(manifest)
-	if why := s.strayTarget(links, runfiles); why != "" {
-		differs(why)
-	} else if why := compareLinks(dir, links, manifest); why != "" {
-		differs(why)
+	switch a, c := s.graph.artifacts[name], s.disk.content(name); {
+	case a == nil || c == nil:
+	case s.otherText(a, *c):
+		return "its manifest differs from the graph's"
+	case !s.comparesText(a):
+		if why := s.compareTargets(links, runfiles); why != "" {
+			return why
+		}
 	}
+	dir := s.disk.local(program.path + runfilesSuffix)
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) { // as with --nobuild_runfile_links
+		return ""
+	}
+	return compareLinks(dir, links, manifest)
 }
 
 // manifestEscapes undoes the escapes of a manifest's line that begins with a space.
@@ -99,29 +105,52 @@ func readManifest(text string) map[string]string {
 	return links
 }
 
-// strayTarget says which target of a manifest is none of the program's runfiles, or returns "". Bazel 4's graph lacks the manifest's text.
-func (s *Shipment) strayTarget(links map[string]string, runfiles []*artifact) string {
-	known := map[string]bool{}
-	hasPathLinks := false // a manifest has the target of such a link, which may be any path
+// compareTargets says how the targets of a manifest differ from a program's runfiles, or returns "". It is for a graph that lacks the
+// manifest's text. A rule may give a runfile any path, so it cannot tell where a target belongs.
+func (s *Shipment) compareTargets(links map[string]string, runfiles []*artifact) string {
+	listed := map[*artifact]bool{}
+	ofPathLinks := map[string]bool{} // a manifest may have the target of such a link, which is any path
 	for _, a := range runfiles {
-		known[a.path] = true
-		hasPathLinks = hasPathLinks || a.maker != nil && a.maker.linksPath()
+		listed[a] = false
+		if a.maker != nil && a.maker.linksPath() {
+			target, _ := os.Readlink(s.disk.local(a.path)) // addLink reports a missing link
+			ofPathLinks[target] = true
+		}
 	}
 	for _, name := range sortedKeys(links) {
 		target := links[name]
-		if target == "" || hasPathLinks {
-			continue
+		inOutputs, generated := generatedPart(target)
+		a := s.graph.holding(inOutputs)
+		switch _, isRunfile := listed[a]; {
+		case generated && isRunfile:
+			listed[a] = true
+		case target == "", ofPathLinks[target], !generated && s.leadsToRunfileSource(target):
+		default:
+			return "its manifest leads " + name + " to " + target + ", which is none of the program's runfiles"
 		}
-		if inOutputs, generated := generatedPart(target); generated {
-			if a := s.graph.holding(inOutputs); a != nil && known[a.path] {
-				continue
-			}
-		} else if real, err := filepath.EvalSymlinks(target); err == nil && s.isRunfileSource(real) {
-			continue
+	}
+	shortPaths := map[string]int{}
+	for _, a := range runfiles {
+		shortPaths[shortPath(a.path)]++
+	}
+	for _, a := range runfiles {
+		hidden := shortPaths[shortPath(a.path)] > 1 // Bazel keeps one of several runfiles with the same path
+		if a.maker != nil && a.maker.command() && !a.tree && !hidden && !listed[a] {
+			return "its manifest lacks " + a.path
 		}
-		return "its manifest leads " + name + " to " + target + ", which is none of the program's runfiles"
 	}
 	return ""
+}
+
+// leadsToRunfileSource is isRunfileSource for a path that may have links. Many programs share their sources, so it keeps its answers.
+func (s *Shipment) leadsToRunfileSource(local string) bool {
+	leads, known := s.sourceTargets[local]
+	if !known {
+		real, err := filepath.EvalSymlinks(local)
+		leads = err == nil && s.isRunfileSource(real)
+		s.sourceTargets[local] = leads
+	}
+	return leads
 }
 
 // compareLinks says how a directory of runfiles differs from its manifest, or returns "".

@@ -28,15 +28,16 @@ type Shipment struct {
 	tests  []*action
 	// undownloaded counts the files whose content is only known from Bazel's events.
 	undownloaded int
-	// flaws are the findings that need no evidence, and omitted says what cannot be judged. remake lists files of Bazel's own that are wrong.
-	flaws   []Finding
-	omitted []error
-	remake  []string
+	// flaws are the findings that need no evidence, and omitted says what cannot be judged. wrongOwnFiles are for Repair.Ask.
+	flaws         []Finding
+	omitted       []error
+	wrongOwnFiles []string
 
 	matched        bool            // a name has led to an artifact
 	added          map[string]bool // paths of the graph
 	followed       map[string]bool // real paths behind links
 	tested         map[string]bool // the targets that are tests of the run
+	sourceTargets  map[string]bool // see leadsToRunfileSource
 	textSums       sumsByArtifact
 	runfileSources map[string]bool // real paths; nil until they are needed
 }
@@ -49,6 +50,7 @@ type shipped struct {
 
 func newShipment(g *Graph, d *disk, accepted []string) (*Shipment, error) {
 	s := &Shipment{graph: g, disk: d, tests: g.tests, added: map[string]bool{}, followed: map[string]bool{}, tested: map[string]bool{}, textSums: sumsByArtifact{}}
+	s.sourceTargets = map[string]bool{}
 	for _, label := range accepted {
 		if err := CheckAccepted(label); err != nil {
 			return nil, err
@@ -266,10 +268,10 @@ func (s *Shipment) isRunfileSource(real string) bool {
 	return s.runfileSources[real]
 }
 
-// Written returns the paths of the shipped files whose text Bazel wrote itself, and which the graph lacks. Nothing can confirm them.
+// Written returns the paths of the shipped files and links whose text Bazel wrote itself, and which the graph lacks. Nothing can confirm them.
 func (s *Shipment) Written() (paths []string) {
 	for _, f := range s.files {
-		if f.maker.is(writesText) && !s.comparesText(f.artifact) {
+		if f.maker.is(writesText) && !s.comparesText(f.artifact) || f.maker.linksPath() && f.maker.text.UnresolvedSymlinkTarget == "" {
 			paths = append(paths, f.content.path)
 		}
 	}

@@ -41,6 +41,10 @@ func TestAProgramBringsItsRunfiles(t *testing.T) {
 			s.disk[dir+"_manifest"] = strings.Replace(s.disk[dir+"_manifest"], "$WORK/data.txt", "$WORK/lib.c", 1)
 			s.disk[dir+"/main/data.txt"] = "-> $WORK/lib.c"
 		}, "outdated run.runfiles"},
+		"a runfile and its line deleted": {func(s *scene) {
+			s.disk[dir+"_manifest"] = strings.Replace(s.disk[dir+"_manifest"], "main/app $ROOT/"+bin+"app\n", "", 1)
+			delete(s.disk, dir+"/main/app")
+		}, "outdated run.runfiles"},
 		"the graph's text": {func(s *scene) { s.more = map[string]map[string]any{bin + "run": {"fileContents": "launch"}} }, ""},
 		"another text":     {func(s *scene) { s.more = map[string]map[string]any{bin + "run": {"fileContents": "other"}} }, "incomplete: another text of"},
 		"another template": {func(s *scene) {

@@ -25,7 +25,7 @@ type Bazel struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 
-	old bool // the query has shown a Bazel that keeps no remote files in its action cache, and has no regex for downloads
+	isOld bool // the query has shown a Bazel that keeps no remote files in its action cache, and has no regex for downloads
 }
 
 const eventsOption = "--build_event_json_file="
@@ -141,9 +141,9 @@ func (b *Bazel) downloadFlags(outputs []string, downloaded bool) []string {
 	}
 	regex := "(" + strings.Join(each, "|") + ")(/.*)?"
 	switch {
-	case b.old && downloaded:
+	case b.isOld && downloaded:
 		return nil
-	case b.old, len(regex) > maxRegexBytes:
+	case b.isOld, len(regex) > maxRegexBytes:
 		return []string{"--remote_download_outputs=all"}
 	}
 	return []string{"--experimental_remote_download_regex=" + regex} // Bazel 6 knows only this name

@@ -38,7 +38,7 @@ func (o option) argument() string {
 	return o.CombinedForm
 }
 
-// withTexts makes the graph say what Bazel writes into a file. Bazel 4 refuses this flag.
+// withTexts makes the graph say what Bazel writes into a file. Bazel 4 refuses this flag, and --query_file too.
 const withTexts = "--include_file_write_contents"
 
 // exitCommandLine is Bazel's exit status for a wrong command line.
@@ -57,18 +57,22 @@ func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
 		}
 	}
 	args = append(args, "--output=jsonproto")
-	expression := []string{"--", "deps(set("} // Bazel joins these words, and the system limits the length of each
+	expression := []string{"deps(set("} // Bazel joins these words, and the system limits the length of each
 	for _, label := range e.Targets {
 		expression = append(expression, quoted(label))
 	}
 	expression = append(expression, "))")
+	query := filepath.Join(b.Dir, "query")
+	if err := os.WriteFile(query, []byte(strings.Join(expression, "\n")), 0o600); err != nil {
+		return nil, err
+	}
 
 	var graph, said bytes.Buffer
-	status, err := b.call(ctx, slices.Concat(args, []string{withTexts}, expression), nil, &graph, &said)
-	if b.old = status == exitCommandLine; b.old && err == nil {
+	status, err := b.call(ctx, slices.Concat(args, []string{withTexts, "--query_file=" + query}), nil, &graph, &said)
+	if b.isOld = status == exitCommandLine; b.isOld && err == nil {
 		graph.Reset()
 		said.Reset()
-		status, err = b.call(ctx, slices.Concat(args, expression), nil, &graph, &said)
+		status, err = b.call(ctx, slices.Concat(args, []string{"--"}, expression), nil, &graph, &said)
 	}
 	if err == nil && status != 0 {
 		_, _ = b.Stderr.Write(said.Bytes()) // the error follows there too
