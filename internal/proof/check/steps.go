@@ -2,6 +2,7 @@ package check
 
 import (
 	"errors"
+	"slices"
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
@@ -42,15 +43,23 @@ func (s *step) checked(b *dossier.Build) lineage.Checked {
 }
 
 // outvoted names the workers whose result other workers have overruled. After a dispute that is any worker with another result in the
-// step's build, also in another row of a shift, because that row's action may have been built again alone.
-func (s *step) outvoted(t *build.Transcript) []string {
-	switch {
-	case t.Build.Verdict == build.Judged:
-		return dissenters(t, lineage.Alone)
-	case s.assurance.Verdict == assurance.Reproduced:
-		return s.dissenters
+// step's build, also in another row of a shift, because that row's action may have been built again alone. A run that hit a limit of
+// time or memory claims no result.
+func (s *step) outvoted(t *build.Transcript) (names []string) {
+	row := s.Row
+	if t.Build.Verdict == build.Judged {
+		row = lineage.Alone
+	} else if s.assurance.Verdict != assurance.Reproduced {
+		return nil
 	}
-	return nil
+	for i := range t.Build.Attempts {
+		a := &t.Build.Attempts[i]
+		differs := a.State == build.AttemptOpened && !a.Opening.Summary.Status.ResourceLimit() && !gave(&t.Build, a, row)
+		if name := nameOf(t, a.Worker); differs && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (s *step) runs(b *dossier.Build) (runs []lineage.Run) {
