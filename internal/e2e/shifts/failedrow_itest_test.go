@@ -65,7 +65,7 @@ func TestAFailedRowIsNotVerified(t *testing.T) {
 	summary := publictool.SignedBundle{Path: filepath.Join(dir, dossier.FileSummary), Key: filepath.Join(dir, dossier.FileClusterKey), Predicate: attest.PredicateVSA}
 	for _, bundle := range []string{summary.Path, filepath.Join(dir, "worker-1"+dossier.BundleSuffix)} {
 		for file, want := range map[string]string{good: "verified: ", left: "genuine, but left by a failed command: "} {
-			code, text, _ := farmtest.Call(t.Context(), "verify", bundle, file)
+			code, text, _ := farmtest.Call(t.Context(), "verify", bundle, file, "--genesis", farmdir.Dir(f.Dir).Genesis())
 			if code != client.ExitDone || !strings.HasPrefix(text, want+file+"\n") || !strings.Contains(text, "3 of the 3 workers that got this result share one machine") {
 				t.Errorf("want %q, got exit status %d and\n%s", want, code, text)
 			}

@@ -118,7 +118,7 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 	if len(found.Flaky) != 1 || found.Flaky[0].Target != "//:coin_test" || found.Answers != 1+16+steady {
 		t.Errorf("the gate says %+v", found)
 	}
-	if text := f.Cli(client.ExitDone, "confirm", "--strict", "--invocation", "abc"); !strings.HasPrefix(text, "flaky: //:coin_test ") || !strings.Contains(text, "\nall results held") {
+	if text := f.Cli(client.ExitDone, "confirm", "--strict", "--invocation", "abc"); !strings.HasPrefix(text, "all results held") || !strings.Contains(text, "\nflaky: //:coin_test ") {
 		t.Errorf("the gate prints %s", text)
 	}
 	for _, id := range []string{"proxied", "one", "two", "hit"} {

@@ -136,7 +136,7 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	c.says(client.ExitDone, c.online("verify", file), "genuine, but not built again: "+file, "steps: 2,", row.build()[:12])
 	c.says(client.ExitFailed, c.online("verify", file, "--strict"), "gavel confirm")
 	c.says(client.ExitFailed, c.online("verify", file, "--key", c.f.Colleagues("strangers", "stranger")[0]), "another account built the file")
-	c.says(client.ExitDone, []string{"verify", report.Summary, file}, "genuine, but not built again: "+file, "graph.proof has 2 steps")
+	c.says(client.ExitDone, []string{"verify", report.Summary, file}, "genuine, but not built again, and from a farm that you have not named: "+file, "graph.proof has 2 steps")
 	c.says(client.ExitFailed, []string{"verify", "--strict", report.Summary, file, "--genesis", farmdir.Dir(c.f.Dir).Genesis()}, "gavel confirm")
 	c.says(client.ExitUsage, c.online("prove", file, "-o", file), "is not a proof")
 	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "includes the commands and the environment")

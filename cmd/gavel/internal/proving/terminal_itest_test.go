@@ -48,7 +48,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 		}
 	}
 	check("verify "+good, client.ExitDone, green+"verified")
-	check("verify --strict "+good+" good/out", client.ExitDone, "reproduced by 2 other workers")
+	check("verify --strict "+good+" good/out", client.ExitDone, "3 machines of 3 operators")
 	check("verify "+bundle+" good/out", client.ExitDone, "which you named")
 	check("verify good/out", client.ExitDone, green+"verified")
 	check("verify good/out --proof proof", client.ExitDone, green+"verified")
