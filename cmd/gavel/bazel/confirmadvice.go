@@ -126,5 +126,8 @@ func (f *confirmFlags) adviseToAccept(term *cli.Terminal, targets []string) {
 	if f.graph == "" && !f.ofRun {
 		flags = "--graph and " + flags
 	}
+	if f.ofRun {
+		flags += " before the word build or test"
+	}
 	term.Say("or trust those results without confirmation: give %s", flags)
 }

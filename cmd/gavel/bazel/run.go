@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -150,7 +151,21 @@ func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Lin
 		Forced:   []string{"--remote_executor=grpc://" + address, "--remote_cache=grpc://" + address, "--build_request_id=" + id, "--noremote_upload_local_results"},
 	}
 	r := &gatedRun{bazel: b, farm: farm, term: term, build: client.BazelBuild{Invocations: []string{id}, Accept: f.accept, Validators: int(f.validators)}}
-	return r.run(ctx)
+	err = r.run(ctx)
+	if r.status == bazelcall.ExitCommandLine {
+		explainLateFlags(term, c, line.Rest)
+	}
+	return err
+}
+
+// explainLateFlags names each of gavel's flags among the arguments that Bazel has refused.
+func explainLateFlags(term *cli.Terminal, c *cobra.Command, args []string) {
+	for _, arg := range args {
+		flag, _, _ := strings.Cut(arg, "=")
+		if name, isFlag := strings.CutPrefix(flag, "--"); isFlag && c.Flags().Lookup(name) != nil {
+			term.Say("%s is a flag of gavel, so it must stand before the word build or test", flag)
+		}
+	}
 }
 
 // startProxy serves Bazel on a free port of this machine until stop is called. Ctrl-C does not end it, so Bazel can cancel its actions.

@@ -41,8 +41,8 @@ func (o option) argument() string {
 // withTexts makes the graph say what Bazel writes into a file. Bazel 4 refuses this flag, and --query_file too.
 const withTexts = "--include_file_write_contents"
 
-// exitCommandLine is Bazel's exit status for a wrong command line.
-const exitCommandLine = 2
+// ExitCommandLine is Bazel's exit status for a wrong command line.
+const ExitCommandLine = 2
 
 // Graph returns the output of bazel aquery for the targets of a build, and for all that they need.
 func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
@@ -69,7 +69,7 @@ func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
 
 	var graph, said bytes.Buffer
 	status, err := b.call(ctx, slices.Concat(args, []string{withTexts, "--query_file=" + query}), nil, &graph, &said)
-	if b.isOld = status == exitCommandLine; b.isOld && err == nil {
+	if b.isOld = status == ExitCommandLine; b.isOld && err == nil {
 		graph.Reset()
 		said.Reset()
 		status, err = b.call(ctx, slices.Concat(args, []string{"--"}, expression), nil, &graph, &said)
