@@ -36,6 +36,8 @@ type Archive struct {
 	Members []Member // in the archive's order
 	// Faults has a sentence for each way in which programs may unpack the archive differently or dangerously. Its names are quoted.
 	Faults []string
+	// Ambiguous says that some fault leaves open what is unpacked. It is false if all faults are hard links, devices or setuid bits.
+	Ambiguous bool
 	// Twins lists the groups of paths that differ only by case or by their Unicode form. Some file systems keep only one of each group.
 	Twins [][]string
 }
