@@ -1,0 +1,266 @@
+package python
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem"
+)
+
+// judge compares a published package's metadata with the commit.
+type judge struct {
+	*distribution
+	root  *manifest
+	built *distribution // nil without a build
+}
+
+// members returns the verdict on each member that a back end writes.
+func (j judge) members() map[string]ecosystem.Verdict {
+	var built facts
+	if j.built != nil {
+		built = j.built.allFacts()
+	}
+	all := map[string]ecosystem.Verdict{}
+	for member, err := range j.damaged {
+		all[member] = failure(err)
+	}
+	for member, stated := range j.stated {
+		v := verdict(ecosystem.Agrees, "it means what the commit says")
+		for _, a := range slices.Sorted(maps.Keys(stated)) {
+			v = worse(v, j.aspect(member, a, stated[a], built))
+		}
+		all[member] = v
+	}
+	if j.wheel {
+		j.addWheelMembers(all)
+		return all
+	}
+	for _, dir := range j.eggInfoDirs() {
+		if member := dir + "/SOURCES.txt"; j.paths.has(member) {
+			all[member] = j.sources(member)
+		}
+	}
+	if j.paths.has("setup.cfg") {
+		all["setup.cfg"] = j.setupConfig()
+	}
+	maps.DeleteFunc(all, func(member string, _ ecosystem.Verdict) bool { // the commit's own files are no metadata
+		return j.root.has(member) && sameFile(j, member, j.root.commit, clean(j.root.dir, member))
+	})
+	return all
+}
+
+func failure(err error) ecosystem.Verdict {
+	if errors.Is(err, errTooLarge) {
+		return verdict(ecosystem.Unread, "%v", err)
+	}
+	return verdict(ecosystem.Contradicts, "%v", err)
+}
+
+// machineDependent matches a setup.py that may compute other metadata on another machine.
+var machineDependent = regexp.MustCompile(`version_info|sys\.version|sys\.platform|os\.name|platform\.|environ|getenv`)
+
+func (j judge) aspect(member string, a aspect, stated []string, built facts) ecosystem.Verdict {
+	agrees := ecosystem.Verdict{Outcome: ecosystem.Agrees}
+	declared, isDeclared := j.root.declared[a]
+	switch {
+	case isDeclared && slices.Equal(stated, declared),
+		(a == links || a == namespaces) && len(stated) == 0,
+		a == topLevel && j.hasModules(member, stated):
+		return agrees
+	case isDeclared && !j.mayDiffer(a, stated, declared):
+		return verdict(ecosystem.Contradicts, "its %s %s", a, difference(stated, declared, fmt.Sprintf("%.200q", j.root.file)))
+	}
+	made, isBuilt := built[a]
+	switch {
+	case isBuilt && slices.Equal(stated, made):
+		return agrees
+	case a == projectVersion && isDeclared:
+		return verdict(ecosystem.Unread, "the version %.100q was set at publishing: the commit has %.100q", stated[0], declared[0])
+	case a == projectVersion && j.root.versionFromTag:
+		return verdict(ecosystem.Unread, "the version %.100q comes from a tag, and no build has confirmed it", stated[0])
+	case !isBuilt:
+		return verdict(ecosystem.NeedsBuild, "the commit computes its %s", a)
+	}
+	outcome := ecosystem.Unread
+	if (a == dependencies || a == entryPoints || a == links) && !isDeclared && !machineDependent.MatchString(j.root.script) {
+		outcome = ecosystem.Contradicts
+	}
+	return verdict(outcome, "its %s %s", a, difference(stated, made, "this machine's build"))
+}
+
+// pureTag matches the tags that a publisher can choose for pure Python, without a change in the commit.
+var pureTag = regexp.MustCompile(`^(purelib|py\d+-none-any|build .*)$`)
+
+// mayDiffer reports whether an honest package can state something else than the manifest declares.
+func (j judge) mayDiffer(a aspect, stated, declared []string) bool {
+	switch {
+	case a == projectVersion:
+		return true
+	case a == wheelTags:
+		return slices.Contains(stated, purelib) && !slices.ContainsFunc(stated, func(tag string) bool { return !pureTag.MatchString(tag) })
+	case a == dependencies && j.root.rewritten[a] && j.root.backend != "setuptools": // no spelling adds a package
+		known := map[string]bool{}
+		for _, entry := range declared {
+			known[packageOf(entry)] = true
+		}
+		for name := range j.root.settings.table("tool", "poetry", "dependencies") { // also optional ones that no extra has
+			known[canonicalName(name)] = true
+		}
+		return !slices.ContainsFunc(stated, func(entry string) bool { return !known[packageOf(entry)] })
+	}
+	return j.root.rewritten[a]
+}
+
+// difference names all entries that only one of two sorted lists has.
+func difference(stated, wanted []string, other string) string {
+	only := func(a []string, b listing) string {
+		var quoted []string
+		for _, entry := range a {
+			if !b.has(entry) {
+				quoted = append(quoted, fmt.Sprintf("%q", entry))
+			}
+		}
+		return strings.Join(quoted, ", ")
+	}
+	var parts []string
+	if added := only(stated, wanted); added != "" {
+		parts = append(parts, "has "+added)
+	}
+	if lacking := only(wanted, stated); lacking != "" {
+		parts = append(parts, "lacks "+lacking)
+	}
+	return strings.Join(parts, " and ") + ", unlike " + other
+}
+
+// hasModules reports whether the package has each module of a top_level.txt. pip removes these modules when it uninstalls an egg.
+func (j judge) hasModules(member string, names []string) bool {
+	base := path.Dir(path.Dir(member))
+	return !slices.ContainsFunc(names, func(name string) bool {
+		file := clean(base, name)
+		return strings.Contains(name, ".") || !j.paths.hasDir(file) && len(j.paths.withPrefix(file+".")) == 0
+	})
+}
+
+// sources judges a SOURCES.txt. setuptools reads the file again, and may install what it lists.
+func (j judge) sources(member string) ecosystem.Verdict {
+	content, ok := j.Read(member)
+	if !ok {
+		return failure(errTooLarge)
+	}
+	lines, err := parseLines(string(content))
+	if err != nil {
+		return failure(err)
+	}
+	for _, line := range lines {
+		if file := path.Clean(line); !j.paths.has(file) && (path.IsAbs(file) || strings.HasPrefix(file, "..") || !j.root.has(file)) {
+			return verdict(ecosystem.Unread, "it lists %.200q, which neither the package nor the commit has", line)
+		}
+	}
+	return verdict(ecosystem.Agrees, "it lists only files of the package and of the commit")
+}
+
+// setupConfig judges an sdist's setup.cfg. setuptools writes the commit's settings again, and adds the section egg_info.
+func (j judge) setupConfig() ecosystem.Verdict {
+	v := j.compareConfig()
+	if v.Outcome != ecosystem.Agrees && j.root.has("setup.cfg") {
+		v.Against = clean(j.root.dir, "setup.cfg")
+	}
+	return v
+}
+
+func (j judge) compareConfig() ecosystem.Verdict {
+	content, ok := j.Read("setup.cfg")
+	if !ok {
+		return failure(errTooLarge)
+	}
+	published, err := parseConfig(string(content))
+	if err != nil {
+		return failure(err)
+	}
+	stated, declared := settingsOf(published), settingsOf(j.root.config)
+	if !slices.Equal(stated, declared) {
+		return verdict(ecosystem.Contradicts, "it %s", difference(stated, declared, "the commit"))
+	}
+	suffix := published["egg_info"]["tag_build"]
+	confirmed := j.built != nil && j.built.version == j.version && validName.MatchString(strings.TrimLeft(suffix, ".+"))
+	if suffix != "" && suffix != j.root.config["egg_info"]["tag_build"] && !confirmed {
+		return verdict(ecosystem.Unread, "the version's suffix %.100q was set at publishing", suffix)
+	}
+	for _, key := range []string{"tag_date", "tag_svn_revision"} {
+		if value, ok := published["egg_info"][key]; ok && value != "0" && value != j.root.config["egg_info"][key] {
+			return verdict(ecosystem.Contradicts, "it sets %s to %.100q, unlike the commit", key, value)
+		}
+	}
+	return verdict(ecosystem.Agrees, "it has the commit's settings, and the section egg_info that setuptools adds")
+}
+
+// settingsOf lists the settings but for those that setuptools adds.
+func settingsOf(c config) (all []string) {
+	for section, values := range c {
+		for key, value := range values {
+			if section == "egg_info" && slices.Contains([]string{"tag_build", "tag_date", "tag_svn_revision"}, key) {
+				continue
+			}
+			if !strings.HasPrefix(section, "options.") { // older versions write keys in lower case, which matters only in these sections
+				key = strings.ToLower(key)
+			}
+			all = append(all, fmt.Sprintf("[%s] %s = %s", section, key, value))
+		}
+		if len(values) == 0 && strings.HasPrefix(section, "options") { // setuptools acts on such a section even if it is empty
+			all = append(all, "["+section+"]")
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+var pythonShebang = regexp.MustCompile(`^#!.*python.*\n`)
+
+func (j judge) addWheelMembers(all map[string]ecosystem.Verdict) {
+	if record := j.infoDir + "/RECORD"; j.paths.has(record) {
+		all[record] = worse(j.record(record), j.choiceOfFiles())
+	}
+	for _, member := range j.paths {
+		if scheme, _ := j.dataPath(member); scheme != "scripts" {
+			continue
+		}
+		content, _ := j.Read(member)
+		code, rewritten := bytes.CutPrefix(content, []byte("#!python\n"))
+		source := j.source(j.root, member)
+		if !rewritten || source == "" {
+			continue
+		}
+		original, _ := j.root.commit.Read(source)
+		if first := pythonShebang.Find(original); first != nil && bytes.Equal(code, original[len(first):]) {
+			all[member] = verdict(ecosystem.Agrees, "it is the commit's script %.200q, with the first line that installers replace", source)
+		}
+	}
+}
+
+// choiceOfFiles confirms a guessed placement. Otherwise a file of the commit could stand in for the one that setup.py chooses.
+func (j judge) choiceOfFiles() ecosystem.Verdict {
+	if !j.root.guessed {
+		return ecosystem.Verdict{Outcome: ecosystem.Agrees}
+	}
+	if j.built == nil || !j.built.wheel {
+		return verdict(ecosystem.NeedsBuild, "setup.py chooses the wheel's files")
+	}
+	for _, member := range j.paths {
+		if strings.HasPrefix(member, j.infoDir+"/") || !j.root.paths.has(j.source(j.root, member)) {
+			continue
+		}
+		top, _, _ := strings.Cut(member, "/")
+		isBuilt := j.built.paths.has(member)
+		// A newer setuptools adds more data files to a package.
+		if isBuilt && !sameFile(j, member, j.built, member) || !isBuilt && (path.Ext(member) == ".py" || !j.built.paths.hasDir(top)) {
+			return verdict(ecosystem.Unread, "it lists %.200q, which this machine's build lacks or has with other bytes", member)
+		}
+	}
+	return ecosystem.Verdict{Outcome: ecosystem.Agrees}
+}

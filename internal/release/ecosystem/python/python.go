@@ -1,0 +1,101 @@
+// Package python says how an sdist or a wheel relates to a commit. It compares the metadata that an installer acts on with the commit's
+// manifest, or with a package that this machine has built. It reads text, and runs nothing.
+package python
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem"
+)
+
+// Lay returns the layout of an sdist or a wheel, and nil for any other package.
+func Lay(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
+	d := open(p)
+	if d == nil || !d.wheel && sameFile(p, "PKG-INFO", c, "PKG-INFO") { // a plain archive of a commit that has this file
+		return nil
+	}
+	m, findings := findRoot(c, d.name, d.version)
+	l := &ecosystem.Layout{
+		Kind: "sdist", Root: m.dir, Findings: append(d.findings, findings...), Hazards: d.hazards(m),
+		Metadata: judge{d, m, nil}.members(),
+		Notes:    []string{"The package's description, authors, addresses and classifiers were not compared with the commit"},
+	}
+	if d.wheel {
+		l.Kind, l.IgnoresModes = "wheel", true
+		l.Source = func(member string) string { return d.source(m, member) }
+	}
+	l.WithBuild = func(p ecosystem.Package) map[string]ecosystem.Verdict {
+		built := open(p)
+		if built != nil && built.name != d.name { // another package of the same build
+			built = nil
+		}
+		return judge{d, m, built}.members()
+	}
+	return l
+}
+
+func verdict(o ecosystem.Outcome, format string, args ...any) ecosystem.Verdict {
+	return ecosystem.Verdict{Outcome: o, Why: fmt.Sprintf(format, args...)}
+}
+
+// worse returns the verdict with the worse outcome, and a if they have the same.
+func worse(a, b ecosystem.Verdict) ecosystem.Verdict {
+	if b.Outcome > a.Outcome {
+		return b
+	}
+	return a
+}
+
+func sameFile(a ecosystem.Files, inA string, b ecosystem.Files, inB string) bool {
+	first, ok := a.Read(inA)
+	if !ok {
+		return false
+	}
+	second, ok := b.Read(inB)
+	return ok && bytes.Equal(first, second)
+}
+
+// listing is a sorted list of paths.
+type listing []string
+
+func (l listing) has(file string) bool {
+	_, found := slices.BinarySearch(l, file)
+	return found
+}
+
+// withPrefix returns the paths that begin with a text.
+func (l listing) withPrefix(prefix string) listing {
+	from, _ := slices.BinarySearch(l, prefix)
+	to, _ := slices.BinarySearch(l, prefix+"\xff")
+	return l[from:to]
+}
+
+func (l listing) hasDir(dir string) bool { return len(l.withPrefix(dir+"/")) > 0 }
+
+// clean joins paths. It returns "" for the top.
+func clean(parts ...string) string {
+	if joined := path.Join(parts...); joined != "." {
+		return joined
+	}
+	return ""
+}
+
+// below returns the rest of a path in a directory, or "" for the directory itself.
+func below(file, dir string) (rest string, ok bool) {
+	switch dir {
+	case "":
+		return file, true
+	case file:
+		return "", true
+	}
+	return strings.CutPrefix(file, dir+"/")
+}
+
+// set sorts a list and removes repeated entries.
+func set(list []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}

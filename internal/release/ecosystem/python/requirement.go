@@ -1,0 +1,241 @@
+package python
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"deps.dev/util/pypi"
+)
+
+const namePattern = `[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?`
+
+var (
+	validName        = regexp.MustCompile(`^` + namePattern + `$`)
+	requirementParts = regexp.MustCompile(`^(` + namePattern + `)[ \t]*(?:\[([\w., \t-]*)\])?[ \t]*(?:@[ \t]*(\S+)(?:[ \t]+;(.*))?|([^;@]*)(?:;(.*))?)$`)
+	specifierParts   = regexp.MustCompile(`^(===|==|~=|!=|<=|>=|<|>)[ \t]*([\w.*+!-]+)$`)
+	plainRelease     = regexp.MustCompile(`^\d+(\.\d+)*$`)
+	markerToken      = regexp.MustCompile(`^[ \t]*('[^'"]*'|"[^'"]*"|[()]|[<>=!~]+|[a-z_][a-z_.]*)`)
+)
+
+// canonicalName returns a name as installers compare it. An invalid name stays as it is, so it equals no valid one.
+func canonicalName(name string) string {
+	if !validName.MatchString(name) {
+		return name
+	}
+	return pypi.CanonPackageName(name)
+}
+
+// canonicalVersion returns the same text for versions that PEP 440 calls equal.
+func canonicalVersion(version string) string {
+	version = pypi.CanonVersion(version)
+	if plainRelease.MatchString(version) {
+		for strings.HasSuffix(version, ".0") {
+			version = strings.TrimSuffix(version, ".0")
+		}
+	}
+	return version
+}
+
+// canonicalSpecifiers returns the sorted parts of a text such as ">=3.8, <4".
+func canonicalSpecifiers(text string) ([]string, error) {
+	var all []string
+	for one := range strings.SplitSeq(text, ",") {
+		one = strings.Trim(one, " \t")
+		parts := specifierParts.FindStringSubmatch(one)
+		switch {
+		case one == "":
+		case parts == nil:
+			return nil, fmt.Errorf("%.100q is not a range of versions", text)
+		case parts[1] == "~=", parts[1] == "===", strings.Contains(parts[2], "*"): // here the number of parts counts
+			all = append(all, parts[1]+parts[2])
+		default:
+			all = append(all, parts[1]+canonicalVersion(parts[2]))
+		}
+	}
+	return set(all), nil
+}
+
+// dependencyList collects requirements in one spelling. It has an entry for each alternative of a marker, because back ends
+// join and split those as they like. An entry is the package's name, and then a space if more follows.
+type dependencyList []string
+
+// add adds a requirement of PEP 508. group is "", "EXTRA", ":MARKER" or "EXTRA:MARKER", as setuptools writes it.
+func (l *dependencyList) add(text, group string) error {
+	if len(text)+len(group) > maxRequirementBytes || len(*l) > maxDependencies {
+		return errors.New("the requirements are too long or too many")
+	}
+	parts := requirementParts.FindStringSubmatch(strings.Trim(text, " \t"))
+	if parts == nil {
+		return fmt.Errorf("%.100q is not a requirement", text)
+	}
+	words := []string{canonicalName(parts[1])}
+	if extras := canonicalNames(fields(parts[2], ",")); len(extras) > 0 {
+		words = append(words, "["+strings.Join(extras, ",")+"]")
+	}
+	versions := strings.Trim(parts[5], " \t")
+	if strings.HasPrefix(versions, "(") && strings.HasSuffix(versions, ")") {
+		versions = versions[1 : len(versions)-1]
+	}
+	specifiers, err := canonicalSpecifiers(versions)
+	if err != nil {
+		return err
+	}
+	if len(specifiers) > 0 {
+		words = append(words, strings.Join(specifiers, ","))
+	}
+	if parts[3] != "" {
+		words = append(words, "@", parts[3])
+	}
+	extra, shared, _ := strings.Cut(group, ":")
+	if extra != "" {
+		extra = `extra == "` + extra + `"`
+	}
+	all := clauses{nil}
+	for _, marker := range []string{parts[4], parts[6], shared, extra} {
+		one, err := parseMarker(marker)
+		if err == nil {
+			all, err = all.and(one)
+		}
+		if err != nil {
+			return fmt.Errorf("the marker %.100q %w", marker, err)
+		}
+	}
+	for _, clause := range all {
+		entry := strings.Join(words, " ")
+		if len(clause) > 0 {
+			entry += " ; " + strings.Join(set(clause), " and ")
+		}
+		*l = append(*l, entry)
+	}
+	return nil
+}
+
+// dependenciesOf returns the entries for requirements by their groups.
+func dependenciesOf(groups map[string][]string) ([]string, error) {
+	var l dependencyList
+	for group, requirements := range groups {
+		for _, text := range requirements {
+			if err := l.add(text, group); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return set(l), nil
+}
+
+func canonicalNames(names []string) (all []string) {
+	for _, name := range names {
+		all = append(all, canonicalName(name))
+	}
+	return set(all)
+}
+
+// clauses is a marker in disjunctive normal form. It holds if all comparisons of one clause hold.
+type clauses [][]string
+
+var (
+	errMarkerSyntax = errors.New("is not valid")
+	errMarkerSize   = errors.New("has too many alternatives")
+)
+
+func (a clauses) and(b clauses) (both clauses, err error) {
+	if len(a)*len(b) > maxClauses {
+		return nil, errMarkerSize
+	}
+	for _, left := range a {
+		for _, right := range b {
+			both = append(both, slices.Concat(left, right))
+		}
+	}
+	return both, nil
+}
+
+// markerParser has the tokens that are still to be read.
+type markerParser []string
+
+func parseMarker(text string) (clauses, error) {
+	var p markerParser
+	for rest := strings.Trim(text, " \t"); rest != ""; {
+		found := markerToken.FindStringSubmatch(rest)
+		if found == nil {
+			return nil, errMarkerSyntax
+		}
+		p = append(p, found[1])
+		rest = rest[len(found[0]):]
+	}
+	if len(p) == 0 {
+		return clauses{nil}, nil
+	}
+	all, err := p.alternatives()
+	if err == nil && len(p) > 0 {
+		return nil, errMarkerSyntax
+	}
+	return all, err
+}
+
+func (p *markerParser) accept(token string) bool {
+	if len(*p) == 0 || (*p)[0] != token {
+		return false
+	}
+	*p = (*p)[1:]
+	return true
+}
+
+func (p *markerParser) alternatives() (all clauses, err error) {
+	for more := true; more; more = p.accept("or") {
+		product := clauses{nil}
+		for more := true; more; more = p.accept("and") {
+			one, err := p.comparison()
+			if err == nil {
+				product, err = product.and(one)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, product...)
+	}
+	return all, nil
+}
+
+func (p *markerParser) comparison() (clauses, error) {
+	if p.accept("(") {
+		inner, err := p.alternatives()
+		if err == nil && !p.accept(")") {
+			return nil, errMarkerSyntax
+		}
+		return inner, err
+	}
+	n := 3
+	if len(*p) > 1 && (*p)[1] == "not" {
+		n = 4
+	}
+	if len(*p) < n {
+		return nil, errMarkerSyntax
+	}
+	left, operator, right := operand((*p)[0]), strings.Join((*p)[1:n-1], " "), operand((*p)[n-1])
+	*p = (*p)[n:]
+	if left == "" || right == "" || !slices.Contains([]string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}, operator) {
+		return nil, errMarkerSyntax
+	}
+	if left == "extra" && right[0] == '\'' {
+		right = "'" + canonicalName(strings.Trim(right, "'")) + "'"
+	}
+	return clauses{{left + " " + operator + " " + right}}, nil
+}
+
+// operand returns a text or a variable in one spelling, and "" for another token.
+func operand(token string) string {
+	switch {
+	case token[0] == '"', token[0] == '\'':
+		return "'" + token[1:len(token)-1] + "'"
+	case token == "python_implementation":
+		return "platform_python_implementation"
+	case token[0] >= 'a' && token[0] <= 'z':
+		return strings.ReplaceAll(token, ".", "_") // os.name is the old name of os_name
+	}
+	return ""
+}
