@@ -1,0 +1,118 @@
+package crate
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+var dependencyKinds = []string{"dependencies", "build-dependencies", "dev-dependencies"}
+
+// normaliseDependencies gives each dependency of both manifests the form that cargo publishes.
+func (s *source) normaliseDependencies(theirs, ours table) {
+	rewriteDependencies(theirs, func(_, _ string, d table) table { return d })
+	dropped, kept := map[string]bool{}, map[string]bool{}
+	rewriteDependencies(ours, func(kind, name string, d table) table {
+		if inherits(d) {
+			d = s.inheritDependency(name, d)
+		}
+		if kind == "dev-dependencies" && d["version"] == nil {
+			dropped[name] = true
+			return nil
+		}
+		kept[name] = true
+		for _, key := range []string{"path", "base", "git", "branch", "tag", "rev"} {
+			delete(d, key)
+		}
+		if registry := d["registry"]; registry != nil && registry != "crates-io" { // cargo writes its address, which the commit need not have
+			d["registry-index"] = registry
+		}
+		delete(d, "registry")
+		return d
+	})
+	// A new cargo also drops what a feature says about a dropped dependency.
+	for _, features := range []table{manifest.Sub(theirs, "features"), manifest.Sub(ours, "features")} {
+		for feature, value := range features {
+			if list, ok := value.([]any); ok {
+				features[feature] = slices.DeleteFunc(list, func(item any) bool {
+					name, _, ofDependency := strings.Cut(manifest.Text(item), "/")
+					name = strings.TrimSuffix(name, "?")
+					return ofDependency && dropped[name] && !kept[name]
+				})
+			}
+		}
+	}
+}
+
+// rewriteDependencies replaces each dependency, also those of platforms. rewrite returns nil to drop one.
+func rewriteDependencies(t table, rewrite func(kind, name string, d table) table) {
+	rewriteKinds(t, rewrite)
+	platforms := manifest.Sub(t, "target")
+	for name := range platforms {
+		if platform := manifest.Sub(platforms, name); platform != nil {
+			rewriteKinds(platform, rewrite)
+			if len(platform) == 0 {
+				delete(platforms, name)
+			}
+		}
+	}
+}
+
+func rewriteKinds(t table, rewrite func(kind, name string, d table) table) {
+	respell(t, dependencyKinds...)
+	for _, kind := range dependencyKinds {
+		all := manifest.Sub(t, kind)
+		for name, value := range all {
+			if d := rewrite(kind, name, detailed(value)); d != nil {
+				all[name] = withoutDefaults(d)
+			} else {
+				delete(all, name)
+			}
+		}
+		if all != nil && len(all) == 0 {
+			delete(t, kind)
+		}
+	}
+}
+
+// detailed returns a copy of a dependency as a table.
+func detailed(value any) table {
+	d, ok := value.(table)
+	if !ok {
+		return table{"version": value}
+	}
+	d = maps.Clone(d)
+	respell(d, "default-features")
+	return d
+}
+
+func withoutDefaults(d table) table {
+	if d["default-features"] == true {
+		delete(d, "default-features")
+	}
+	if d["optional"] == false {
+		delete(d, "optional")
+	}
+	if features, ok := d["features"].([]any); ok && len(features) == 0 {
+		delete(d, "features")
+	}
+	return d
+}
+
+func (s *source) inheritDependency(name string, own table) table {
+	d := detailed(manifest.Sub(s.top, "workspace", "dependencies")[name])
+	shared, _ := d["features"].([]any)
+	more, _ := own["features"].([]any)
+	d["features"] = slices.Concat(shared, more)
+	if own["default-features"] == true { // a member can only turn them on
+		d["default-features"] = true
+	}
+	for _, key := range []string{"optional", "public"} {
+		if value, has := own[key]; has {
+			d[key] = value
+		}
+	}
+	return d
+}

@@ -1,0 +1,135 @@
+package crate
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+// registrySources are the two names that cargo has for its default registry.
+var registrySources = []string{"registry+https://github.com/rust-lang/crates.io-index", "sparse+https://index.crates.io/"}
+
+type lock struct {
+	Version  int
+	Package  []locked
+	Metadata map[string]string // the first format has the checksums here
+}
+
+type locked struct {
+	Name, Version, Source, Checksum string
+	Dependencies                    []string
+}
+
+// readLock refuses a key that it does not know.
+func readLock(files ecosystem.Files, name string) (l lock, _ error) {
+	t, err := readTOML(files, name)
+	if err != nil {
+		return l, err
+	}
+	packages, _ := t["package"].([]any)
+	for i, value := range append([]any{t}, packages...) {
+		known := []string{"name", "version", "source", "checksum", "dependencies"}
+		if i == 0 {
+			known = []string{"version", "package", "metadata"}
+		}
+		entry, _ := value.(table)
+		for key := range entry {
+			if !slices.Contains(known, key) {
+				return l, fmt.Errorf("it has the unknown key %s", key)
+			}
+		}
+	}
+	text, _ := files.Read(name) // readTOML has read it
+	err = toml.Unmarshal(text, &l)
+	return l, err
+}
+
+func (c *crate) judgeLock(hasPrograms bool) {
+	against := path.Join(c.source.topDir, lockFile)
+	if !manifest.Paths(c.commit.Paths()).Has(against) {
+		against = ""
+	}
+	if !c.shipped.Has(lockFile) {
+		if hasPrograms && against != "" {
+			c.hazard("it lacks the commit's Cargo.lock, so cargo install --locked takes other versions")
+		}
+		return
+	}
+	v := c.lockVerdict(against, hasPrograms)
+	v.Against = against
+	c.Metadata[lockFile] = v
+}
+
+func (c *crate) lockVerdict(against string, hasPrograms bool) ecosystem.Verdict {
+	text, _ := c.pkg.Read(lockFile) // readLock reports a file that cannot be read
+	if committed, ok := c.commit.Read(against); ok && bytes.Equal(text, committed) {
+		return manifest.Judge(ecosystem.Agrees, "it is the commit's Cargo.lock")
+	}
+	theirs, err := readLock(c.pkg, lockFile)
+	if err != nil {
+		return manifest.Judge(ecosystem.Contradicts, "it cannot be read: %q", err)
+	}
+	ours, _ := readLock(c.commit, against) // without it, no version is the commit's
+	var others []string
+	for _, p := range theirs.Package {
+		switch {
+		case p.Source == "" && p.Name == c.name && p.Version == c.version:
+		case !slices.Contains(registrySources, p.Source):
+			return manifest.Judge(ecosystem.Contradicts, "it takes %q from %q, which is not the registry", p.Name, p.Source)
+		case !ours.pins(p):
+			others = append(others, fmt.Sprintf("%q", p.Name+" "+p.Version))
+		}
+	}
+	switch {
+	case !hasPrograms:
+		c.note("cargo generated Cargo.lock when it packed the crate. It ignores that file when another crate uses this library")
+		return manifest.Judge(ecosystem.Agrees, "it is a library's generated lock file, and names only the registry")
+	case len(others) > 0:
+		return manifest.Judge(ecosystem.Unread, "cargo install --locked takes versions that the commit does not pin: %s", strings.Join(others, ", "))
+	case !ours.hasEdgesOf(theirs):
+		return manifest.Judge(ecosystem.Unread, "it links its packages otherwise than the commit's lock file, or leaves out their versions")
+	}
+	return manifest.Judge(ecosystem.Agrees, "it names only versions that the commit pins")
+}
+
+func (l lock) pins(p locked) bool {
+	return p.Checksum != "" && slices.ContainsFunc(l.Package, func(own locked) bool {
+		return own.Name == p.Name && own.Version == p.Version && own.Checksum == p.Checksum
+	})
+}
+
+// hasEdgesOf reports whether each dependency in a part of a lock file leads to the same version in the whole.
+func (l lock) hasEdgesOf(part lock) bool {
+	edges := l.edges()
+	for edge := range part.edges() {
+		if !edges[edge] && len(l.Package) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// edges returns each package's name and version with those of a dependency. A lock file omits the version if it has only one.
+func (l lock) edges() map[[4]string]bool {
+	versions, edges := map[string]string{}, map[[4]string]bool{}
+	for _, p := range l.Package {
+		versions[p.Name] = p.Version
+	}
+	for _, p := range l.Package {
+		for _, dependency := range p.Dependencies {
+			name, version, hasVersion := strings.Cut(dependency, " ")
+			if version, _, _ = strings.Cut(version, " "); !hasVersion {
+				version = versions[name]
+			}
+			edges[[4]string{p.Name, p.Version, name, version}] = true
+		}
+	}
+	return edges
+}

@@ -1,0 +1,140 @@
+package crate
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+// The keys that cargo knows. It drops all others when it packs, so a published manifest may lack them.
+var (
+	topKeys = strings.Fields(`cargo-features package lib bin example test bench dependencies dev-dependencies build-dependencies target features
+		lints profile hints`)
+	packageKeys = strings.Fields(`name version edition rust-version authors build metabuild links exclude include publish default-run default-target
+		forced-target description homepage documentation readme keywords categories license license-file repository resolver metadata`)
+)
+
+// judgeManifest brings both manifests into one form, and compares them.
+func (c *crate) judgeManifest(theirs table) (hasPrograms bool) {
+	ours := c.source.inherited()
+	c.placeDocuments(manifest.Sub(theirs, "package"), manifest.Sub(ours, "package"))
+	c.normaliseBuildScript(manifest.Sub(theirs, "package"), manifest.Sub(ours, "package"))
+	c.normaliseResolver(manifest.Sub(theirs, "package"), manifest.Sub(ours, "package"))
+	hasPrograms = c.normaliseTargets(theirs, ours)
+	c.source.normaliseDependencies(theirs, ours)
+	for _, t := range []table{theirs, ours} {
+		maps.DeleteFunc(t, func(key string, value any) bool {
+			inner, ok := value.(table)
+			return ok && len(inner) == 0 && slices.Contains(topKeys, key)
+		})
+	}
+	differences := slices.DeleteFunc(manifest.Compare(theirs, ours), func(d manifest.Difference) bool {
+		return d.Removed && (!slices.Contains(topKeys, d.Keys[0]) || d.Keys[0] == "package" && !slices.Contains(packageKeys, d.Keys[1]))
+	})
+	v := manifest.Judge(ecosystem.Agrees, "it means what the commit's Cargo.toml says")
+	if len(differences) > 0 {
+		v = manifest.Judge(ecosystem.Unread, "%s", manifest.Describe(differences))
+	}
+	if slices.ContainsFunc(differences, func(d manifest.Difference) bool { return !isSetAtPublishing(d) }) {
+		v.Outcome = ecosystem.Contradicts
+	}
+	v.Against = path.Join(c.Root, manifestFile)
+	c.Metadata[manifestFile] = v
+	return hasPrograms
+}
+
+// isSetAtPublishing reports whether a difference is the crate's version, or the address of a registry that the commit only names.
+func isSetAtPublishing(d manifest.Difference) bool {
+	return slices.Equal(d.Keys, []string{"package", "version"}) || d.Keys[len(d.Keys)-1] == "registry-index" && !d.Added && !d.Removed
+}
+
+// placeDocuments gives the README and the licence their paths in the crate. cargo copies one from outside the directory to the top.
+func (c *crate) placeDocuments(theirs, ours table) {
+	for _, key := range []string{"readme", "license-file"} {
+		if ours[key] == true {
+			ours[key] = "README.md"
+		}
+		if name := manifest.Text(theirs[key]); name != "" {
+			theirs[key] = path.Clean(name)
+		}
+		name, dir := manifest.Text(ours[key]), c.Root
+		if name == "" {
+			continue
+		}
+		if inherits(manifest.Sub(c.source.own, "package")[key]) {
+			dir = c.source.topDir
+		}
+		whole := path.Join(dir, strings.ReplaceAll(name, `\`, "/"))
+		if inside := manifest.Below([]string{whole}, c.Root); len(inside) == 1 {
+			ours[key] = inside[0]
+			continue
+		}
+		base := path.Base(whole)
+		if !c.committed.Has(base) {
+			c.copied[base] = whole
+		}
+		if ours[key] = base; theirs[key] == path.Clean(name) { // an old cargo keeps the path
+			theirs[key] = base
+		}
+	}
+	if _, named := ours["readme"]; !named {
+		found := manifest.Text(theirs["readme"])
+		if theirs["readme"] == false || slices.Contains([]string{"README.md", "README.txt", "README"}, found) && c.committed.Has(found) {
+			delete(theirs, "readme")
+		}
+	}
+}
+
+func buildScript(pkg table, files manifest.Paths) any {
+	switch build := pkg["build"]; {
+	case build == true, build == nil && files.Has("build.rs"):
+		return "build.rs"
+	case build == nil:
+		return false
+	case manifest.Text(build) != "":
+		return path.Clean(manifest.Text(build))
+	default:
+		return build
+	}
+}
+
+func (c *crate) normaliseBuildScript(theirs, ours table) {
+	theirs["build"], ours["build"] = buildScript(theirs, c.shipped), buildScript(ours, c.committed)
+	switch script := manifest.Text(ours["build"]); {
+	case script == "":
+	case c.shipped.Has(script):
+		c.note("cargo runs the build script %q when it compiles the crate", script)
+	default:
+		c.hazard("it lacks the commit's build script %q", script)
+		if theirs["build"] == false {
+			ours["build"] = false
+		}
+	}
+}
+
+// normaliseResolver allows the workspace's resolver, which cargo writes into a member if its edition implies another.
+func (c *crate) normaliseResolver(theirs, ours table) {
+	if _, own := ours["resolver"]; !own && theirs["resolver"] == c.source.resolver() {
+		delete(theirs, "resolver")
+	}
+	for _, pkg := range []table{theirs, ours} {
+		if pkg["resolver"] == resolverOf(pkg["edition"]) {
+			delete(pkg, "resolver")
+		}
+	}
+}
+
+// respell gives the keys that once had an underscore their hyphen. A table with both spellings keeps both, so that it differs.
+func respell(t table, keys ...string) {
+	for _, key := range keys {
+		old := strings.ReplaceAll(key, "-", "_")
+		if value, has := t[old]; has && t[key] == nil {
+			t[key] = value
+			delete(t, old)
+		}
+	}
+}

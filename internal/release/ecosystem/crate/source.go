@@ -1,0 +1,96 @@
+package crate
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"path"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+// maxTOMLBytes limits a manifest or a lock file. The manifest of web-sys has 60 KB, and the largest lock files have 600 KB.
+const maxTOMLBytes = 2 << 20
+
+func readTOML(files ecosystem.Files, name string) (table, error) {
+	text, ok := files.Read(name)
+	if !ok || len(text) > maxTOMLBytes {
+		return nil, errors.New("the file is missing or too large")
+	}
+	t := table{}
+	err := toml.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &t)
+	return t, err
+}
+
+// source is a manifest of the commit, with that of its workspace.
+type source struct {
+	dir, topDir string
+	own, top    table // top is own if there is no workspace
+}
+
+func newSource(commit ecosystem.Commit, dir string, own table) *source {
+	s := &source{dir, dir, own, own}
+	at := dir
+	if named := manifest.Text(manifest.Sub(own, "package")["workspace"]); named != "" {
+		at = manifest.Dir(path.Join(dir, named, manifestFile))
+	}
+	for ; ; at = manifest.Dir(at) {
+		if top, err := readTOML(commit, path.Join(at, manifestFile)); err == nil && top["workspace"] != nil {
+			s.topDir, s.top = at, top
+			return s
+		}
+		if at == "" {
+			return s
+		}
+	}
+}
+
+func inherits(value any) bool {
+	t, _ := value.(table)
+	return t["workspace"] == true
+}
+
+// field returns a value of [package], which may come from the workspace.
+func (s *source) field(key string) any {
+	value := manifest.Sub(s.own, "package")[key]
+	if key != "metadata" && inherits(value) {
+		return manifest.Sub(s.top, "workspace", "package")[key]
+	}
+	return value
+}
+
+func (s *source) version() string { return cmp.Or(manifest.Text(s.field("version")), "0.0.0") }
+
+// resolver returns the version of the resolver that the workspace uses.
+func (s *source) resolver() string {
+	top := &source{own: s.top, top: s.top}
+	return cmp.Or(manifest.Text(manifest.Sub(s.top, "workspace")["resolver"]), manifest.Text(top.field("resolver")), resolverOf(top.field("edition")))
+}
+
+func resolverOf(edition any) string {
+	return cmp.Or(map[string]string{"2021": "2", "2024": "3"}[manifest.Text(edition)], "1")
+}
+
+// inherited returns the manifest with the workspace's values, apart from those of dependencies.
+func (s *source) inherited() table {
+	out, pkg := maps.Clone(s.own), table{}
+	for key := range manifest.Sub(s.own, "package") {
+		pkg[key] = s.field(key)
+	}
+	pkg["version"], out["package"] = s.version(), pkg
+	if inherits(out["lints"]) {
+		out["lints"] = manifest.Sub(s.top, "workspace", "lints")
+	}
+	if inherits(out["badges"]) {
+		out["badges"] = manifest.Sub(s.top, "workspace", "package", "badges")
+	}
+	delete(pkg, "workspace")
+	for _, key := range []string{"workspace", "patch", "replace"} {
+		delete(out, key)
+	}
+	return out
+}

@@ -1,0 +1,112 @@
+package crate
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+// targetKind is a kind of target, the key that turns off its discovery, and the directory in which cargo discovers it.
+type targetKind struct{ key, auto, dir string }
+
+var targetKinds = []targetKind{
+	{"lib", "autolib", ""}, {"bin", "autobins", "src/bin"}, {"example", "autoexamples", "examples"}, {"test", "autotests", "tests"}, {"bench", "autobenches", "benches"},
+}
+
+// normaliseTargets replaces the targets of both manifests by those that cargo finds, by name. A new cargo lists them all when it packs, and
+// leaves out those whose files it does not pack.
+func (c *crate) normaliseTargets(theirs, ours table) (hasPrograms bool) {
+	for _, kind := range targetKinds {
+		published, committed := kind.targets(theirs, c.shipped), kind.targets(ours, c.committed)
+		for _, name := range slices.Sorted(maps.Keys(committed)) {
+			target := manifest.Sub(committed, name)
+			file := manifest.Text(target["path"])
+			if target == nil || c.shipped.Has(file) {
+				continue
+			}
+			if kind.key == "lib" || kind.key == "bin" {
+				c.hazard("it lacks %q, the source of the target %q", file, name)
+			}
+			if listed := manifest.Sub(published, name); listed == nil {
+				delete(committed, name)
+			} else if listed["path"] == "" { // an old cargo keeps the entry
+				listed["path"] = file
+			}
+		}
+		theirs[kind.key], ours[kind.key] = published, committed
+		delete(manifest.Sub(theirs, "package"), kind.auto)
+		delete(manifest.Sub(ours, "package"), kind.auto)
+	}
+	return len(manifest.Sub(theirs, "bin")) > 0
+}
+
+// targets returns the declared and the discovered targets of a manifest.
+func (k targetKind) targets(t table, files manifest.Paths) table {
+	pkg := manifest.Sub(t, "package")
+	name := manifest.Text(pkg["name"])
+	declared, isList := t[k.key].([]any)
+	if !isList && t[k.key] != nil {
+		declared = []any{t[k.key]}
+	}
+	found := k.discover(name, files)
+	all, taken := table{}, map[string]bool{}
+	for _, value := range declared {
+		target, ok := value.(table)
+		own, file := manifest.Text(target["name"]), manifest.Text(target["path"])
+		if k.key == "lib" {
+			own, file = cmp.Or(own, libraryName(name)), cmp.Or(file, "src/lib.rs")
+		}
+		if !ok || own == "" || all[own] != nil || isList == (k.key == "lib") {
+			return table{"": declared} // cargo refuses it, so it equals only itself
+		}
+		if file = cmp.Or(file, found[own]); file == "" && k.key == "bin" && files.Has("src/main.rs") {
+			file = "src/main.rs"
+		}
+		if file != "" {
+			file = path.Clean(strings.ReplaceAll(file, `\`, "/"))
+		}
+		respell(target, "crate-type", "proc-macro")
+		target["name"], target["path"] = own, file
+		all[own], taken[file] = target, true
+	}
+	isOld := cmp.Or(manifest.Text(pkg["edition"]), "2015") == "2015"
+	if pkg[k.auto] == false || len(declared) > 0 && (k.key == "lib" || isOld && pkg[k.auto] != true) {
+		return all
+	}
+	for own, file := range found {
+		if all[own] == nil && !taken[file] {
+			all[own] = table{"name": own, "path": file}
+		}
+	}
+	return all
+}
+
+func libraryName(pkg string) string { return strings.ReplaceAll(pkg, "-", "_") }
+
+// discover returns the files that cargo takes for targets, by their names.
+func (k targetKind) discover(pkg string, files manifest.Paths) map[string]string {
+	found := map[string]string{}
+	if k.key == "lib" {
+		if files.Has("src/lib.rs") {
+			found[libraryName(pkg)] = "src/lib.rs"
+		}
+		return found
+	}
+	if k.key == "bin" && files.Has("src/main.rs") {
+		found[pkg] = "src/main.rs"
+	}
+	for _, file := range manifest.Below(files, k.dir) {
+		name, ok := strings.CutSuffix(file, "/main.rs")
+		if !ok {
+			name, ok = strings.CutSuffix(file, ".rs")
+		}
+		if ok && !strings.Contains(name, "/") && !strings.HasPrefix(file, ".") {
+			found[name] = k.dir + "/" + file
+		}
+	}
+	return found
+}

@@ -1,0 +1,98 @@
+// Package manifest has what the rules for crates and for npm share: it decodes JSON strictly, compares decoded manifests, and finds the
+// directory of a commit that a package claims to come from.
+package manifest
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"unicode/utf8"
+)
+
+// maxDepth limits the recursion. Real manifests have fewer than ten levels.
+const maxDepth = 64
+
+// Table is an object of JSON or a table of TOML.
+type Table = map[string]any
+
+// Sub returns the table at a path of keys, or nil.
+func Sub(t Table, keys ...string) Table {
+	for _, key := range keys {
+		t, _ = t[key].(Table)
+	}
+	return t
+}
+
+// Text returns a string, or "" for another value.
+func Text(value any) string {
+	text, _ := value.(string)
+	return text
+}
+
+// pairs is an object whose order matters: a key, its value, the next key, and so on.
+type pairs []any
+
+// DecodeJSON decodes an object, and refuses a key that stands twice. Objects below the ordered keys equal each other only if their keys have
+// the same order.
+func DecodeJSON(text []byte, ordered ...string) (Table, error) {
+	if !utf8.Valid(text) {
+		return nil, errors.New("it is not in UTF-8")
+	}
+	d := decoder{json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff")))), ordered}
+	d.UseNumber()
+	value, err := d.value(0, false)
+	if err != nil {
+		return nil, err
+	}
+	object, isObject := value.(Table)
+	if _, err := d.Token(); err != io.EOF || !isObject {
+		return nil, errors.New("it is not one object")
+	}
+	return object, nil
+}
+
+type decoder struct {
+	*json.Decoder
+	ordered []string
+}
+
+func (d decoder) value(depth int, inOrder bool) (any, error) {
+	if depth > maxDepth {
+		return nil, fmt.Errorf("it has more than %d levels", maxDepth)
+	}
+	start, err := d.Token()
+	if err != nil || start != json.Delim('{') && start != json.Delim('[') {
+		return start, err
+	}
+	object, list := Table{}, []any{}
+	for d.More() {
+		var key string
+		if start == json.Delim('{') {
+			token, err := d.Token()
+			if err != nil {
+				return nil, err
+			}
+			key = Text(token)
+			if _, has := object[key]; has {
+				return nil, fmt.Errorf("the key %q stands twice", key)
+			}
+			list = append(list, key)
+		}
+		value, err := d.value(depth+1, inOrder || slices.Contains(d.ordered, key))
+		if err != nil {
+			return nil, err
+		}
+		object[key], list = value, append(list, value)
+	}
+	_, err = d.Token()
+	switch {
+	case start == json.Delim('['):
+		return list, err
+	case inOrder:
+		return pairs(list), err
+	}
+	return object, err
+}

@@ -1,0 +1,82 @@
+package npm
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+// endings are what require appends to a path, in the order in which it tries them.
+var endings = []string{"", ".js", ".json", ".node", "/package.json", "/index.js", "/index.json", "/index.node"}
+
+// unasked returns the files that act although no script or import names them.
+func unasked(published table, shipped manifest.Paths) (hazards []ecosystem.Verdict) {
+	seen := map[string]bool{}
+	for _, name := range shipped {
+		if path.Ext(name) == ".gyp" && manifest.Dir(name) == "" && published["gypfile"] != false {
+			hazards = append(hazards, manifest.Judge(ecosystem.Unread, "npm runs node-gyp on %q when it installs the package", name))
+		}
+		if before, _, ok := strings.Cut("/"+name, "/node_modules/"); ok && !seen[before] {
+			seen[before] = true
+			hazards = append(hazards, manifest.Judge(ecosystem.Unread, "require prefers %q to the installed dependencies", (before + "/node_modules")[1:]))
+		}
+	}
+	return hazards
+}
+
+// omissions returns the commit's files without which the package loads other code.
+func omissions(published table, shipped, committed manifest.Paths) (hazards []ecosystem.Verdict) {
+	add := func(format string, args ...any) {
+		hazards = append(hazards, manifest.Judge(ecosystem.Unread, format, args...))
+	}
+	hasCode := map[string]bool{}
+	for _, name := range shipped {
+		if slices.Contains([]string{".js", ".cjs", ".mjs", ".node"}, path.Ext(name)) {
+			for dir := manifest.Dir(name); dir != "" && !hasCode[dir]; dir = manifest.Dir(dir) {
+				hasCode[dir] = true
+			}
+		}
+	}
+	main := resolve(committed, path.Clean(manifest.Text(published["main"])))
+	for _, name := range committed {
+		if shipped.Has(name) {
+			continue
+		}
+		switch other := replacement(name, shipped, committed); {
+		case other != "":
+			add("it lacks %q, so require finds %q in its place", name, other)
+		case name == main:
+			add("it lacks %q, which its package.json names as main", name)
+		case name == "npm-shrinkwrap.json":
+			add("it lacks %q, so npm installs other versions of its dependencies", name)
+		case path.Base(name) == manifestFile && hasCode[manifest.Dir(name)]:
+			add("it lacks %q, which says how the code beside it is loaded", name)
+		}
+	}
+	return hazards
+}
+
+// resolve returns the file that require finds for a path, or "".
+func resolve(files manifest.Paths, request string) string {
+	for _, ending := range endings {
+		if name := strings.TrimPrefix(request+ending, "./"); files.Has(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// replacement returns the file that the package gives for a request that the commit answers with an omitted file, or "".
+func replacement(omitted string, shipped, committed manifest.Paths) string {
+	for _, ending := range endings {
+		if request, ok := strings.CutSuffix(omitted, ending); ok && resolve(committed, request) == omitted {
+			if other := resolve(shipped, request); other != "" {
+				return other
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,107 @@
+// Package npm says how a published npm package relates to a commit. It repeats what npm, yarn and pnpm do to a package.json, and runs nothing.
+package npm
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+// All packers put the files into packedTop.
+const manifestFile, packedTop = "package.json", "package"
+
+type table = manifest.Table
+
+func readManifest(files ecosystem.Files, name string) (table, error) {
+	text, ok := files.Read(name)
+	if !ok {
+		return nil, errors.New("the file is a link or too large")
+	}
+	return manifest.DecodeJSON(text, "exports", "imports", "typesVersions") // the first condition that fits counts
+}
+
+// Lay returns the layout of an npm package, or nil for another package. npm installs any tar with a package.json, whatever its top folder
+// is called. So a source tarball gets the layout too if it leaves out a file that changes what require finds.
+func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
+	shipped := manifest.Paths(pkg.Paths())
+	isTgz := strings.HasSuffix(pkg.Name, ".tgz")
+	isWhole := !slices.ContainsFunc(commit.Paths(), func(name string) bool { return !shipped.Has(name) })
+	switch {
+	case pkg.Zip:
+		return nil
+	case pkg.Top == "" && isTgz && !isWhole:
+		return withoutTop(shipped)
+	case pkg.Top == "" || !shipped.Has(manifestFile):
+		return nil
+	case pkg.Top == packedTop:
+		return lay(pkg, commit)
+	}
+	theirs, _ := pkg.Read(manifestFile) // lay reports a file that cannot be read
+	ours, atTop := commit.Read(manifestFile)
+	if !atTop || !bytes.Equal(theirs, ours) {
+		if isTgz {
+			return lay(pkg, commit)
+		}
+		return nil // the comparison with the commit's top names the file
+	}
+	published, _ := readManifest(pkg, manifestFile) // without it, main is unknown
+	if isWhole || len(omissions(published, shipped, commit.Paths())) == 0 && (!isTgz || len(unasked(published, shipped)) == 0) {
+		return nil
+	}
+	return lay(pkg, commit)
+}
+
+// withoutTop judges a tar with several top folders. npm strips the first part of each path, so that it would merge them.
+func withoutTop(shipped manifest.Paths) *ecosystem.Layout {
+	for _, name := range shipped {
+		if top, rest, _ := strings.Cut(name, "/"); rest == manifestFile && (top == packedTop || !shipped.Has(manifestFile)) {
+			outcome := ecosystem.Unread // it may be a source tarball
+			if top == packedTop {
+				outcome = ecosystem.Contradicts
+			}
+			finding := manifest.Judge(outcome, "it has %q but not one top folder, and npm would merge its top folders", name)
+			return &ecosystem.Layout{Kind: "npm package", Findings: []ecosystem.Verdict{finding}}
+		}
+	}
+	return nil
+}
+
+func lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
+	l := &ecosystem.Layout{Kind: "npm package", Metadata: map[string]ecosystem.Verdict{}, IgnoresModes: pkg.Top == packedTop}
+	published, err := readManifest(pkg, manifestFile)
+	if err != nil {
+		l.Metadata[manifestFile] = manifest.Judge(ecosystem.Contradicts, "it cannot be read: %q", err)
+		return l
+	}
+	w := readWorkspace(commit)
+	name := manifest.Text(published["name"])
+	chosen, findings, ok := manifest.Choose(w.byName[name], name, manifest.Text(published["version"]))
+	if l.Findings = findings; !ok {
+		return l
+	}
+	l.Root = manifest.Dir(chosen.Path)
+	l.Metadata[manifestFile] = w.judge(published, chosen.Path)
+	shipped, committed := manifest.Paths(pkg.Paths()), manifest.Below(commit.Paths(), l.Root)
+	l.Hazards = slices.Concat(unasked(published, shipped), omissions(published, shipped, committed))
+	l.Source = func(member string) string {
+		// pnpm gives a member of a workspace the licence at the top, if it has none.
+		if l.Root == "" || isLicence(member) && !slices.ContainsFunc(committed, isLicence) {
+			return member
+		}
+		return l.Root + "/" + member
+	}
+	for _, script := range installScripts {
+		if command := manifest.Text(manifest.Sub(published, "scripts")[script]); command != "" {
+			l.Notes = append(l.Notes, "npm runs its "+script+" script when it installs the package")
+		}
+	}
+	return l
+}
+
+func isLicence(name string) bool {
+	return slices.Contains([]string{"LICENSE", "LICENCE"}, strings.TrimSuffix(strings.TrimSuffix(name, ".md"), ".txt"))
+}

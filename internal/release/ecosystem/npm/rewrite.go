@@ -1,0 +1,132 @@
+package npm
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/ecosystem/manifest"
+)
+
+var (
+	installScripts  = []string{"preinstall", "install", "postinstall"}
+	dependencyKinds = []string{"dependencies", "optionalDependencies", "peerDependencies", "devDependencies"}
+	// activeKeys are those that an installer, Node.js or a bundler acts on.
+	activeKeys = strings.Fields(`name version type main module browser exports imports bin man directories dependencies optionalDependencies
+		peerDependencies peerDependenciesMeta dependenciesMeta bundleDependencies bundledDependencies os cpu libc engines gypfile config
+		sideEffects react-native`)
+)
+
+// packer is a way to rewrite a package.json.
+type packer struct {
+	overrides []string // the keys that publishConfig replaces
+	drops     []string // keys, or scripts after "scripts.", that some of its versions remove
+	resolves  bool     // it replaces workspace: and catalog:
+}
+
+// packers are npm, yarn and pnpm.
+var packers = []packer{
+	{},
+	{overrides: strings.Fields("type main module browser exports imports bin"), resolves: true},
+	{
+		overrides: strings.Fields("type main module browser exports imports bin types typings typesVersions esnext es2015 unpkg umd:main os cpu libc engines"),
+		drops:     strings.Fields("packageManager pnpm scripts.prepublishOnly scripts.prepack scripts.prepare scripts.postpack scripts.publish scripts.postpublish"),
+		resolves:  true,
+	},
+}
+
+// judge compares a published package.json with what each packer makes of the commit's. The best verdict counts.
+func (w *workspace) judge(published table, against string) ecosystem.Verdict {
+	published = normalised(published)
+	committed, _ := readManifest(w.commit, against) // readWorkspace has read it
+	var best ecosystem.Verdict
+	for _, p := range packers {
+		expected := w.rewritten(committed, manifest.Dir(against), p)
+		if _, has := published["gitHead"]; has { // lerna writes it
+			expected["gitHead"] = w.commit.ID
+		}
+		differences := slices.DeleteFunc(manifest.Compare(published, expected), p.explains)
+		v := manifest.Judge(ecosystem.Agrees, "it means what the commit's package.json says")
+		if len(differences) > 0 {
+			v = manifest.Judge(ecosystem.Unread, "%s", manifest.Describe(differences))
+		}
+		if slices.ContainsFunc(differences, func(d manifest.Difference) bool { return w.contradicts(d, published, committed) }) {
+			v.Outcome = ecosystem.Contradicts
+		}
+		if best.Outcome == 0 || v.Outcome < best.Outcome || v.Outcome == best.Outcome && len(v.Why) < len(best.Why) {
+			best = v
+		}
+	}
+	best.Against = against
+	return best
+}
+
+func (p packer) explains(d manifest.Difference) bool {
+	if !d.Removed {
+		return false
+	}
+	if d.Keys[0] == "publishConfig" && len(d.Keys) > 1 {
+		return slices.Contains(p.overrides, d.Keys[1])
+	}
+	return slices.Contains(p.drops, d.Keys[0]) || slices.Contains(p.drops, strings.Join(d.Keys, "."))
+}
+
+// contradicts reports whether a difference is more than a version that was set at publishing, or a setting for developers that was removed.
+func (w *workspace) contradicts(d manifest.Difference, published, committed table) bool {
+	key := d.Keys[0]
+	switch {
+	case key == "version", key == "gitHead":
+		return false
+	case d.Removed && key == "scripts":
+		return len(d.Keys) > 1 && slices.Contains(installScripts, d.Keys[1])
+	case d.Removed:
+		return slices.Contains(activeKeys, key)
+	case !d.Added && len(d.Keys) == 2 && slices.Contains(dependencyKinds, key) && published["version"] != committed["version"]:
+		// Siblings get the new version together.
+		wanted := strings.TrimLeft(manifest.Text(manifest.Sub(published, key)[d.Keys[1]]), "^~")
+		return len(w.byName[d.Keys[1]]) == 0 || wanted != published["version"]
+	}
+	return true
+}
+
+func (w *workspace) rewritten(committed table, dir string, p packer) table {
+	out := maps.Clone(committed)
+	for _, key := range p.overrides {
+		if value, has := manifest.Sub(committed, "publishConfig")[key]; has {
+			out[key] = value
+		}
+	}
+	for _, kind := range dependencyKinds {
+		ranges := maps.Clone(manifest.Sub(committed, kind))
+		for name, value := range ranges {
+			if written, ok := value.(string); ok && p.resolves {
+				ranges[name] = w.publishedRange(dir, name, written)
+			}
+			out[kind] = ranges
+		}
+	}
+	return normalised(out)
+}
+
+// normalised returns a manifest without empty lists of dependencies, and with bin as an object. yarn changes both.
+func normalised(t table) table {
+	t = maps.Clone(t)
+	for _, key := range append([]string{"scripts"}, dependencyKinds...) {
+		if inner := manifest.Sub(t, key); inner != nil && len(inner) == 0 {
+			delete(t, key)
+		}
+	}
+	programs := maps.Clone(manifest.Sub(t, "bin"))
+	if file, ok := t["bin"].(string); ok {
+		programs = table{path.Base(manifest.Text(t["name"])): file}
+	}
+	for name, value := range programs {
+		if file, ok := value.(string); ok {
+			programs[name] = strings.TrimPrefix(file, "./")
+		}
+		t["bin"] = programs
+	}
+	return t
+}
