@@ -68,8 +68,11 @@ const buildTools = "requirements-build.txt"
 // backendName matches the module of a build backend, and the object in it (PEP 517).
 var backendName = regexp.MustCompile(`^([\w.]+)(?::([\w.]+))?$`)
 
-// steadyBackends take the times in an sdist from SOURCE_DATE_EPOCH.
+// steadyBackends make the same sdist on each day.
 var steadyBackends = []string{"flit_core", "hatchling", "poetry"}
+
+// selfDatingBackends give the members of an archive a fixed date, unless SOURCE_DATE_EPOCH replaces it. Publishers seldom set that variable.
+var selfDatingBackends = []string{"hatchling", "poetry"}
 
 // distributions returns the job that makes the sdist and the wheel. It calls the backend itself, so the image needs no module build.
 func distributions(t *tree, p *Project, system table) *Release {
@@ -94,7 +97,11 @@ func distributions(t *tree, p *Project, system table) *Release {
 		object := strings.TrimSuffix("backend."+backend[2], ".")
 		return []string{"mkdir -p " + dir, fmt.Sprintf(`python3 -c 'import %s as backend; %s.build_sdist("%s")'`, backend[1], object, dir)}
 	}
-	if module, _, _ := strings.Cut(backend[1], "."); slices.Contains(steadyBackends, module) {
+	module, _, _ := strings.Cut(backend[1], ".")
+	if slices.Contains(selfDatingBackends, module) {
+		steps = append(steps, "# The backend has fixed dates of its own, which this variable would replace.", "unset SOURCE_DATE_EPOCH")
+	}
+	if slices.Contains(steadyBackends, module) {
 		steps = append(steps, sdist(out)...)
 	} else {
 		steps = slices.Concat(steps, sdist("/tmp/made"), repackLines(out))
