@@ -5,8 +5,10 @@ package published
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -46,17 +48,12 @@ func Compare(ctx context.Context, published, built string) (Comparison, error) {
 	} else if ours == theirs {
 		return Comparison{Result: SameBytes}, nil
 	}
-	temp, err := os.MkdirTemp("", "gavel-contents-")
-	if err != nil {
-		return Comparison{}, err
-	}
-	defer os.RemoveAll(temp)
-	ourFiles, unread := unpack(ctx, built, temp)
+	ourFiles, unread := contentsOf(ctx, built)
 	if unread != nil {
 		cause, err := explain(ctx, published, built)
 		return Comparison{Different, []string{cause}}, err
 	}
-	theirFiles, unread := unpack(ctx, published, temp)
+	theirFiles, unread := contentsOf(ctx, published)
 	if unread != nil {
 		return Comparison{Different, []string{"the published file cannot be unpacked: " + diff.Quote(unread.Error())}}, ctx.Err()
 	}
@@ -98,36 +95,80 @@ func compareContents(ctx context.Context, theirs, ours *contents) (causes []stri
 		}
 	}
 	if len(added) > 0 {
-		causes = append(causes, "only the published archive has "+some(added))
+		causes = append(causes, "only the published archive has "+all(added))
 	}
-	if len(theirs.twice) > 0 {
-		causes = append(causes, "the published archive has these names twice: "+some(theirs.twice))
-	}
+	causes = append(causes, compareFaults(theirs, ours)...)
 	changed = append(changed, derived...)
-	for _, name := range changed[:min(len(changed), maxExplained)] {
-		cause, err := explainMember(ctx, theirs.members[name], ours.members[name])
-		if err != nil {
-			return nil, err
-		}
-		causes = append(causes, diff.Quote(name)+": "+cause)
+	explained, err := explainMembers(ctx, theirs, ours, changed[:min(len(changed), maxExplained)])
+	if err != nil {
+		return nil, err
 	}
+	causes = append(causes, explained...)
 	if len(changed) > maxExplained {
-		causes = append(causes, "these files differ too: "+some(changed[maxExplained:]))
+		causes = append(causes, "these files differ too: "+all(changed[maxExplained:]))
 	}
 	if len(lacking) > 0 {
-		causes = append(causes, "the published archive lacks "+some(lacking))
+		causes = append(causes, "the published archive lacks "+all(lacking))
 	}
 	return causes, nil
 }
 
-func explainMember(ctx context.Context, theirs, ours member) (string, error) {
-	if theirs.content == ours.content || theirs.content == "" || ours.content == "" {
-		return fmt.Sprintf("it was published as %s, and built as %s", theirs.kind, ours.kind), nil
+// compareFaults returns the faults that set two archives apart. Both may have the same hard link or setuid bit.
+func compareFaults(theirs, ours *contents) (causes []string) {
+	added := theirs.faults
+	if !theirs.ambiguous {
+		added = onlyIn(theirs.faults, ours.faults)
 	}
-	return explain(ctx, theirs.content, ours.content)
+	for _, fault := range added {
+		causes = append(causes, "in the published archive, "+fault)
+	}
+	for _, fault := range onlyIn(ours.faults, theirs.faults) {
+		causes = append(causes, "in the built archive, "+fault)
+	}
+	return causes
 }
 
-// some lists the first names, quoted, and counts the others.
+// explainMembers returns a sentence for each of some changed members.
+func explainMembers(ctx context.Context, theirs, ours *contents, names []string) (causes []string, _ error) {
+	dir, err := os.MkdirTemp("", "gavel-contents-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	if err := errors.Join(theirs.copyOut(ctx, names, dir), ours.copyOut(ctx, names, dir)); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		cause, err := explainMember(ctx, theirs.members[name], ours.members[name], dir)
+		if err != nil {
+			return nil, err
+		}
+		causes = append(causes, diff.QuoteWhole(name)+": "+cause)
+	}
+	return causes, nil
+}
+
+func explainMember(ctx context.Context, theirs, ours member, dir string) (string, error) {
+	if theirs.sum == ours.sum || !theirs.isFile || !ours.isFile {
+		return fmt.Sprintf("it was published as %s, and built as %s", theirs.kind, ours.kind), nil
+	}
+	cause, err := explain(ctx, copyPath(dir, theirs.sum), copyPath(dir, ours.sum))
+	if errors.Is(err, fs.ErrNotExist) { // it was too large for a copy
+		return fmt.Sprintf("its bytes differ: %d were published, and %d built", theirs.sizeBytes, ours.sizeBytes), nil
+	}
+	return cause, err
+}
+
+// all lists the names of files, quoted. A planted file may be the last of many, so the list is never shortened.
+func all(names []string) string {
+	var shown []string
+	for _, name := range names {
+		shown = append(shown, diff.QuoteWhole(name))
+	}
+	return strings.Join(shown, ", ")
+}
+
+// some lists the first names of functions or settings, quoted, and counts the others.
 func some(names []string) string {
 	var shown []string
 	for _, name := range names[:min(len(names), maxNamed)] {

@@ -96,14 +96,14 @@ func TestArchives(t *testing.T) {
 		"a file more":        {gzipped(tarOf(2027, with(302, many[302], packed{"app/z\x1b", "", 0o644})...)), "different\nonly the published archive has \"app/z\\x1b\""},
 		"a file less":        {gzipped(tarOf(2027, with(302)...)), "different\nthe published archive lacks app/file299"},
 		"the last changed":   {gzipped(tarOf(2027, with(302, packed{"app/file299", "same\nmore", 0o644})...)), "different\napp/file299: only the published file has `more`"},
-		"a name twice":       {gzipped(tarOf(2026, with(0, packed{"./" + script.name, "evil", 0o755}, script)...)), "different\nthe published archive has these names twice: app/run.sh"},
-		"setuid":             {gzipped(tarOf(2026, with(0, packed{script.name, script.content, 0o4755})...)), "different\napp/run.sh: it was published as a file with the bit setuid or setgid, and built as an executable file"},
+		"a name twice":       {gzipped(tarOf(2026, with(0, packed{"./" + script.name, "evil", 0o755}, script)...)), "different\nin the published archive, \"./app/run.sh\" begins with ./ and \"app/file299\" does not, so a program that strips the top folder puts them at different depths\nin the published archive, it has the name \"app/run.sh\" twice"},
+		"setuid":             {gzipped(tarOf(2026, with(0, packed{script.name, script.content, 0o4755})...)), "different\nin the published archive, \"app/run.sh\" has the bit setuid or setgid (mode 4755)"},
 		"writable for all":   {gzipped(tarOf(2026, with(0, packed{script.name, script.content, 0o777})...)), "different\napp/run.sh: it was published as an executable file, open to changes by everybody, and built as an executable file"},
 		"its directory":      {gzipped(tarOf(2026, with(0, packed{"app/", "", 0o755}, script)...)), "same contents\nits 303 files have the same bytes, and are packed otherwise"},
 		"an empty directory": {gzipped(tarOf(2026, with(0, packed{"app/new/", "", 0o755}, script)...)), "different\nonly the published archive has app/new"},
 		"a link":             {gzipped(tarOf(2026, with(0, packed{script.name, "->/etc", 0o777})...)), "different\napp/run.sh: it was published as a link to /etc, and built as an executable file"},
-		"a second tar":       {gzipped(append(tarOf(2026, many...), tarOf(2026, script)...)), "different\nthe published file cannot be unpacked: it has data after the end of its tar"},
-		"a broken download":  {built[:len(built)/2], "different\nthe published file cannot be unpacked: unexpected EOF"},
+		"a second tar":       {gzipped(append(tarOf(2026, many...), tarOf(2026, script)...)), "different\nin the published archive, it has data after the end of its tar"},
+		"a broken download":  {built[:len(built)/2], "different\nthe published file cannot be unpacked: it ends too early: unexpected EOF"},
 		"no archive":         {[]byte("<html>Not found"), "different\nthe published file cannot be unpacked: it is no archive"},
 		"an install script": {
 			gzipped(tarOf(2026, slices.Concat([]packed{script, {manifest.name, "{\n \"name\": \"app\",\n \"scripts\": {\"test\": \"x\", \"postinstall\": \"sh x\"}\n}", 0o644}, {record.name, "new", 0o644}}, many[3:])...)),
@@ -126,6 +126,62 @@ func TestArchives(t *testing.T) {
 	}
 	if got := compared(t, zipOf(2026, script, manifest), zipOf(2026, script)); got != "different\nonly the published archive has app/package.json" {
 		t.Errorf("a zip with a file more: %s", got)
+	}
+}
+
+// A file that was planted in a tarball of make dist went unnamed: the v7 format was not known, and a list ended after eight names.
+func TestAPlantedFileIsNamed(t *testing.T) {
+	own, planted := packed{"tool/m4/own.m4", "dnl ours", 0o644}, packed{"tool/m4/zz-host.m4", "dnl planted", 0o644}
+	v7 := func(archive []byte) []byte {
+		for at := 0; archive[at] != 0; at += 1024 { // each file fills one block
+			h := archive[at : at+512]
+			clear(h[257:])
+			sum := 0
+			for _, b := range slices.Concat(h[:148], []byte("        "), h[156:]) {
+				sum += int(b)
+			}
+			copy(h[148:], fmt.Sprintf("%06o\x00 ", sum))
+		}
+		return gzipped(archive)
+	}
+	if got := compared(t, v7(tarOf(2026, own, planted)), v7(tarOf(2026, own))); got != "different\nonly the published archive has "+planted.name {
+		t.Errorf("in the v7 format: %s", got)
+	}
+	many := []packed{own, planted}
+	for i := range 30 {
+		many = append(many, packed{fmt.Sprint("tool/build-aux/script", i), "x", 0o644})
+	}
+	if got := compared(t, tarOf(2026, many...), tarOf(2026, own)); !strings.HasSuffix(got, planted.name) {
+		t.Errorf("among many: %s", got)
+	}
+}
+
+// A zip had "the same contents" although jar, reading it from a pipe, wrote one more file.
+func TestAnEntryThatTheIndexHidesDiffers(t *testing.T) {
+	a, b := packed{"a.py", "x = 1", 0o644}, packed{"b.py", "y = 2", 0o644}
+	whole := zipOf(2026, a, b, packed{"planted.py", "print()", 0o644})
+	last, end := bytes.LastIndex(whole, []byte("PK\x01\x02")), len(whole)-22
+	record := slices.Clone(whole[end:])
+	record[8], record[10], record[12] = 2, 2, record[12]-byte(end-last) // the counts of entries, and the size of the index
+	want := "different\nin the published archive, it has the entry \"planted.py\", which its index does not list"
+	if got := compared(t, append(whole[:last], record...), zipOf(2026, a, b)); got != want {
+		t.Error(got)
+	}
+}
+
+func TestWhatBothSidesHaveIsNoDifference(t *testing.T) {
+	setuid := packed{"su", "x", 0o4755}
+	if got := compared(t, tarOf(2027, setuid), tarOf(2026, setuid)); !strings.HasPrefix(got, "same contents\n") {
+		t.Errorf("a setuid bit: %s", got)
+	}
+	if got := compared(t, append(tarOf(2026, setuid), 1), append(tarOf(2026, setuid), 2)); !strings.HasPrefix(got, "different\n") {
+		t.Errorf("other data after the end: %s", got)
+	}
+}
+
+func TestACompressedFileIsExplained(t *testing.T) {
+	if got := compared(t, gzipped([]byte("a\nb")), gzipped([]byte("a"))); got != "different\ncontent: only the published file has `b`" {
+		t.Error(got)
 	}
 }
 
