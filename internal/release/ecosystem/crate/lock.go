@@ -94,7 +94,7 @@ func (c *crate) lockVerdict(against string, hasPrograms bool) ecosystem.Verdict 
 	case len(others) > 0:
 		return manifest.Judge(ecosystem.Unread, "cargo install --locked takes versions that the commit does not pin: %s", strings.Join(others, ", "))
 	case !ours.hasEdgesOf(theirs):
-		return manifest.Judge(ecosystem.Unread, "it links its packages otherwise than the commit's lock file, or leaves out their versions")
+		return manifest.Judge(ecosystem.Unread, "it links its packages otherwise than the commit's lock file")
 	}
 	return manifest.Judge(ecosystem.Agrees, "it names only versions that the commit pins")
 }

@@ -104,15 +104,18 @@ func buildScript(pkg table, files manifest.Paths) any {
 
 func (c *crate) normaliseBuildScript(theirs, ours table) {
 	theirs["build"], ours["build"] = buildScript(theirs, c.shipped), buildScript(ours, c.committed)
-	switch script := manifest.Text(ours["build"]); {
+	script := manifest.Text(ours["build"])
+	switch isShipped, isExcluded := c.shipped.Has(script), c.source.excludes(script); {
 	case script == "":
-	case c.shipped.Has(script):
+	case isShipped && isExcluded:
+		c.hazard("it has the build script %q, which the commit's Cargo.toml excludes", script)
+	case isShipped:
 		c.note("cargo runs the build script %q when it compiles the crate", script)
-	default:
+	case !isExcluded:
 		c.hazard("it lacks the commit's build script %q", script)
-		if theirs["build"] == false {
-			ours["build"] = false
-		}
+	}
+	if script != "" && !c.shipped.Has(script) && theirs["build"] == false {
+		ours["build"] = false
 	}
 }
 

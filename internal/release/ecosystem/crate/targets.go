@@ -28,7 +28,7 @@ func (c *crate) normaliseTargets(theirs, ours table) (hasPrograms bool) {
 			if target == nil || c.shipped.Has(file) {
 				continue
 			}
-			if kind.key == "lib" || kind.key == "bin" {
+			if (kind.key == "lib" || kind.key == "bin") && !c.source.excludes(file) {
 				c.hazard("it lacks %q, the source of the target %q", file, name)
 			}
 			if listed := manifest.Sub(published, name); listed == nil {

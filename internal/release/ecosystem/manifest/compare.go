@@ -15,7 +15,12 @@ type Difference struct {
 }
 
 // Compare returns the differences of a published manifest from that of the commit, in the order of their keys.
-func Compare(published, commit Table) (all []Difference) {
+func Compare(published, commit Table) []Difference { return compare(published, commit, maxKeys) }
+
+// maxKeys limits the keys of a difference. A table below them counts as one value.
+const maxKeys = 6
+
+func compare(published, commit Table, keysLeft int) (all []Difference) {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(published)), maps.Keys(commit))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
@@ -24,8 +29,8 @@ func Compare(published, commit Table) (all []Difference) {
 		theirTable, ourTable := Sub(published, key), Sub(commit, key)
 		switch {
 		case isPublished == isCommitted && reflect.DeepEqual(theirs, ours):
-		case (theirTable != nil || !isPublished) && (ourTable != nil || !isCommitted) && len(theirTable)+len(ourTable) > 0:
-			for _, d := range Compare(theirTable, ourTable) {
+		case (theirTable != nil || !isPublished) && (ourTable != nil || !isCommitted) && len(theirTable)+len(ourTable) > 0 && keysLeft > 1:
+			for _, d := range compare(theirTable, ourTable, keysLeft-1) {
 				d.Keys = slices.Insert(d.Keys, 0, key)
 				all = append(all, d)
 			}
