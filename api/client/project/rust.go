@@ -1,9 +1,9 @@
 package project
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -66,6 +66,7 @@ type crates struct {
 	programs []string
 	library  []string // files that libraries leave
 	outside  bool     // some crate needs others that are not in this directory
+	member   bool     // some crate needs a workspace or a sibling above this directory
 	version  string
 }
 
@@ -86,6 +87,8 @@ func lookRust(t *tree, file string) *Project {
 		if strings.Contains(t.text("Cargo.lock"), "\nsource = ") && !c.vendored() {
 			p.Locks = []string{"Cargo.lock"}
 		}
+	case c.outside && len(c.programs) == 0 && !c.member:
+		return c.unlockedLibrary()
 	case c.outside:
 		// In a member of a workspace, cargo generate-lockfile would update every version in the workspace's lock file.
 		t.fail("Cargo.toml needs other crates, but there is no Cargo.lock: run `cargo fetch` in the project first to create that file. If " +
@@ -104,24 +107,6 @@ func lookRust(t *tree, file string) *Project {
 	p.Outputs = slices.Compact(p.Outputs)
 	p.Release = c.published(p)
 	return p
-}
-
-// published returns the archive of the programs, or else the crates.
-func (c *crates) published(p *Project) *Release {
-	out := c.releaseDir(p)
-	pack, crates := "cargo package --no-verify --target-dir /tmp/target", out+"/crate"
-	if c.root["package"] == nil {
-		pack += " --workspace"
-	}
-	crate := Job{Name: "crate", Outputs: []string{crates}, Script: lines(pack, "mkdir -p "+crates, "cp /tmp/target/package/*.crate "+crates)}
-	crate.Manual = true // cargo refuses files that are not committed
-	if len(c.programs) == 0 {
-		return &Release{Jobs: []Job{crate}, Tools: p.Tools, Notes: []string{"a release has the crate in place of that library. `gavel run crate` tries it, after a commit"}}
-	}
-	copied := Line(slices.Concat([]string{"cp", "-R"}, p.Outputs, c.documents()))
-	archive := binaryJob(cmp.Or(c.root.table("package").text("name"), c.programs[0]), out, copied+" "+packDir)
-	archive.Needs, crate.Optional = []string{BuildJob}, true
-	return &Release{Jobs: []Job{archive, crate}, Tools: p.Tools, Notes: []string{"a release has the archive of the programs. To publish the crate too, add crate to the jobs of [release]"}}
 }
 
 // config reads Cargo's settings, whose file has two names.
@@ -157,23 +142,27 @@ func (c *crates) members() {
 	if len(patterns) == 0 {
 		patterns = w.texts("members")
 	}
+	all := c.manifests(patterns)
+	for _, dir := range slices.Sorted(maps.Keys(all)) {
+		c.crate(dir, all[dir])
+	}
+}
+
+// manifests returns the Cargo.toml of each member that some patterns name, by its directory.
+func (c *crates) manifests(patterns []string) map[string]table {
+	all := map[string]table{}
 	for _, pattern := range patterns {
 		dirs, err := fs.Glob(c.files, path.Clean(pattern))
 		if err != nil {
 			c.fail("Cargo.toml has a malformed members pattern: %q", pattern)
 		}
 		for _, dir := range dirs {
-			name := path.Join(dir, "Cargo.toml")
-			if slices.Contains(w.texts("exclude"), dir) || !c.isFile(name) {
-				continue
-			}
-			if dir == "." {
-				c.crate(dir, c.root)
-			} else {
-				c.crate(dir, c.toml(name))
+			if name := path.Join(dir, "Cargo.toml"); !slices.Contains(c.root.table("workspace").texts("exclude"), dir) && c.isFile(name) {
+				all[dir] = c.toml(name)
 			}
 		}
 	}
+	return all
 }
 
 // crate adds what one package leaves.
@@ -186,13 +175,18 @@ func (c *crates) crate(dir string, t table) {
 		}
 	}
 	for _, key := range []string{"dependencies", "build-dependencies", "dev-dependencies"} {
-		for name, d := range t.table(key) {
-			one, _ := d.(map[string]any)
-			if one["workspace"] == true {
-				one, _ = c.root.table("workspace").table("dependencies")[name].(map[string]any)
+		for name := range t.table(key) {
+			sibling := c.dependency(t.table(key), name).text("path")
+			c.outside = c.outside || sibling == ""
+			if t.table(key).table(name)["workspace"] == true {
+				c.member = c.member || c.root["workspace"] == nil
+			} else {
+				c.member = c.member || !fs.ValidPath(path.Join(dir, sibling))
 			}
-			c.outside = c.outside || table(one).text("path") == ""
 		}
+	}
+	for key := range pkg {
+		c.member = c.member || pkg.table(key)["workspace"] == true && c.root["workspace"] == nil
 	}
 	bins := c.bins(dir, name, pkg["autobins"] != false)
 	for _, b := range t.tables("bin") {
