@@ -121,6 +121,17 @@ func TestAnExcludedBuildScript(t *testing.T) {
 	}
 }
 
+func TestCargoRespellsProfilesAndLints(t *testing.T) {
+	const lint = `lints.rust.unsafe_code = "forbid"`
+	own := strings.Replace(member, "lints.workspace = true", `lints.rust.unsafe_code = {level = "forbid"}`, 1) + "profile.dev.package.x.debug = true\n"
+	for c, want := range map[[2]string]ecosystem.Outcome{{"0", "2"}: ecosystem.Agrees, {"1", "2"}: ecosystem.Contradicts, {"0", "0"}: ecosystem.Contradicts} {
+		published := strings.Replace(packed, lint, `lints.rust.unsafe_code = {level = "forbid", priority = `+c[0]+"}", 1) + "profile.dev.package.x.debug = " + c[1]
+		if outcome, why := worst(layOf(files{manifestFile: published, originalFile: own}, files{"a/Cargo.toml": own})); outcome != want {
+			t.Errorf("priority and debug %v: %s", c, why)
+		}
+	}
+}
+
 func FuzzLay(f *testing.F) {
 	f.Add(packed, generated, shipped[vcsFile], member)
 	f.Fuzz(func(t *testing.T, published, lock, vcs, own string) {

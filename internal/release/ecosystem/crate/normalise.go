@@ -27,6 +27,8 @@ func (c *crate) judgeManifest(theirs table) (hasPrograms bool) {
 	hasPrograms = c.normaliseTargets(theirs, ours)
 	c.source.normaliseDependencies(theirs, ours)
 	for _, t := range []table{theirs, ours} {
+		normaliseProfiles(manifest.Sub(t, "profile"))
+		normaliseLints(manifest.Sub(t, "lints"))
 		maps.DeleteFunc(t, func(key string, value any) bool {
 			inner, ok := value.(table)
 			return ok && len(inner) == 0 && slices.Contains(topKeys, key)
@@ -127,6 +129,32 @@ func (c *crate) normaliseResolver(theirs, ours table) {
 	for _, pkg := range []table{theirs, ours} {
 		if pkg["resolver"] == resolverOf(pkg["edition"]) {
 			delete(pkg, "resolver")
+		}
+	}
+}
+
+// normaliseProfiles writes each level of debug information as a number, as cargo does since 1.71.
+func normaliseProfiles(t table) {
+	switch t["debug"] {
+	case false, "none":
+		t["debug"] = int64(0)
+	case "limited":
+		t["debug"] = int64(1)
+	case true, "full":
+		t["debug"] = int64(2)
+	}
+	for key := range t {
+		normaliseProfiles(manifest.Sub(t, key))
+	}
+}
+
+// normaliseLints removes the default priority, which cargo writes into each lint that is a table.
+func normaliseLints(tools table) {
+	for tool := range tools {
+		for name := range manifest.Sub(tools, tool) {
+			if lint := manifest.Sub(tools, tool, name); lint["priority"] == int64(0) {
+				delete(lint, "priority")
+			}
 		}
 	}
 }
