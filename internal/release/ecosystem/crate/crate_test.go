@@ -132,6 +132,16 @@ func TestCargoRespellsProfilesAndLints(t *testing.T) {
 	}
 }
 
+func TestAProgramKeepsItsPins(t *testing.T) {
+	whole := strings.Replace(generated, "version = '1.0.0'\n", "version = '1.0.0'\ndependencies = ['shared']\n", 1)
+	withoutShared := whole[:strings.LastIndex(whole, "[[package]]")]
+	for text, want := range map[string]ecosystem.Outcome{whole: ecosystem.Agrees, "version = 3": ecosystem.Unread, generated: ecosystem.Unread, withoutShared: ecosystem.Unread} {
+		if outcome, why := worst(layOf(files{"src/main.rs": "", lockFile: text}, files{"a/src/main.rs": "", lockFile: whole + "\n"})); outcome != want {
+			t.Errorf("%q: %s", text, why)
+		}
+	}
+}
+
 func FuzzLay(f *testing.F) {
 	f.Add(packed, generated, shipped[vcsFile], member)
 	f.Fuzz(func(t *testing.T, published, lock, vcs, own string) {

@@ -93,6 +93,8 @@ func (c *crate) lockVerdict(against string, hasPrograms bool) ecosystem.Verdict 
 		return manifest.Judge(ecosystem.Agrees, "it is a library's generated lock file, and names only the registry")
 	case len(others) > 0:
 		return manifest.Judge(ecosystem.Unread, "cargo install --locked takes versions that the commit does not pin: %s", strings.Join(others, ", "))
+	case !theirs.keepsPinsOf(ours, c.name):
+		return manifest.Judge(ecosystem.Unread, "it lacks a part of the commit's lock file, so cargo install --locked may take other versions")
 	case !ours.hasEdgesOf(theirs):
 		return manifest.Judge(ecosystem.Unread, "it links its packages otherwise than the commit's lock file")
 	}
@@ -103,6 +105,22 @@ func (l lock) pins(p locked) bool {
 	return p.Checksum != "" && slices.ContainsFunc(l.Package, func(own locked) bool {
 		return own.Name == p.Name && own.Version == p.Version && own.Checksum == p.Checksum
 	})
+}
+
+// keepsPinsOf reports whether a lock file has all that the commit's lock file pins for a crate. cargo install resolves the rest anew.
+func (l lock) keepsPinsOf(committed lock, crate string) bool {
+	has := map[[2]string]bool{}
+	for _, p := range l.Package {
+		has[[2]string{p.Name, p.Version}] = true
+	}
+	edges := l.edges()
+	for edge := range committed.edges() {
+		isNeeded := edge[0] == crate || has[[2]string(edge[:2])]
+		if isNeeded && (!edges[edge] || !has[[2]string(edge[2:])]) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasEdgesOf reports whether each dependency in a part of a lock file leads to the same version in the whole.
