@@ -142,6 +142,13 @@ func TestAProgramKeepsItsPins(t *testing.T) {
 	}
 }
 
+func TestADependencyWithoutAVersionKeepsItsSource(t *testing.T) {
+	own, published := strings.Replace(member, `, version = "1"`, "", 1), strings.Replace(packed, `sibling.version = "1"`, "sibling = {}", 1)
+	if outcome, why := worst(layOf(files{manifestFile: published, originalFile: own}, files{"a/Cargo.toml": own})); outcome != ecosystem.Contradicts {
+		t.Error(why)
+	}
+}
+
 func FuzzLay(f *testing.F) {
 	f.Add(packed, generated, shipped[vcsFile], member)
 	f.Fuzz(func(t *testing.T, published, lock, vcs, own string) {

@@ -23,6 +23,9 @@ func (s *source) normaliseDependencies(theirs, ours table) {
 			return nil
 		}
 		kept[name] = true
+		if d["version"] == nil { // cargo refuses to pack it. Without its source, it would mean any version in the registry
+			return d
+		}
 		for _, key := range []string{"path", "base", "git", "branch", "tag", "rev"} {
 			delete(d, key)
 		}
