@@ -149,6 +149,14 @@ func TestADependencyWithoutAVersionKeepsItsSource(t *testing.T) {
 	}
 }
 
+func TestAManifestWithTooManyLevels(t *testing.T) {
+	for _, text := range []string{"a = " + strings.Repeat("[", maxTOMLBytes-4), strings.Repeat("a.", maxTOMLMarks) + "a = 1"} {
+		if _, why := worst(layOf(files{manifestFile: text}, nil)); !strings.Contains(why, "too many") {
+			t.Errorf("%.200s", why)
+		}
+	}
+}
+
 func FuzzLay(f *testing.F) {
 	f.Add(packed, generated, shipped[vcsFile], member)
 	f.Fuzz(func(t *testing.T, published, lock, vcs, own string) {

@@ -16,10 +16,21 @@ import (
 // maxTOMLBytes limits a manifest or a lock file. The manifest of web-sys has 60 KB, and the largest lock files have 600 KB.
 const maxTOMLBytes = 2 << 20
 
+// maxTOMLMarks limits the characters that begin a value or a level. The parser recurses at each level, and its time grows with the square
+// of the number of keys. The largest lock files have 30,000.
+const maxTOMLMarks = 50_000
+
 func readTOML(files ecosystem.Files, name string) (table, error) {
 	text, ok := files.Read(name)
 	if !ok || len(text) > maxTOMLBytes {
 		return nil, errors.New("the file is missing or too large")
+	}
+	marks := 0
+	for _, mark := range []string{"=", "[", "{", "."} {
+		marks += bytes.Count(text, []byte(mark))
+	}
+	if marks > maxTOMLMarks {
+		return nil, errors.New("the file has too many keys or levels")
 	}
 	t := table{}
 	err := toml.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &t)
