@@ -42,6 +42,10 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 		c.Findings = append(c.Findings, manifest.Judge(ecosystem.Contradicts, "its Cargo.toml cannot be read: %q", err))
 		return c.Layout
 	}
+	if manifest.Sub(published, "package") == nil {
+		c.Findings = append(c.Findings, manifest.Judge(ecosystem.Contradicts, "its Cargo.toml has no table [package]"))
+		return c.Layout
+	}
 	c.name, c.version = manifest.Text(manifest.Sub(published, "package")["name"]), manifest.Text(manifest.Sub(published, "package")["version"])
 	if want := c.name + "-" + c.version; pkg.Top != want {
 		c.Findings = append(c.Findings, manifest.Judge(ecosystem.Contradicts, "its files are not in the one folder %q", want))

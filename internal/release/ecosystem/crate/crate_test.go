@@ -91,6 +91,7 @@ func TestLay(t *testing.T) {
 		"not the registry":            {edit(lockFile, "registry+", "git+"), nil, ecosystem.Contradicts},
 		"unknown key":                 {edit(lockFile, "checksum", "replace"), nil, ecosystem.Contradicts},
 		"no manifest":                 {nil, files{"a/Cargo.toml": "-"}, ecosystem.Contradicts},
+		"no table [package]":          {files{manifestFile: ""}, files{"a/tests/Cargo.toml": "package.name = ''"}, ecosystem.Contradicts},
 		"another commit":              {edit(vcsFile, "c0", "c1"), nil, ecosystem.Unread},
 		"both":                        {nil, files{"a/tests/f/Cargo.toml": member}, ecosystem.Unread},
 		`changes "package.version"`:   {nil, files{"Cargo.toml": strings.Replace(committed["Cargo.toml"], "1.0.0", "0.0.0", 1)}, ecosystem.Unread},
