@@ -183,8 +183,8 @@ func (j judge) compareConfig() ecosystem.Verdict {
 	if err != nil {
 		return failure(err)
 	}
-	stated, declared := settingsOf(published), settingsOf(j.root.config)
-	if !slices.Equal(stated, declared) {
+	stated, declared := settingsOf(published, false), settingsOf(j.root.config, false)
+	if !slices.Equal(stated, declared) && !slices.Equal(stated, settingsOf(j.root.config, true)) {
 		return verdict(ecosystem.Contradicts, "it %s", difference(stated, declared, "the commit"))
 	}
 	suffix := published["egg_info"]["tag_build"]
@@ -200,14 +200,14 @@ func (j judge) compareConfig() ecosystem.Verdict {
 	return verdict(ecosystem.Agrees, "it has the commit's settings, and the section egg_info that setuptools adds")
 }
 
-// settingsOf lists the settings but for those that setuptools adds.
-func settingsOf(c config) (all []string) {
+// settingsOf lists the settings but for those that setuptools adds. Its older versions write the keys in lower case.
+func settingsOf(c config, inLowerCase bool) (all []string) {
 	for section, values := range c {
 		for key, value := range values {
 			if section == "egg_info" && slices.Contains([]string{"tag_build", "tag_date", "tag_svn_revision"}, key) {
 				continue
 			}
-			if !strings.HasPrefix(section, "options.") { // older versions write keys in lower case, which matters only in these sections
+			if inLowerCase && !strings.HasPrefix(section, "options.") { // there the keys are names, whose case matters
 				key = strings.ToLower(key)
 			}
 			all = append(all, fmt.Sprintf("[%s] %s = %s", section, key, value))

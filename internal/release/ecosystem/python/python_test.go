@@ -229,6 +229,19 @@ func TestAScriptGetsAnotherFirstLine(t *testing.T) {
 	}
 }
 
+// setuptools ignores Install_Requires.
+func TestAKeyOfSetupCfgKeepsItsCase(t *testing.T) {
+	commit := scriptCommit.with(files{"setup.cfg": "[metadata]\nAuthor = a\n[options]\ninstall_requires = b\n"})
+	for text, want := range map[string]ecosystem.Outcome{
+		"[metadata]\nAuthor=a\n[options]\ninstall_requires=b\n": ecosystem.Agrees,
+		"[metadata]\nauthor=a\n[options]\ninstall_requires=b\n": ecosystem.Agrees,
+		"[metadata]\nAuthor=a\n[options]\nInstall_Requires=b\n": ecosystem.Contradicts,
+	} {
+		l := Lay(sdistOf(sdistFiles.with(files{"setup.cfg": text})), ecosystem.Commit{Files: commit})
+		expect(t, text, l.Metadata["setup.cfg"], want, "")
+	}
+}
+
 func TestOtherPackagesHaveNoLayout(t *testing.T) {
 	for _, f := range []files{scriptCommit, sdistFiles} {
 		if l := Lay(sdistOf(f), ecosystem.Commit{Files: f}); l != nil {
