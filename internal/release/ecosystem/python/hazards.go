@@ -15,13 +15,19 @@ var startupFile = regexp.MustCompile(`(?i)^([^/]*\.(pth|start)|(site|user)custom
 
 // hazards returns the files that run unasked, and the omissions that change what Python finds.
 func (d *distribution) hazards(m *manifest) (all []ecosystem.Verdict) {
-	shipped := map[string]bool{} // the files with code that get installed, by their paths in the commit
 	for _, member := range d.paths {
-		installed, source := d.installation(m, member)
-		if startupFile.MatchString(installed) {
+		if installed, _ := d.installation(m, member); startupFile.MatchString(installed) {
 			all = append(all, verdict(ecosystem.Unread, "Python runs %.200q at each start", member))
 		}
-		if source != "" && path.Ext(member) == ".py" {
+	}
+	return append(all, d.omissions(m)...)
+}
+
+// omissions returns the commit's files without which Python finds other code, or builds the package in another way.
+func (d *distribution) omissions(m *manifest) (all []ecosystem.Verdict) {
+	shipped := map[string]bool{} // the files with code that get installed, by their paths in the commit
+	for _, member := range d.paths {
+		if _, source := d.installation(m, member); source != "" && path.Ext(member) == ".py" {
 			shipped[source] = true
 		}
 	}

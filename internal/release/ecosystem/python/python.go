@@ -12,11 +12,11 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// Lay returns the layout of an sdist or a wheel, and nil for any other package.
+// Lay returns the layout of an sdist or a wheel. It returns nil for any other package, unless pip would install that with other code.
 func Lay(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
 	d := open(p)
 	if d == nil || !d.wheel && sameFile(p, "PKG-INFO", c, "PKG-INFO") { // a plain archive of a commit that has this file
-		return nil
+		return layPlain(p, c)
 	}
 	m, findings := findRoot(c, d.name, d.version)
 	l := &ecosystem.Layout{
@@ -36,6 +36,19 @@ func Lay(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
 		return judge{d, m, built}.members()
 	}
 	return l
+}
+
+// layPlain returns a layout without a kind if a source archive has a hazardous omission. pip installs it without a PKG-INFO too.
+func layPlain(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
+	d := &distribution{Package: p, paths: p.Paths()}
+	if !d.paths.has("pyproject.toml") && !d.paths.has("setup.py") {
+		return nil
+	}
+	hazards := d.omissions(readManifest(c, c.Paths(), ""))
+	if len(hazards) == 0 {
+		return nil
+	}
+	return &ecosystem.Layout{Hazards: hazards}
 }
 
 func verdict(o ecosystem.Outcome, format string, args ...any) ecosystem.Verdict {

@@ -242,6 +242,11 @@ func TestAKeyOfSetupCfgKeepsItsCase(t *testing.T) {
 	}
 }
 
+func TestAnOmissionCountsWithoutPKGINFO(t *testing.T) {
+	p := sdistOf(flitCommit.with(files{"src/words/auth/__init__.py": gone}))
+	expect(t, "plain archive", worst(p, flitCommit), ecosystem.Unread, "import finds")
+}
+
 func TestOtherPackagesHaveNoLayout(t *testing.T) {
 	for _, f := range []files{scriptCommit, sdistFiles} {
 		if l := Lay(sdistOf(f), ecosystem.Commit{Files: f}); l != nil {
