@@ -115,7 +115,8 @@ func (d *distribution) eggInfoDirs() (dirs []string) {
 			dirs = append(dirs, dir)
 		}
 	}
-	return set(dirs)
+	dirs = set(dirs)
+	return dirs[:min(len(dirs), maxEggInfoDirs)]
 }
 
 // readLists reads the files that .dist-info and .egg-info share.

@@ -9,4 +9,6 @@ const (
 	maxClauses = 64
 	// maxDependencies limits the alternatives of all requirements in a file. The largest real packages have a few thousand.
 	maxDependencies = 20_000
+	// maxEggInfoDirs limits the folders whose requirements stay in memory. An sdist has one. Further ones are ordinary members.
+	maxEggInfoDirs = 2
 )

@@ -247,6 +247,16 @@ func TestAnOmissionCountsWithoutPKGINFO(t *testing.T) {
 	expect(t, "plain archive", worst(p, flitCommit), ecosystem.Unread, "import finds")
 }
 
+func TestOnlyAFewEggInfoFoldersAreRead(t *testing.T) {
+	f := files{"PKG-INFO": metadata}
+	for i := range 10 {
+		f[fmt.Sprint(i, "/words.egg-info/requires.txt")] = requires
+	}
+	if l := Lay(sdistOf(f), ecosystem.Commit{Files: scriptCommit}); len(l.Metadata) != 1+maxEggInfoDirs {
+		t.Errorf("the metadata is %v", l.Metadata)
+	}
+}
+
 func TestOtherPackagesHaveNoLayout(t *testing.T) {
 	for _, f := range []files{scriptCommit, sdistFiles} {
 		if l := Lay(sdistOf(f), ecosystem.Commit{Files: f}); l != nil {
