@@ -59,6 +59,29 @@ func omissions(published table, shipped, committed manifest.Paths) (hazards []ec
 	return hazards
 }
 
+// installed returns the members without the links whose absence matters, because npm unpacks no link. It reads only such members.
+func installed(pkg ecosystem.Package) manifest.Paths {
+	all := manifest.Paths(pkg.Paths())
+	return slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+		if name != "npm-shrinkwrap.json" && path.Base(name) != manifestFile && !hasFallback(all, name) {
+			return false
+		}
+		_, isFile := pkg.Read(name)
+		return !isFile
+	})
+}
+
+// hasFallback reports whether require would try another of the files after this one.
+func hasFallback(files manifest.Paths, name string) bool {
+	for i, ending := range endings {
+		request, ok := strings.CutSuffix(name, ending)
+		if ok && slices.ContainsFunc(endings[i+1:], func(later string) bool { return files.Has(request + later) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // resolve returns the file that require finds for a path, or "".
 func resolve(files manifest.Paths, request string) string {
 	for _, ending := range endings {

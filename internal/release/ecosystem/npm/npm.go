@@ -49,7 +49,7 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 		return nil // the comparison with the commit's top names the file
 	}
 	published, _ := readManifest(pkg, manifestFile) // without it, main is unknown
-	if isWhole || len(omissions(published, shipped, commit.Paths())) == 0 && (!isTgz || len(unasked(published, shipped)) == 0) {
+	if isWhole || len(omissions(published, installed(pkg), commit.Paths())) == 0 && (!isTgz || len(unasked(published, shipped)) == 0) {
 		return nil
 	}
 	return lay(pkg, commit)
@@ -86,7 +86,7 @@ func lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 	l.Root = manifest.Dir(chosen.Path)
 	l.Metadata[manifestFile] = w.judge(published, chosen.Path)
 	shipped, committed := manifest.Paths(pkg.Paths()), manifest.Below(commit.Paths(), l.Root)
-	l.Hazards = slices.Concat(unasked(published, shipped), omissions(published, shipped, committed))
+	l.Hazards = slices.Concat(unasked(published, shipped), omissions(published, installed(pkg), committed))
 	l.Source = func(member string) string {
 		// pnpm gives a member of a workspace the licence at the top, if it has none.
 		if l.Root == "" || isLicence(member) && !slices.ContainsFunc(committed, isLicence) {

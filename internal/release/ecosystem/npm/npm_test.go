@@ -100,6 +100,24 @@ func TestASourceTarballIsNoPackage(t *testing.T) {
 	}
 }
 
+// linked has a link at one path.
+type linked struct {
+	files
+	link string
+}
+
+func (l linked) Read(name string) ([]byte, bool) {
+	text, ok := l.files.Read(name)
+	return text, ok && name != l.link
+}
+
+func TestALinkIsAnOmission(t *testing.T) {
+	l := Lay(ecosystem.Package{Files: linked{shipped, "auth.js"}, Name: "a.tgz", Top: packedTop}, ecosystem.Commit{Files: committed})
+	if outcome, why := worst(l); outcome != ecosystem.Unread || !strings.Contains(why, `finds "auth/index.js"`) {
+		t.Error(why)
+	}
+}
+
 func FuzzLay(f *testing.F) {
 	f.Add(byPnpm, own, committed["pnpm-workspace.yaml"])
 	f.Fuzz(func(t *testing.T, published, own, settings string) {
