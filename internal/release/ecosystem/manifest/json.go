@@ -15,6 +15,9 @@ import (
 // maxDepth limits the recursion. Real manifests have fewer than ten levels.
 const maxDepth = 64
 
+// maxJSONBytes limits the memory, which can be 30 times the text. A package.json with thousands of exports has less than 1 MiB.
+const maxJSONBytes = 4 << 20
+
 // Table is an object of JSON or a table of TOML.
 type Table = map[string]any
 
@@ -38,6 +41,9 @@ type pairs []any
 // DecodeJSON decodes an object, and refuses a key that stands twice. Objects below the ordered keys equal each other only if their keys have
 // the same order.
 func DecodeJSON(text []byte, ordered ...string) (Table, error) {
+	if len(text) > maxJSONBytes {
+		return nil, fmt.Errorf("it has more than %d MiB", maxJSONBytes>>20)
+	}
 	if !utf8.Valid(text) {
 		return nil, errors.New("it is not in UTF-8")
 	}

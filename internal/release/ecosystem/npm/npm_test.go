@@ -70,6 +70,7 @@ func TestLay(t *testing.T) {
 		`changes "exports"`:        {edit(`"node": "./index.js", "default": "./cli.js"`, `"default": "./cli.js", "node": "./index.js"`), nil, ecosystem.Contradicts},
 		`adds "new"`:               {edit("{", `{"new": null,`), nil, ecosystem.Contradicts},
 		"stands twice":             {edit("{", `{"m\u0061in": "x",`), nil, ecosystem.Contradicts},
+		"more than 4 MiB":          {edit("{", "{"+strings.Repeat(" ", 4<<20)), nil, ecosystem.Contradicts},
 		"no manifest":              {edit(`"a"`, `"z"`), nil, ecosystem.Contradicts},
 		`changes "version"`:        {edit("1.0.0", "1.0.1"), nil, ecosystem.Unread},
 		`lacks "jest.a"`:           {edit(`"jest": {"a": 1},`, ""), nil, ecosystem.Unread},
