@@ -127,6 +127,7 @@ func faulty() map[string][]byte {
 		"several gzip streams":         append(gzipped(a), gzipped(tarOf())...),
 		"end of its gzip stream":       append(gzipped(tarOf(a)), 0, 1),
 		"that is not unpacked":         slices.Concat([]byte("\x28\xb5\x2f\xfd\x00\x58\x01\x40\x00"), tarOf(a), []byte("\x50\x2a\x4d\x18\x05\x00\x00\x00extra")),
+		"pip would install":            tarOf(entry('0', "a", string(storedZip(func(h *zip.FileHeader) { h.Name = "setup.py" })))),
 		"both a tar and a zip":         tarOf(entry('0', "a", "x"+string(plainZip))),
 		"limit: it has more than 1":    gzipped(gzipped(tarOf(a))),
 		"limit: it unpacks to":         tarOf(entry('0', "a", "", at{124: "10000000000"})),
@@ -160,6 +161,12 @@ func TestFaults(t *testing.T) {
 		if !strings.Contains(got, want) || errors.Is(err, ErrLimit) != strings.HasPrefix(want, "limit") {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestATarMayEndWithAnotherZip(t *testing.T) {
+	if a := must(readBytes(tarOf(entry('0', "a.jar", string(storedZip(func(*zip.FileHeader) {})))))); len(a.Faults) > 0 {
+		t.Error(a.Faults)
 	}
 }
 

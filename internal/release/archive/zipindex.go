@@ -181,7 +181,7 @@ func (r *reader) readExtra(e *zipEntry, extra []byte) (zip64 bool) {
 }
 
 // checkHiddenZip looks for a zip at the end of a tar's file. pip and unzip would read that in place of the tar. A member that is a zip is
-// no fault, because the caller accounts for its bytes.
+// a fault only if pip could install it, because the caller accounts for its bytes.
 func (r *reader) checkHiddenZip() error {
 	at, record, err := r.lastEndRecord()
 	if record == nil {
@@ -199,6 +199,18 @@ func (r *reader) checkHiddenZip() error {
 	digest := [32]byte(r.sum.Sum(nil))
 	if !slices.ContainsFunc(r.Members, func(m Member) bool { return m.SHA256 == digest }) {
 		r.fault("it is both a tar and a zip")
+	} else if r.isPythonPackage(indexAt, at) {
+		r.fault("it ends with a member that is a Python package in a zip, which pip would install in place of the tar")
 	}
 	return nil
+}
+
+// isPythonPackage reports whether the index of a zip names a file that pip needs. An index that is too large to search counts as one.
+func (r *reader) isPythonPackage(indexAt, endAt int64) bool {
+	if endAt-indexAt > maxTextBytes {
+		return true
+	}
+	index := r.recordAt(indexAt, endAt-indexAt, indexMagic)
+	names := []string{"setup.py", "pyproject.toml", ".dist-info/"}
+	return index == nil || slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(index, []byte(name)) })
 }
