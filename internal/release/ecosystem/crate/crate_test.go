@@ -158,6 +158,14 @@ func TestAManifestWithTooManyLevels(t *testing.T) {
 	}
 }
 
+func TestCargoDropsAnUnknownKeyOfATarget(t *testing.T) {
+	for setting, want := range map[string]ecosystem.Outcome{"lib.plugin = false": ecosystem.Unread, "lib.proc-macro = true": ecosystem.Contradicts} {
+		if outcome, why := worst(layOf(files{originalFile: member + setting}, files{"a/Cargo.toml": member + setting})); outcome != want {
+			t.Errorf("%s: %s", setting, why)
+		}
+	}
+}
+
 func FuzzLay(f *testing.F) {
 	f.Add(packed, generated, shipped[vcsFile], member)
 	f.Fuzz(func(t *testing.T, published, lock, vcs, own string) {

@@ -16,6 +16,9 @@ var (
 		lints profile hints`)
 	packageKeys = strings.Fields(`name version edition rust-version authors build metabuild links exclude include publish default-run default-target
 		forced-target description homepage documentation readme keywords categories license license-file repository resolver metadata`)
+	// entryKeys are those of a target and of a dependency.
+	entryKeys = strings.Fields(`name path crate-type proc-macro test doctest bench doc doc-scrape-examples harness required-features edition filename
+		version package features optional default-features public registry-index git branch tag rev base artifact lib target`)
 )
 
 // judgeManifest brings both manifests into one form, and compares them.
@@ -41,7 +44,7 @@ func (c *crate) judgeManifest(theirs table) (hasPrograms bool) {
 	if len(differences) > 0 {
 		v = manifest.Judge(ecosystem.Unread, "%s", manifest.Describe(differences))
 	}
-	if slices.ContainsFunc(differences, func(d manifest.Difference) bool { return !isSetAtPublishing(d) }) {
+	if slices.ContainsFunc(differences, func(d manifest.Difference) bool { return !isSetAtPublishing(d) && !lacksUnknownKey(d) }) {
 		v.Outcome = ecosystem.Contradicts
 	}
 	v.Against = path.Join(c.Root, manifestFile)
@@ -52,6 +55,16 @@ func (c *crate) judgeManifest(theirs table) (hasPrograms bool) {
 // isSetAtPublishing reports whether a difference is the crate's version, or the address of a registry that the commit only names.
 func isSetAtPublishing(d manifest.Difference) bool {
 	return slices.Equal(d.Keys, []string{"package", "version"}) || d.Keys[len(d.Keys)-1] == "registry-index" && !d.Added && !d.Removed
+}
+
+// lacksUnknownKey reports whether a target or a dependency lacks a key that cargo probably ignores and drops, such as plugin.
+func lacksUnknownKey(d manifest.Difference) bool {
+	keys := d.Keys
+	if keys[0] == "target" && len(keys) > 2 {
+		keys = keys[2:]
+	}
+	isTarget := slices.ContainsFunc(targetKinds, func(kind targetKind) bool { return kind.key == keys[0] })
+	return d.Removed && len(keys) == 3 && (isTarget || slices.Contains(dependencyKinds, keys[0])) && !slices.Contains(entryKeys, keys[2])
 }
 
 // placeDocuments gives the README and the licence their paths in the crate. cargo copies one from outside the directory to the top.
