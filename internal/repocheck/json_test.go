@@ -34,6 +34,7 @@ var encoded = []struct{ by, name string }{
 	{"demo", "cmd/gavel.demoSummary"},
 	{"diff", "cmd/gavel.diffAnswer"},
 	{"diff of two builds' actions", "cmd/gavel/internal/explaining.Difference"},
+	{"diff --release", "internal/release/accounting.Report"},
 	{"doctor", "cmd/gavel/internal/doctor.report"},
 	{"flaky (each)", "api/client.Flaky"},
 	{"image list (each), image show", "cmd/gavel.imageReport"},

@@ -32,7 +32,7 @@ type DiffFlags struct {
 func DiffCommand() *cobra.Command {
 	var f DiffFlags
 	c := &cobra.Command{
-		Use:   "diff BUILD [BUILD] | A B",
+		Use:   "diff BUILD [BUILD] | A B | FILE… --release TAG",
 		Short: "show why results, builds, files or directories differ",
 		Long: `Shows why results differ, down to the file inside an archive and the byte.
 
@@ -40,6 +40,7 @@ func DiffCommand() *cobra.Command {
   gavel diff 5f2c91aa 0b7e44d1                     # two builds
   gavel diff monday.tar.gz tuesday.tar.gz          # two files or directories
   gavel diff <(sh build.sh) <(sh build.sh)         # two pipes
+  gavel diff dist --release v1.0.0                 # packages and their commit
 
 With BUILD it compares the result that the farm delivered with each result that
 differs from it. If none was delivered, it compares the first with the others.
@@ -60,10 +61,16 @@ If diffoscope is installed, it gets the files of A and B whose format gavel does
 not read; --diffoscope=false prevents this. Files that a farm's workers made go
 to diffoscope only with --diffoscope.
 
+With --release it says where each file in a published package comes from: the
+commit has it, or it is metadata that means what the commit says, or this
+machine builds the same bytes. It lists all other files, with their diffs. It
+needs a clone and no farm. It builds only if files remain, and only on Linux.
+
 Exit status:
-  0  equal
-  1  different
-  2  wrong usage, or it could not compare them
+  0  equal; with --release, each file comes from the commit
+  1  different; with --release, something contradicts the commit or its recipe
+  2  wrong usage, or it could not compare them; with --release, files remain
+     that you must read
   4  no farm answers`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 2 {

@@ -34,6 +34,7 @@ func linuxCommands() bySystem {
 	return bySystem{
 		up: local.UpCommand(), down: stopping.Command(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
 		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
+		build: proof.BuildRemaining,
 	}
 }
 

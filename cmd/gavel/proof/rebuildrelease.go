@@ -15,8 +15,10 @@ import (
 	"gavel/cmd/gavel/internal/releasing"
 	"gavel/cmd/gavel/internal/running"
 	"gavel/internal/base/recoveryids"
+	"gavel/internal/release/accounting"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
+	"gavel/worker/engine"
 	"gavel/worker/rebuild"
 )
 
@@ -76,4 +78,15 @@ func rebuildPublished(ctx context.Context, c *cobra.Command, f *rebuildFlags, pa
 		return cli.Refused(err) // exit status 1 would say that the files differ
 	}
 	return answer.Show(term, f.json)
+}
+
+// BuildRemaining is the builder of gavel diff --release. It runs jobs in the default sandbox.
+func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledger, jobFile, imageSource string) (err error) {
+	b, err := (&LocalFlags{Sandbox: engine.Native}).Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, b.Close()) }()
+	q := releasing.Question{JobFile: jobFile, ImageSource: imageSource}
+	return releasing.BuildRemaining(ctx, term, l, q, rebuild.Options{Runner: b.runner, Dir: b.dir, Log: b.log})
 }

@@ -81,6 +81,10 @@ func open(ctx context.Context, dir, tag, file string) (_ *Commit, jobs []byte, _
 	if err != nil {
 		return nil, nil, err
 	}
+	return openAt(ctx, t, file)
+}
+
+func openAt(ctx context.Context, t *checkout.Tag, file string) (_ *Commit, jobs []byte, _ error) {
 	r, err := source.OpenRepository(ctx, t.Top, t.Commit)
 	if err != nil {
 		return nil, nil, err

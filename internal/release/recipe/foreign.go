@@ -4,13 +4,23 @@ import (
 	"context"
 	"slices"
 
+	"gavel/internal/base/checkout"
 	"gavel/internal/release/jobfile"
 )
 
 // OpenForeign is Open for a tag that gavel has not released. It also returns the commit's gavel.toml, or nil. The commit has no
 // jobs until the caller calls Adopt.
 func OpenForeign(ctx context.Context, dir, tag string) (_ *Commit, jobs []byte, _ error) {
-	c, jobs, err := open(ctx, dir, tag, "")
+	t, err := checkout.FindTag(ctx, dir, tag)
+	if err != nil {
+		return nil, nil, err
+	}
+	return OpenForeignAt(ctx, t)
+}
+
+// OpenForeignAt is OpenForeign for a commit that the caller has found. The clone need not have a tag of that name.
+func OpenForeignAt(ctx context.Context, t *checkout.Tag) (_ *Commit, jobs []byte, _ error) {
+	c, jobs, err := openAt(ctx, t, "")
 	if err != nil {
 		return nil, nil, err
 	}

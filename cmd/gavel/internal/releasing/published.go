@@ -16,6 +16,7 @@ import (
 	"gavel/api/client/project"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/release/accounting"
 	"gavel/internal/release/drafting"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/published"
@@ -35,9 +36,9 @@ type Question struct {
 
 // The origins of the jobs.
 const (
-	ofCommit = "commit"
-	ofReader = "reader"
-	guessed  = "guess"
+	ofCommit = accounting.OfCommit
+	ofReader = accounting.OfReader
+	guessed  = accounting.Guessed
 )
 
 // comparer builds a tag's jobs, and compares their outputs with published files. No job sees these files.
@@ -46,6 +47,8 @@ type comparer struct {
 	term   *cli.Terminal
 	answer *Answer
 	passed map[*jobfile.Job]bool // has each job that has run
+	// examine gets each released job that has succeeded.
+	examine func(context.Context, *jobfile.Job) error
 }
 
 // Compare answers a question. It builds only until each file has met an output of its name. o.OutputDir, unless empty, gets the outputs.
@@ -59,19 +62,10 @@ func Compare(ctx context.Context, term *cli.Terminal, q Question, o rebuild.Opti
 		return nil, fmt.Errorf("%w. The check needs a clone with the tag: name them with --source and --release", err)
 	}
 	defer commit.Close()
-	o.Progress = func(string) {} // the report comes first, and the terminal shows which job runs
-	c := &comparer{
-		builder: builder{Options: o, commit: commit, source: q.ImageSource}, term: term, passed: map[*jobfile.Job]bool{},
-		answer: &Answer{Tag: commit.Tag, Commit: commit.ID, Files: files, Jobs: []string{}},
-	}
+	c := newComparer(term, commit, q, o)
+	c.answer.Files, c.examine = files, c.compare
 	defer func() { err = errors.Join(err, c.close()) }()
-	if err := c.open(); err != nil {
-		return nil, err
-	}
-	if err := c.chooseJobs(ctx, q.JobFile, committed); err != nil {
-		return nil, err
-	}
-	if err := c.pinImages(ctx); err != nil {
+	if err := c.prepare(ctx, q, committed); err != nil {
 		return nil, err
 	}
 	if err := c.buildUntilAllAreMet(ctx); err != nil {
@@ -80,6 +74,25 @@ func Compare(ctx context.Context, term *cli.Terminal, q Question, o rebuild.Opti
 	published.Sort(files)
 	c.answer.Equal = files[0].Result == published.SameBytes // the worst
 	return c.answer, nil
+}
+
+func newComparer(term *cli.Terminal, commit *recipe.Commit, q Question, o rebuild.Options) *comparer {
+	o.Progress = func(string) {} // the report comes first, and the terminal shows which job runs
+	return &comparer{
+		builder: builder{Options: o, commit: commit, source: q.ImageSource}, term: term, passed: map[*jobfile.Job]bool{},
+		answer: &Answer{Tag: commit.Tag, Commit: commit.ID, Jobs: []string{}},
+	}
+}
+
+// prepare chooses the jobs and their images. The caller must call close, also after an error.
+func (c *comparer) prepare(ctx context.Context, q Question, committed []byte) error {
+	if err := c.open(); err != nil {
+		return err
+	}
+	if err := c.chooseJobs(ctx, q.JobFile, committed); err != nil {
+		return err
+	}
+	return c.pinImages(ctx)
 }
 
 // chooseJobs takes the reader's jobs, or the commit's, or else those that gavel init would write.
@@ -212,7 +225,7 @@ func (c *comparer) run(ctx context.Context, j *jobfile.Job) error {
 	if !slices.Contains(c.commit.Jobs, j) {
 		return nil
 	}
-	return errors.Join(c.compare(ctx, j), c.keep(j, dir))
+	return errors.Join(c.examine(ctx, j), c.keep(j, dir))
 }
 
 func (c *comparer) compare(ctx context.Context, j *jobfile.Job) error {

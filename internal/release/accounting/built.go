@@ -1,0 +1,135 @@
+package accounting
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"gavel/internal/release/archive"
+	"gavel/internal/release/ecosystem"
+)
+
+// Output is a file that a successful job has made.
+type Output struct {
+	Job string
+	// Path is the output's path in the project, and Placed its path in a release's folder.
+	Path, Placed string
+	Local        string // on this machine; it is read only during Offer
+}
+
+// counterpart is the one built file with which a published file is compared. Members of several built files cannot be mixed.
+type counterpart struct {
+	*listing
+	job     string
+	fit     int // of the names, as published.File.Fit has it
+	cleared int
+	shared  int                          // paths
+	made    map[string]*remainder        // its members for which the commit does not account
+	judged  map[string]ecosystem.Verdict // the published metadata, in the light of this build
+}
+
+// Offer compares a job's output with each published file that has members left. The output becomes the file's counterpart if it fits
+// better than the earlier ones.
+func (l *Ledger) Offer(ctx context.Context, o Output) error {
+	built, err := list(ctx, path.Base(o.Placed), o.Local, &l.commit, l.Release.Commit)
+	if err != nil {
+		return fmt.Errorf("reading %s of job %s: %w", o.Path, o.Job, err)
+	}
+	var made map[string]*remainder
+	for _, a := range l.Accounts {
+		if !a.Remains() {
+			continue
+		}
+		c := a.weigh(o, built)
+		if c == nil || a.built != nil && slices.Compare(c.rank(), a.built.rank()) <= 0 {
+			continue
+		}
+		if made == nil {
+			if made, err = l.commit.match(built); err != nil {
+				return err
+			}
+		}
+		c.made, a.built = made, c
+		var differing []string
+		for _, p := range sortedKeys(a.left) {
+			if !c.clears(a.listing, p) {
+				differing = append(differing, c.pathOf(p))
+			}
+		}
+		if err := built.load(differing); err != nil {
+			return err
+		}
+	}
+	return built.err
+}
+
+func (c *counterpart) rank() []int { return []int{c.fit, c.cleared, c.shared} }
+
+// weigh returns nil unless a built file is the published one's kind of file, and has its name or many of its paths.
+func (a *Account) weigh(o Output, built *listing) *counterpart {
+	theirs := a.listing
+	c := &counterpart{listing: built, job: o.Job, fit: a.File.Fit(o.Path, o.Placed)}
+	if (theirs.archive == nil) != (built.archive == nil) {
+		return nil
+	}
+	for _, p := range theirs.paths {
+		if built.members[p] != nil {
+			c.shared++
+		}
+	}
+	samePackage := theirs.layout.Kind == built.layout.Kind && theirs.layout.Root == built.layout.Root
+	if c.fit == 0 && (theirs.archive == nil || !samePackage || c.shared == 0 || 2*c.shared < min(len(theirs.paths), len(built.paths))) {
+		return nil
+	}
+	if samePackage && theirs.layout.WithBuild != nil {
+		c.judged = theirs.layout.WithBuild(built.asPackage())
+	}
+	for p := range a.left {
+		if c.clears(theirs, p) {
+			c.cleared++
+		}
+	}
+	return c
+}
+
+// pathOf returns the path that a published member has in the counterpart.
+func (c *counterpart) pathOf(member string) string {
+	if c.archive == nil {
+		return c.name
+	}
+	return member
+}
+
+// clears reports whether the build accounts for a published member. c may be nil.
+func (c *counterpart) clears(published *listing, p string) bool {
+	if c == nil {
+		return false
+	}
+	theirs, ours := published.members[p], c.members[c.pathOf(p)]
+	if theirs.Kind == archive.File && c.judged[p].Outcome == ecosystem.Agrees {
+		return true
+	}
+	if ours == nil || ours.Kind != theirs.Kind || ours.Target != theirs.Target || ours.SHA256 != theirs.SHA256 {
+		return false
+	}
+	return theirs.Kind != archive.File || published.layout.IgnoresModes || !theirs.HasMode || theirs.Executable == ours.Executable
+}
+
+// hasSameMembers reports whether the build has chosen the same files. c may be nil.
+func (c *counterpart) hasSameMembers(published *listing) bool {
+	return c != nil && slices.Equal(c.paths, published.paths)
+}
+
+// generates reports whether the build has made other files than metadata. Other versions of its tools may then make others.
+func (c *counterpart) generates() bool {
+	for _, r := range c.made {
+		if r.reason == absent {
+			return true
+		}
+	}
+	return false
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,0 +1,144 @@
+// Package accounting says where each member of a published file comes from: the commit has it at that path, or it is metadata that
+// means what the commit says, or a job has built the same bytes at that path. It builds nothing, and runs nothing of the published
+// file or of the clone. Every other member is in its report, and a member is never matched by its content alone.
+package accounting
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"gavel/internal/base/checkout"
+	"gavel/internal/release/ecosystem"
+	"gavel/internal/release/published"
+)
+
+// The origins of the jobs.
+const (
+	OfCommit = "commit"
+	OfReader = "reader"
+	Guessed  = "guess"
+)
+
+// Ledger holds the accounts of some published files against one commit. It is not safe for concurrent use.
+type Ledger struct {
+	Release  *checkout.Tag
+	Accounts []*Account
+	// Build is filled by the caller, if it runs jobs or cannot run them.
+	Build Build
+
+	commit commit
+}
+
+// Account is the state of one published file.
+type Account struct {
+	File *published.File
+	// Exhausted says that each job which could make the file has succeeded. The caller sets it.
+	Exhausted bool
+
+	listing  *listing // nil if the file cannot be read
+	left     map[string]*remainder
+	findings []ecosystem.Verdict
+	built    *counterpart // nil until a job has made one
+}
+
+// Open compares the files that paths name with a tag or a commit of a clone. If it succeeds, the caller must close the ledger.
+func Open(ctx context.Context, clone, release string, paths []string) (_ *Ledger, err error) {
+	files, err := published.List(paths)
+	if err != nil {
+		return nil, err
+	}
+	l := &Ledger{}
+	if l.Release, err = findRelease(ctx, clone, release); err != nil {
+		return nil, fmt.Errorf("%w. The check needs a clone with the release: name them with --source and --release", err)
+	}
+	defer func() {
+		if err != nil {
+			l.Close()
+		}
+	}()
+	if err := l.commit.read(ctx, l.Release); err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		a, err := l.account(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		l.Accounts = append(l.Accounts, a)
+	}
+	return l, nil
+}
+
+// Close ends the processes that read the clone.
+func (l *Ledger) Close() { l.commit.close() }
+
+func (l *Ledger) account(ctx context.Context, f *published.File) (_ *Account, err error) {
+	a := &Account{File: f}
+	if f.Path == "" {
+		a.findings = []ecosystem.Verdict{{Outcome: ecosystem.Unread, Why: "it is no regular file"}}
+		return a, nil
+	}
+	listed, err := list(ctx, f.Name, f.Path, &l.commit, l.Release.Commit)
+	if err != nil {
+		a.findings = []ecosystem.Verdict{{Outcome: ecosystem.Unread, Why: "gavel cannot read it, so nothing in it was checked: " + err.Error()}}
+		return a, ctx.Err()
+	}
+	a.listing = listed
+	if a.left, err = l.commit.match(listed); err != nil {
+		return nil, err
+	}
+	if listed.archive != nil {
+		a.findings = append(l.commit.containerFindings(listed), listed.layout.Findings...)
+	}
+	for _, p := range sortedKeys(listed.layout.Metadata) {
+		if v := listed.layout.Metadata[p]; listed.members[p] == nil {
+			a.findings = append(a.findings, ecosystem.Verdict{Outcome: v.Outcome, Why: fmt.Sprintf("%q: %s", p, v.Why)})
+		}
+	}
+	listed.forget(a.left)
+	return a, nil
+}
+
+// Has reports whether the commit has a file.
+func (l *Ledger) Has(p string) bool { return l.commit.files[path.Join(l.Release.Prefix, p)] != nil }
+
+// Remains reports whether a build could account for more of the file.
+func (a *Account) Remains() bool {
+	if a.listing == nil {
+		return false
+	}
+	for p, r := range a.left {
+		if r.reason != undecided && !a.built.clears(a.listing, p) {
+			return true
+		}
+	}
+	return len(a.listing.layout.Hazards) > 0 && !a.built.hasSameMembers(a.listing)
+}
+
+// MetByName reports whether a job has made a file of this one's name.
+func (a *Account) MetByName() bool { return a.built != nil && a.built.fit > 0 }
+
+// buildFiles show that an archive holds a project's sources, and not its programs.
+var buildFiles = []string{"configure.ac", "configure.in", "Makefile.am", "Makefile", "CMakeLists.txt", "meson.build", "go.mod"}
+
+// The kinds of file that belong to no ecosystem.
+const (
+	KindSources = "source archive"
+	kindArchive = "archive"
+	kindPlain   = "file"
+)
+
+// Kind returns what the file is, such as "crate" or KindSources.
+func (a *Account) Kind() string {
+	switch l := a.listing; {
+	case l == nil || l.archive == nil:
+		return kindPlain
+	case l.layout.Kind != "":
+		return l.layout.Kind
+	case slices.ContainsFunc(buildFiles, func(name string) bool { return l.members[name] != nil }):
+		return KindSources
+	}
+	return kindArchive
+}

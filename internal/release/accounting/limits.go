@@ -1,0 +1,19 @@
+package accounting
+
+const (
+	// maxTextBytes limits a file that is read into memory, for its metadata or for a diff. A large configure has 2 MiB.
+	maxTextBytes = 16 << 20
+	// keptBytes limits the content that the first pass over an archive keeps, once for metadata and once for other files. Most
+	// packages are smaller, and so need no second pass.
+	keptBytes = 16 << 20
+	// diffBytes limits the content that one pass keeps for diffs.
+	diffBytes = 48 << 20
+	// maxPasses limits how often an archive is read again for single files of metadata.
+	maxPasses = 8
+	// maxLinks is how many links Linux follows in one path.
+	maxLinks = 40
+	// pathsAtOnce keeps a command line of git below the 32,000 characters of Windows.
+	pathsAtOnce = 100
+	// headNames is how many files a line at the head of a report names. The list below it is whole.
+	headNames = 8
+)
