@@ -39,6 +39,7 @@ git clone -q . ~/clone && instead clone ~/clone
 examples 'gavel rebuild' downloads
 mkdir dist && cp app dist
 examples 'gavel rebuild' --published
+examples 'gavel diff' --release
 rm -r dist
 instead CLONE ~/clone
 examples 'gavel prove' 'gavel verify'

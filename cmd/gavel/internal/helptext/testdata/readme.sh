@@ -44,7 +44,7 @@ cd ~/project
 git init -q && git add . && git commit -qm first
 examples README GAVEL_FARM 'gavel verify'
 mkdir dist && cp release/v1.0.0/app dist
-examples README --published
+examples README 'gavel diff'
 
 cd ~/workspace && rm farm && echo two >in
 instead bazel-bin/app bazel-bin/app.txt
