@@ -184,7 +184,7 @@ func (m *Member) addDiff(published *listing, other side) {
 	ours, ok := other.read()
 	switch {
 	case !loaded || !ok:
-		m.Why += ". Gavel shows no diff, because one side is too large or is no file"
+		m.Why += ". Gavel shows no diff, because one side is too large, damaged or no file"
 	case bytes.IndexByte(theirs, 0) >= 0 || bytes.IndexByte(ours, 0) >= 0:
 		m.Why += fmt.Sprintf(". It is binary, and has %s", words.Count(len(theirs), "byte"))
 	case bytes.Equal(theirs, ours) && len(ours) > 0:

@@ -195,7 +195,7 @@ func (l *listing) load(paths []string) error {
 			delete(wanted, m.Path)
 		}
 	}
-	if len(wanted) > 0 {
+	if damaged := l.archive != nil && len(l.archive.Faults) > 0; len(wanted) > 0 && !damaged { // a damaged member has no content
 		return fmt.Errorf("%s has changed while gavel read it", l.local)
 	}
 	return nil

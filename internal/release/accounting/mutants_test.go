@@ -48,9 +48,9 @@ func subjects() []subject {
 	node := with(code, file("package.json", `{"name": "words", "version": "1.0.0", "main": "index.js"}`))
 	modules := []item{file("words/__init__.py", "real = 1\n"), file("words/auth.py", "check = 1\n")}
 	project := with(modules, file("tests/auth.py", "check = 0\n"), file("pyproject.toml",
-		"[build-system]\nrequires = [\"flit_core\"]\nbuild-backend = \"flit_core.buildapi\"\n[project]\nname = \"words\"\nversion = \"1.0.0\"\ndescription = \"Words\"\n"))
+		"[build-system]\nrequires = [\"flit_core\"]\nbuild-backend = \"flit_core.buildapi\"\n[project]\nname = \"words\"\nversion = \"1.0.0\"\ndescription = \"Words\"\nrequires-python = \">=3.8\"\n"))
 	wheel := with(modules,
-		file("words-1.0.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: words\nVersion: 1.0.0\nSummary: Words\n"),
+		file("words-1.0.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: words\nVersion: 1.0.0\nSummary: Words\nRequires-Python: >=3.8\n"),
 		file("words-1.0.0.dist-info/WHEEL", "Wheel-Version: 1.0\nGenerator: flit 3.9.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"))
 	return []subject{
 		{"tool-1.tar.gz", linked, under("tool-1", linked), []oracle{byTar}},
