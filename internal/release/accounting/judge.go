@@ -151,7 +151,7 @@ func (j judgement) member(p string) (*Member, side) {
 			m.Result = Contradicts
 		}
 	case r.reason == changed:
-		if built == nil && verdict.Against != "" && j.commit.files["Makefile.am"] != nil && j.listing.members["configure"] != nil && rewrittenByDist.MatchString(p) {
+		if !strict && verdict.Against != "" && j.IsMakeDist() && rewrittenByDist.MatchString(p) {
 			m.Result, m.Why = Unchecked, m.Why+". make dist may rewrite such a file"
 		}
 	case built != nil:

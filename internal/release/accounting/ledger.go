@@ -142,3 +142,9 @@ func (a *Account) Kind() string {
 	}
 	return kindArchive
 }
+
+// IsMakeDist reports whether the file looks like a tarball of Automake: it has the commit's Makefile.am, and a configure that the commit lacks.
+func (a *Account) IsMakeDist() bool {
+	generated := a.left["configure"]
+	return generated != nil && generated.reason == absent && a.listing.members["Makefile.am"] != nil && a.left["Makefile.am"] == nil
+}

@@ -59,6 +59,16 @@ func TestOneBuiltArchiveClearsMembers(t *testing.T) {
 	expect(t, check(t, clone, tarball(t, with(sources, file("dist/a.js", "x\n"))), Guessed, onlyPacks), Unchecked, "dist/a.js")
 }
 
+// The honest tarballs of xz have translations that gettext has merged anew.
+func TestMakeDistMayRewriteTranslations(t *testing.T) {
+	items := with(sources, file("Makefile.am", "SUBDIRS = po\n"), file("po/de.po", "old\n"))
+	clone, dist := cloneOf(t, items...), with(items, file("configure", "a\n"))
+	merged := tarball(t, with(dist, file("po/de.po", "new\n")))
+	expect(t, check(t, clone, merged, ""), Unchecked, "configure", "po/de.po")
+	expect(t, check(t, clone, merged, OfCommit, tarball(t, dist)), Contradicts, "po/de.po")
+	expect(t, check(t, clone, tarball(t, with(items, file("po/de.po", "new\n"))), ""), Contradicts, "po/de.po")
+}
+
 func TestPlainFiles(t *testing.T) {
 	clone := cloneOf(t, sources...)
 	app := written(t, "app", []byte("one\n"))

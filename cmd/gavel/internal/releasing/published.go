@@ -47,6 +47,8 @@ type comparer struct {
 	term   *cli.Terminal
 	answer *Answer
 	passed map[*jobfile.Job]bool // has each job that has run
+	// automake says that guessed jobs must use Autotools, even if the project has another build system too.
+	automake bool
 	// examine gets each released job that has succeeded.
 	examine func(context.Context, *jobfile.Job) error
 }
@@ -125,6 +127,11 @@ func (c *comparer) guessJobs(ctx context.Context) error {
 	dir, err := c.commit.Directory(ctx)
 	if err != nil {
 		return err
+	}
+	if c.automake {
+		if dir, err = c.onlyAutotools(dir); err != nil {
+			return err
+		}
 	}
 	p, err := project.Look(dir)
 	if err != nil {

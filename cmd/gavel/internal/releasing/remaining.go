@@ -5,7 +5,9 @@ package releasing
 import (
 	"context"
 	"errors"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"gavel/cas/tree"
@@ -26,6 +28,7 @@ func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledge
 	defer commit.Close()
 	c := newComparer(term, commit, q, o)
 	c.examine = func(ctx context.Context, j *jobfile.Job) error { return c.offer(ctx, l, j) }
+	c.automake = slices.ContainsFunc(l.Accounts, (*accounting.Account).IsMakeDist)
 	defer func() {
 		l.Build.Recipe, l.Build.Jobs, l.Build.OwnTools = c.answer.Recipe, c.answer.Jobs, c.answer.OwnTools
 		for _, f := range c.answer.Failures {
@@ -43,6 +46,30 @@ func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledge
 		err = errors.Join(err, c.buildFor(ctx, a))
 	}
 	return err
+}
+
+// onlyAutotools returns a directory that has only the project's files for Autotools. The guess would prefer Meson or CMake, which make
+// another tarball.
+func (c *comparer) onlyAutotools(project string) (string, error) {
+	root, err := os.OpenRoot(project) // so that no link leaves the commit
+	if err != nil {
+		return "", err
+	}
+	defer root.Close()
+	dir, err := os.MkdirTemp(c.temp, "autotools-")
+	if err != nil {
+		return "", err
+	}
+	for _, name := range []string{"configure.ac", "configure.in", "Makefile.am"} {
+		text, err := root.ReadFile(name)
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, name), text, 0o600)
+		}
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return "", err
+		}
+	}
+	return dir, nil
 }
 
 // buildFor runs jobs until nothing of a file remains, or no other job can make it.
