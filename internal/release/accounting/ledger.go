@@ -93,7 +93,8 @@ func (l *Ledger) account(ctx context.Context, f *published.File) (_ *Account, er
 		a.findings = append(l.commit.containerFindings(listed), listed.layout.Findings...)
 	}
 	for _, p := range sortedKeys(listed.layout.Metadata) {
-		if v := listed.layout.Metadata[p]; listed.members[p] == nil {
+		if listed.members[p] == nil {
+			v := listed.layout.Metadata[p]
 			a.findings = append(a.findings, ecosystem.Verdict{Outcome: v.Outcome, Why: fmt.Sprintf("%q: %s", p, v.Why)})
 		}
 	}

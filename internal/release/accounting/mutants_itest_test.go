@@ -1,3 +1,5 @@
+//go:build itest
+
 package accounting
 
 import (
@@ -214,7 +216,6 @@ func runIn(t *testing.T, dir, script, archive string) ([]byte, error) {
 
 // No changed package gets status 0 if a program then unpacks or installs other bytes. It may lack files, which the report says.
 func TestNoMutantPassesWithOtherBytes(t *testing.T) {
-	part.Slow(t)
 	seed := part.Seed(t)
 	for n, s := range subjects() {
 		t.Run(s.name, func(t *testing.T) {
@@ -256,7 +257,7 @@ func TestNoMutantPassesWithOtherBytes(t *testing.T) {
 
 func (o oracle) check(t *testing.T, honest string, mutants []string) {
 	if _, err := exec.LookPath(o.tool); err != nil {
-		t.Skipf("%s is not installed", o.tool)
+		t.Fatalf("the test needs %s: %v", o.tool, err)
 	}
 	want := o.unpack(t, honest)
 	if len(want) == 0 {
