@@ -32,8 +32,8 @@ type oracle struct {
 var (
 	byTar   = oracle{"tar", `tar -xzf "$1"`, false}
 	byUnzip = oracle{"unzip", `unzip -qo "$1"`, false}
-	byJar   = oracle{"jar", `jar -J-XX:TieredStopAtLevel=1 -x <"$1"`, true} // as a stream, so by the local headers
-	byPip   = oracle{"pip", `pip install -q --no-index --no-deps --no-compile --no-cache-dir --disable-pip-version-check --target site "$1"`, true}
+	byJar   = oracle{"jar", `jar -x <"$1"`, true} // as a stream, so by the local headers
+	byPip   = oracle{"pip3", `pip3 install -q --no-index --no-deps --no-compile --no-cache-dir --disable-pip-version-check --target site "$1"`, true}
 	byNpm   = oracle{"npm", `npm install --prefix . --cache "$2" --offline --ignore-scripts --no-save --no-audit --no-fund --no-update-notifier "$1"`, true}
 )
 
