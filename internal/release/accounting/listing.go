@@ -150,7 +150,15 @@ func (l *listing) source(member string) string {
 }
 
 func (l *listing) asPackage() ecosystem.Package {
-	return ecosystem.Package{Files: l, Name: path.Base(l.name), Zip: l.archive.Zip, Top: l.top}
+	return ecosystem.Package{Files: l, Name: path.Base(l.name), Zip: l.archive.Zip, Top: l.top, Digests: l.digest}
+}
+
+func (l *listing) digest(p string) (_ ecosystem.Digest, isFile bool) {
+	m := l.members[p]
+	if m == nil || m.Kind != archive.File {
+		return ecosystem.Digest{}, false
+	}
+	return ecosystem.Digest{SHA256: m.SHA256, SizeBytes: m.SizeBytes}, true
 }
 
 func (l *listing) Paths() []string { return l.paths }

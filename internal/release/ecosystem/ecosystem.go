@@ -2,6 +2,8 @@
 // this one has a function Lay of the type Rules. The rules read text, and run nothing.
 package ecosystem
 
+import "crypto/sha256"
+
 // Files are the files of a commit or of a package. Paths have slashes.
 type Files interface {
 	// Paths returns the sorted paths of all files and links.
@@ -18,6 +20,23 @@ type Package struct {
 	Zip  bool
 	// Top is the one folder that holds all members. It is "" if there is no such folder, and always for a wheel.
 	Top string
+	// Digests, unless nil, returns a member's digest without its content. isFile is false for a link.
+	Digests func(member string) (d Digest, isFile bool)
+}
+
+// Digest identifies the content of a file.
+type Digest struct {
+	SHA256    [32]byte
+	SizeBytes int64
+}
+
+// Digest returns the digest of a member, however large it is. isFile is false for a link.
+func (p Package) Digest(member string) (_ Digest, isFile bool) {
+	if p.Digests != nil {
+		return p.Digests(member)
+	}
+	content, isFile := p.Read(member)
+	return Digest{sha256.Sum256(content), int64(len(content))}, isFile
 }
 
 // Commit is the commit that a package is compared with. Its paths begin at the top of the repository.

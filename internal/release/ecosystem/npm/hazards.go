@@ -59,14 +59,14 @@ func omissions(published table, shipped, committed manifest.Paths) (hazards []ec
 	return hazards
 }
 
-// installed returns the members without the links whose absence matters, because npm unpacks no link. It reads only such members.
+// installed returns the members without the links whose absence matters, because npm unpacks no link.
 func installed(pkg ecosystem.Package) manifest.Paths {
 	all := manifest.Paths(pkg.Paths())
 	return slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 		if name != "npm-shrinkwrap.json" && path.Base(name) != manifestFile && !hasFallback(all, name) {
 			return false
 		}
-		_, isFile := pkg.Read(name)
+		_, isFile := pkg.Digest(name)
 		return !isFile
 	})
 }

@@ -58,13 +58,19 @@ func (d *distribution) recordLine(member, digest, size string) ecosystem.Verdict
 	if recordHashes[algorithm] == nil {
 		return verdict(ecosystem.Contradicts, "it has no known hash for %.200q", member)
 	}
-	content, ok := d.Read(member)
-	if !ok {
-		return verdict(ecosystem.Unread, "the member %.200q is too large to compare with its hash", member)
+	file, ok := d.Digest(member)
+	hashed := file.SHA256[:]
+	if ok && algorithm != "sha256" {
+		var content []byte
+		content, ok = d.Read(member)
+		h := recordHashes[algorithm]()
+		h.Write(content)
+		hashed = h.Sum(nil)
 	}
-	h := recordHashes[algorithm]()
-	h.Write(content)
-	if strings.TrimRight(sum, "=") != base64.RawURLEncoding.EncodeToString(h.Sum(nil)) || size != "" && size != strconv.Itoa(len(content)) {
+	if !ok {
+		return verdict(ecosystem.Unread, "the member %.200q is a link, or too large to compare with its hash", member)
+	}
+	if strings.TrimRight(sum, "=") != base64.RawURLEncoding.EncodeToString(hashed) || size != "" && size != strconv.FormatInt(file.SizeBytes, 10) {
 		return verdict(ecosystem.Contradicts, "it has another hash or size for %.200q than the member has", member)
 	}
 	return ecosystem.Verdict{Outcome: ecosystem.Agrees}
