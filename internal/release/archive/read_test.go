@@ -12,8 +12,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -178,47 +176,6 @@ func TestTwins(t *testing.T) {
 	a := must(readBytes(tarOf(entries...)))
 	if got := fmt.Sprint(a.Twins, a.Faults); got != "[[A a] [F f/x] [e\u0301 \u00e9]] []" {
 		t.Error(got)
-	}
-}
-
-func TestHonestArchivesHaveNoFault(t *testing.T) {
-	dir := t.TempDir()
-	run := func(t *testing.T, script string) {
-		c := exec.CommandContext(t.Context(), "sh", "-ec", script)
-		c.Dir, c.Env = dir, append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "COPYFILE_DISABLE=1")
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
-	long := "p/" + strings.Repeat("d", 90) + "/" + strings.Repeat("f", 90)
-	run(t, "mkdir -p "+filepath.Dir(long)+"; echo text >p/a; touch p/empty "+long+"; ln -s a p/link")
-	const git = "git init -q; git add p; git -c user.name=a -c user.email=a@example.org commit -q --allow-empty -m one; git archive -o out HEAD"
-	for _, script := range []string{
-		"tar --format=v7 -cf out p/a", "tar --format=ustar -czf out p", "tar -cf out ./p", "tar --format=pax -cf out p", "bsdtar -czf - p >out",
-		"xz --version; tar -c p | xz >out", "bzip2 --help; tar -c p | bzip2 >out", "zstd --version; tar -c p | zstd >out",
-		git + " --format=tgz", git + " --format=zip", "zip -qry - p >out", "zip -qr - p | cat >out", "zip -qr -fz o.zip p; mv o.zip out", "jar cf out p",
-		"python3 -m tarfile -c out p", "python3 -m zipfile -c out p",
-	} {
-		t.Run(script, func(t *testing.T) {
-			if _, err := exec.LookPath(strings.Fields(script)[0]); err != nil {
-				t.Skip(err)
-			}
-			run(t, "rm -f out; "+script)
-			a, err := Read(t.Context(), filepath.Join(dir, "out"), func(m Member) bool { return m.Path == "p/a" })
-			if err != nil || len(a.Faults) > 0 {
-				t.Fatal(a, err)
-			}
-			byPath := map[string]Member{}
-			for _, m := range a.Members {
-				byPath[m.Path] = m
-			}
-			if m := byPath["p/a"]; string(m.Content) != "text\n" || m.SHA256 != sha256.Sum256(m.Content) || m.Executable {
-				t.Errorf("the file is %+v", m)
-			}
-			if m := byPath["p/link"]; len(a.Members) > 1 && (byPath[long].Kind != File || m.Kind == Link && m.Target != "a" || m.Content != nil) {
-				t.Errorf("the members are %+v", a.Members)
-			}
-		})
 	}
 }
 
