@@ -62,8 +62,9 @@ func (c *checkout) endsOnCtrlC() {
 	if err := call.Process.Signal(os.Interrupt); err != nil {
 		c.t.Fatal(err)
 	}
-	if err := call.Wait(); call.ProcessState.ExitCode() != statusInterrupted {
-		c.t.Errorf("after Ctrl-C gavel bazel ends with %v, want the status %d:\n%s", err, statusInterrupted, &said)
+	ended := call.Wait()
+	if call.ProcessState.ExitCode() != statusInterrupted {
+		c.t.Errorf("after Ctrl-C gavel bazel ends with %v, want the status %d:\n%s", ended, statusInterrupted, &said)
 	}
 	if err := syscall.Kill(-call.Process.Pid, 0); !errors.Is(err, syscall.ESRCH) { // Bazel's server has a group of its own
 		c.t.Errorf("a process outlives gavel bazel: %v", err)

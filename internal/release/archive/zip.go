@@ -95,7 +95,8 @@ func (z *zipReader) entry(e zipEntry) (end int64, _ error) {
 		}
 		z.add(m)
 	}
-	if end = at + e.packedBytes; e.flags&descriptorFlag != 0 {
+	end = at + e.packedBytes
+	if e.flags&descriptorFlag != 0 {
 		end += z.descriptorBytes(e, end, zip64)
 	}
 	return end, nil

@@ -143,7 +143,8 @@ func (l lock) edges() map[[4]string]bool {
 	for _, p := range l.Package {
 		for _, dependency := range p.Dependencies {
 			name, version, hasVersion := strings.Cut(dependency, " ")
-			if version, _, _ = strings.Cut(version, " "); !hasVersion {
+			version, _, _ = strings.Cut(version, " ")
+			if !hasVersion {
 				version = versions[name]
 			}
 			edges[[4]string{p.Name, p.Version, name, version}] = true

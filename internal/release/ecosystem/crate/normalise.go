@@ -92,7 +92,8 @@ func (c *crate) placeDocuments(theirs, ours table) {
 		if !c.committed.Has(base) {
 			c.copied[base] = whole
 		}
-		if ours[key] = base; theirs[key] == path.Clean(name) { // an old cargo keeps the path
+		ours[key] = base
+		if theirs[key] == path.Clean(name) { // an old cargo keeps the path
 			theirs[key] = base
 		}
 	}

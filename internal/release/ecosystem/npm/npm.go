@@ -80,7 +80,8 @@ func lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 	w := readWorkspace(commit)
 	name := manifest.Text(published["name"])
 	chosen, findings, ok := manifest.Choose(w.byName[name], name, manifest.Text(published["version"]))
-	if l.Findings = findings; !ok {
+	l.Findings = findings
+	if !ok {
 		return l
 	}
 	l.Root = manifest.Dir(chosen.Path)

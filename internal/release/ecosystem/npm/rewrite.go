@@ -83,10 +83,10 @@ func (w *workspace) contradicts(d manifest.Difference, published, committed tabl
 		return len(d.Keys) > 1 && slices.Contains(installScripts, d.Keys[1])
 	case d.Removed:
 		return slices.Contains(activeKeys, key)
-	case !d.Added && len(d.Keys) == 2 && slices.Contains(dependencyKinds, key) && published["version"] != committed["version"]:
+	case !d.Added && len(d.Keys) == 2 && slices.Contains(dependencyKinds, key) && manifest.Text(published["version"]) != manifest.Text(committed["version"]):
 		// Siblings get the new version together.
 		wanted := strings.TrimLeft(manifest.Text(manifest.Sub(published, key)[d.Keys[1]]), "^~")
-		return len(w.byName[d.Keys[1]]) == 0 || wanted != published["version"]
+		return len(w.byName[d.Keys[1]]) == 0 || wanted != manifest.Text(published["version"])
 	}
 	return true
 }
