@@ -35,6 +35,8 @@ func Split(args []string, own *pflag.FlagSet) (gavels []string, l Line, _ error)
 			return gavels, l, nil
 		case word == "-h", word == "--help":
 			return []string{word}, l, nil
+		case !strings.HasPrefix(word, "-") && len(l.Startup) > 0:
+			return nil, l, fmt.Errorf("%q is neither build nor test. Gavel took %s for a startup option of Bazel, whose value follows an equals sign. Only --farm names the farm", word, l.Startup[len(l.Startup)-1])
 		case !strings.HasPrefix(word, "-"):
 			return nil, l, fmt.Errorf("%q is neither build nor test. Other commands need no farm: after gavel bazel build, bazel run uses the checked files", word)
 		case flag != nil:
