@@ -51,7 +51,7 @@ func Open(ctx context.Context, clone, release string, paths []string) (_ *Ledger
 	}
 	l := &Ledger{}
 	if l.Release, err = findRelease(ctx, clone, release); err != nil {
-		return nil, fmt.Errorf("%w. The check needs a clone with the release: name them with --source and --release", err)
+		return nil, fmt.Errorf("%w. The check needs a clone with the release: --source names the clone, and --release takes a tag or a commit's id, but no branch", err)
 	}
 	defer func() {
 		if err != nil {
