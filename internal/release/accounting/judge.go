@@ -210,6 +210,9 @@ func (m *Member) isMacro() bool {
 	return path.Ext(m.Path) == ".m4" && path.Base(m.Path) != "aclocal.m4"
 }
 
+// checksumOrSignature matches the usual names of such files.
+var checksumOrSignature = regexp.MustCompile(`(?i)((sha\d+|md5|check)sums?(\.txt)?|\.(sha\d+|md5|asc|sig|minisig))$`)
+
 // describe adds the facts that change no status.
 func (l *Ledger) describe(a *Account, f *File) {
 	listed := a.listing
@@ -217,6 +220,9 @@ func (l *Ledger) describe(a *Account, f *File) {
 		f.Job, f.Counterpart = a.built.job, a.built.name
 	}
 	if listed.archive == nil {
+		if len(f.Remaining) > 0 && checksumOrSignature.MatchString(listed.name) {
+			f.Notes = append(f.Notes, "gavel checks no checksums and no signatures. If this file holds only those, leave it out")
+		}
 		return
 	}
 	f.Top, f.Root, f.Notes = listed.top, listed.layout.Root, slices.Clone(listed.layout.Notes)

@@ -174,3 +174,14 @@ func TestASecondPassChecksTheDigest(t *testing.T) {
 		t.Error("the second pass has taken other bytes")
 	}
 }
+
+func TestAChecksumFileGetsAdvice(t *testing.T) {
+	clone := cloneOf(t, sources...)
+	for name, notes := range map[string]int{"SHA256SUMS": 1, "app.tar.gz.asc": 1, "app": 0} {
+		r := check(t, clone, written(t, name, []byte("text\n")), "")
+		expect(t, r, Unchecked, name)
+		if got := r.Files[0].Notes; len(got) != notes {
+			t.Errorf("%s has the notes %q, and not %d", name, got, notes)
+		}
+	}
+}
