@@ -44,9 +44,12 @@ func (s *step) checked(b *dossier.Build) lineage.Checked {
 
 // outvoted names the workers whose result other workers have overruled. After a dispute that is any worker with another result in the
 // step's build, also in another row of a shift, because that row's action may have been built again alone. A run that hit a limit of
-// time or memory claims no result.
+// time or memory claims no result, and so overrules none.
 func (s *step) outvoted(t *build.Transcript) (names []string) {
 	row := s.Row
+	if s.result.Status.ResourceLimit() {
+		return nil
+	}
 	if t.Build.Verdict == build.Judged {
 		row = lineage.Alone
 	} else if s.assurance.Verdict != assurance.Reproduced {
