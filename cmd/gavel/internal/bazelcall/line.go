@@ -52,7 +52,7 @@ func Split(args []string, own *pflag.FlagSet) (gavels []string, l Line, _ error)
 			l.Startup = append(l.Startup, word)
 		}
 	}
-	return nil, l, errors.New("build or test is missing, as in: gavel bazel test //...")
+	return nil, l, errors.New("build or test is missing, as in `gavel bazel test //...`")
 }
 
 // startupValues are Bazel's startup options whose value may be the next argument.
