@@ -163,7 +163,7 @@ func TestNoClaimLeavesABuildToColluders(t *testing.T) {
 			claims[claim](p)
 			is, forged := p.play()
 			err := is.Meets(assurance.Strict())
-			if !forged || !errors.Is(err, assurance.ErrNarrowed) || !strings.Contains(err.Error(), fmt.Sprintf("from %d of %d", c.colluders, c.workers)) {
+			if !forged || !errors.Is(err, assurance.ErrNarrowed) || !strings.Contains(err.Error(), fmt.Sprintf("from %d of the pool's %d", c.colluders, c.workers)) {
 				t.Errorf("%v, %s: forged: %v, %v", c.lane, claim, forged, err)
 			}
 		}
