@@ -60,7 +60,7 @@ func SubmitCommand() *cobra.Command {
 	}
 	f.command(c, (*SubmitFlags).CarryOut)
 	f.voice.AddFlags(c)
-	c.Flags().BoolVar(&f.download, "download", false, "write the outputs into the directory that is built if the build passes, and the reports in any case")
+	c.Flags().BoolVar(&f.download, "download", false, "put the outputs beside the sources if the build passes; the reports are written in any case")
 	c.Flags().BoolVar(&f.voice.Web, "web", false, "open the build's page in the browser, or print its link")
 	return c
 }
@@ -102,22 +102,22 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	f.addMarket(c)
 	flags := c.Flags()
 	flags.SetInterspersed(true)
-	flags.StringVar(&f.Image, "image", "host", "run COMMAND in this image, by `NAME` or digest (sha256:…); host means the worker's own tools")
+	flags.StringVar(&f.Image, "image", "host", "run COMMAND in the image with this `NAME` or digest; a digest begins with sha256:, and host means the worker's own tools")
 	flags.StringSliceVar(&f.vary, "vary", nil, "make validators also build with a changed environment, to test whether the result depends on it; give all, or some of "+build.VaryAll.String())
 	flags.Lookup("vary").NoOptDefVal = VaryDefault
-	flags.StringArrayVar(&f.Outputs, "output", nil, "the `PATH`, relative to DIR, of a file or directory that COMMAND makes; repeat it for more")
-	flags.StringArrayVar(&f.Reports, "report", nil, "the `PATH`, relative to DIR, of a file or directory to keep but not compare, such as a JUnit report; repeat it for more")
+	flags.StringArrayVar(&f.Outputs, "output", nil, "the `PATH` of a file or directory that COMMAND makes; it is relative to DIR; repeat it for more")
+	flags.StringArrayVar(&f.Reports, "report", nil, "keep this `PATH`, such as a JUnit report, but do not compare it; it is a file or directory, relative to DIR; repeat it for more")
 	flags.StringArrayVar(&f.Warm, "warm", nil, "a cache `DIR` below /tmp that each worker keeps for your next builds, such as /tmp/.cache/go-build; repeat it for more")
 	flags.String("disk", "", "how much the command may write to the worker's disk, such as 20GiB (default: 4GiB in memory, which counts against --memory)")
 	flags.String("pids", "", "how many processes and threads the command may have at once (default 512)")
 	flags.StringArray("lock", nil, "give the build the packages listed in the lock file at `PATH` (relative to DIR), such as go.sum; repeat it for more; --lock none fetches no packages (default: the lock file of COMMAND's tool)")
 	flags.StringArray("fetch", nil, "download a file on this machine and add it to the build's inputs, given as `URL=sha256:HEX[=PATH]`; repeat it for more")
 	flags.StringArrayVar(&f.Expect, "expect", nil, "compare outputs with published checksums, given as `PATH=sha256:HEX` or as a file such as SHA256SUMS; repeat it for more")
-	flags.BoolVar(&f.git, "git", false, "upload only the files that git tracks or does not ignore; the upload has the same form in every clone")
+	flags.BoolVar(&f.git, "git", false, "upload only what git tracks or does not ignore; the upload has the same form in every clone")
 	flags.StringVar(&f.source, "source", "", "state that DIR is a clean checkout of `git+URL@COMMIT`; COMMIT is the full id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
-	flags.Bool("cache", false, "if an identical build of yours was verified before, reuse its result and pay nothing")
-	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run")
+	flags.Bool("cache", false, "reuse the result of an identical build of yours; it must be verified, and you pay nothing")
+	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run, a `TIME` such as 30m")
 	return c
 }
 
@@ -145,7 +145,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.String("verify", "100%", "the chance that other machines repeat the build, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`; to check later that the build is in the log, run gavel audit --receipt")
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
-	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable for the command, as `K=V`; repeat it for more")
+	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
 	flags.Duration("expect-time", 0, "how long you expect the command to run; this time affects the bids, and the price in a rate pool (default: the time of your earlier builds)")
 	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")

@@ -1,33 +1,14 @@
 package builds
 
-// submitHelp is the manual of gavel submit. Its first screen is enough for most builds.
-const submitHelp = submitFirstScreen + "\n\n" + submitManual
-
-// submitFirstScreen fits 80 columns and 23 rows.
-const submitFirstScreen = `Runs COMMAND on the farm, in a copy of DIR, and has other machines verify the
+// submitHelp is the manual of gavel submit.
+const submitHelp = `Runs COMMAND on the farm, in a copy of DIR, and has other machines verify the
 result. Send no secrets: unless the pool is private, strangers build it.
 
   gavel submit --output app --download . -- make  # build app, and fetch it
   gavel submit . -- make check                    # a test: no --output
   gavel submit --image debian --git --output dist . -- ./build.sh
 
-Everyday flags:
-  --output PATH   a file or directory that COMMAND makes; repeat it for more
-  --download      put the outputs beside the sources when the build has passed
-  --report PATH   a file that is kept and not compared, such as a JUnit report
-  --image NAME    run in this image, and not with the worker's own tools
-  --env K=V       set a variable
-  --git           upload only what git tracks or does not ignore
-  --cache         take the result of the same build, if you had it before
-  --timeout 30m   how long COMMAND may run; --memory and --cpus limit it too
-  --farm FARM     the farm's directory or address (default: $GAVEL_FARM, ./farm)
-  --detach        print the build's id and end; gavel wait waits for it
-  --web           open the build's page in the browser
-  -v, -q, --json  show each step on the farm; nothing; the result as JSON
-
-The whole manual follows, and then all flags.`
-
-const submitManual = `What COMMAND leaves at each --output is the result. --download writes it into
+What COMMAND leaves at each --output is the result. --download writes it into
 DIR, and gavel download fetches it later. The next build with --download does
 not get that result, unless you have changed it, git tracks it, or it has
 replaced an input. --download keeps a file that you change while gavel runs, and

@@ -10,12 +10,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// FarmUsage describes --farm.
-const FarmUsage = "which `FARM`: its directory, the --dir of gavel up or gavel cluster init, or its addresses, such as farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)"
+// farmUsage describes --farm. -h shows its first clause.
+const farmUsage = "the `FARM`'s directory or address; the directory is the --dir of gavel up or gavel cluster init, and an address looks like farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)"
 
 // FarmFlag adds --farm.
 func FarmFlag(c *cobra.Command, farm *string) {
-	c.Flags().StringVar(farm, "farm", "", FarmUsage)
+	c.Flags().StringVar(farm, "farm", "", farmUsage)
 }
 
 // ofLines keeps keys out of the list of processes.

@@ -10,58 +10,26 @@ import (
 	"gavel/cmd/gavel/internal/helptext"
 )
 
-// everyday are the commands of gavel --help, in the order in which a newcomer needs them. A long manual
-// has its everyday flags after its first example, so that one screen is enough to begin.
-var everyday = []struct{ name, flags string }{
-	{"demo", `
-  --farm D        keep the farm in D
-  --json          print the result as JSON`},
-	{"up", `
-  --farm D        the farm's directory (default: $GAVEL_FARM, else ./farm)
-  --private       your own machines, without bids and prices
-  --direct        with --private: Bazel gets answers before their verdicts
-  --workers 4     how many workers a new farm has
-  --listen ADDR   where the farm serves, such as 0.0.0.0:7300
-  --restart       start processes again when they die`},
-	{"init", `
-  --write         write gavel.toml, and print no command
-  --output PATH   a file or directory that the build makes
-  --image NAME    build in this image`},
-	{"run", `
-  --list          show the jobs, and run none
-  --no-cache      build again, although the farm has the result
-  --farm FARM     the farm's directory or address (default: $GAVEL_FARM, ./farm)
-  -v, -q, --json  show each step on the farm; nothing; the result as JSON`},
-	{"release", ""},
-	{"verify", `
-  --release TAG   the file must be what this tag's gavel.toml makes
-  --source CLONE  the inputs must be the commit of this clone
-  --proof FILE    check offline, with the file of gavel prove
-  --cluster ID    the farm that you trust
-  --strict        fail unless other machines reproduced every step
-  --validators 2  so many machines besides the builder must vouch for each step`},
-	{"submit", ""},
-	{"status", ""},
-	{"logs", ""},
-	{"download", ""},
-	{"explain", `
-  --json          print the causes as JSON`},
-	{"bazel", `
-  --validators 3  how many machines besides the builder must vouch for each step
-  --early         give Bazel results before their verdicts
-  --accept LABEL  pass this target's outputs without confirmation
-  --farm FARM     the farm's directory or address (default: $GAVEL_FARM, ./farm)`},
-	{"confirm", `
-  --invocation ID  without FILE: judge the results of this run of Bazel
-  --strict         without FILE: fail unless all results are confirmed
-  --validators 3   how many machines besides the builder must vouch for each step`},
-	{"worker", `
-  --config FILE   the configuration that gavel worker join has written
-  --slots 4       how many builds it runs at once
-  --rate 0.01     what it asks for a core-second`},
-	{"audit", `
-  --cluster ID    the farm that you trust
-  --fresh         start again at the first entry`},
+// firstCommands are the commands of gavel --help, in the order in which a newcomer needs them.
+var firstCommands = []string{
+	"demo", "up", "init", "run", "release", "verify", "submit", "status", "logs", "download", "explain", "bazel",
+	"confirm", "worker", "audit",
+}
+
+// everydayFlags lists the flags that -h shows, for the commands that have too many for one screen.
+var everydayFlags = map[string][]string{
+	"demo":        {"farm", "json"},
+	"up":          {"farm", "private", "direct", "workers", "listen", "restart"},
+	"init":        {"write", "output", "image"},
+	"run":         {"list", "no-cache", "farm", "verbose", "json"},
+	"verify":      {"release", "source", "proof", "cluster", "strict", "validators"},
+	"submit":      {"output", "download", "report", "image", "env", "git", "cache", "timeout", "farm", "detach", "web", "verbose"},
+	"explain":     {"json"},
+	"bazel":       {"validators", "early", "accept", "farm"},
+	"confirm":     {"invocation", "strict", "validators"},
+	"worker":      {"config", "slots", "rate"},
+	"audit":       {"cluster", "fresh"},
+	"pool create": {"lane", "pricing", "reserve", "period", "ticket", "own"},
 }
 
 const examples = `
@@ -93,10 +61,13 @@ Builds have two more: see gavel submit --help.`
 // shortenHelp makes gavel --help one screen, and gives the rest to gavel help all. It makes -h one screen in every command.
 func shortenHelp(root *cobra.Command) {
 	screen := "Gavel builds on one machine, and has others check the result.\n\n"
-	for _, e := range everyday {
-		c, _, _ := root.Find([]string{e.name}) // it cannot fail for a command that is there
-		screen += fmt.Sprintf("  %-9s %s\n", e.name, c.Short)
-		c.Long = afterFirstExample(c.Long, e.flags)
+	for _, name := range firstCommands {
+		c, _, _ := root.Find([]string{name}) // it cannot fail for a command that is there
+		screen += fmt.Sprintf("  %-9s %s\n", name, c.Short)
+	}
+	for path, flags := range everydayFlags {
+		c, _, _ := root.Find(strings.Fields(path))
+		helptext.SetEveryday(c, flags...)
 	}
 	whole := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
@@ -136,16 +107,4 @@ func askedWithShortFlag(c *cobra.Command, args []string) bool {
 		}
 	}
 	return c.Flags().Changed("help")
-}
-
-// afterFirstExample puts flags into a manual, between its first indented lines and the paragraph that follows them.
-func afterFirstExample(manual, flags string) string {
-	paragraphs := strings.Split(manual, "\n\n")
-	for i := 1; flags != "" && i < len(paragraphs); i++ {
-		if strings.HasPrefix(paragraphs[i-1], " ") && !strings.HasPrefix(paragraphs[i], " ") {
-			paragraphs[i-1] += "\n\n" + helptext.EverydayFlags + flags + "\n\nThe whole manual follows, and then all flags."
-			break
-		}
-	}
-	return strings.Join(paragraphs, "\n\n")
 }

@@ -72,14 +72,6 @@ admin's key, keys/admin in the farm's directory.
       --slots 5 --reserve 1
   gavel pool create free --lane lottery --ticket 0.5 --rule winner-pays
 
-Everyday flags:
-  --lane LANE     spot, rate, house, batch, lease or lottery
-  --pricing vcg   batch: how workers are paid
-  --reserve 2     batch: the highest price; lease: the lowest bid
-  --period 1h     lease: how long a period is
-  --ticket 0.5    lottery: the price of a ticket
-  --own           share no workers with another pool
-
 The workers of another pool serve the new pool too: name that pool with
 --shares, or the default pool is taken. With --own the new pool has no
 workers until some join it (gavel worker --pool).

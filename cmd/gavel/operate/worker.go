@@ -154,7 +154,7 @@ func (w *workerFlags) add(c *cobra.Command) {
 	w.cost.add(c)
 	f.Var(&w.stake, "stake", "the stake that it pays when it registers, in credits")
 	f.Var(&w.minFee, "min-fee", "the lowest fee for which it works as a validator, in credits")
-	f.IntVar(&w.Slots, "slots", 1, "how many builds it runs at once")
+	f.IntVar(&w.Slots, "slots", 1, "run `N` builds at once")
 	f.DurationVar(&w.grace, "grace", 25*time.Second, "how long it goes on with its builds after SIGTERM")
 	f.Int64Var(&w.CacheBytes, "cache-bytes", 4<<30, "the maximum size of its cache of inputs")
 	f.Int64Var(&w.ImageBytes, "image-bytes", 32<<30, "the maximum size of the images that it keeps")

@@ -1,5 +1,6 @@
-// Package helptext finds the examples in a command's manual, and makes the one screen of -h from that manual. It has no
-// text of its own for a command, so the screen cannot contradict --help. Its tests parse and run the examples.
+// Package helptext finds the examples in a command's manual, and makes the one screen of -h from that manual and the
+// command's flags. It has no text of its own for a command or a flag, so the screen cannot contradict --help.
+// Its tests parse and run the examples.
 package helptext
 
 import (

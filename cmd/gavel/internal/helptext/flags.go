@@ -2,24 +2,59 @@ package helptext
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// EverydayFlags is the title of a paragraph in a long manual. Its rows are the flags that -h shows.
-const EverydayFlags = "Everyday flags:"
+// everydayKey is the annotation of a command that lists its everyday flags, separated by spaces.
+const everydayKey = "gavel_everyday"
 
 // clauseEnd matches what follows the first clause of a flag's description.
 var clauseEnd = regexp.MustCompile(`; | \(default|\. [A-Z]`)
 
-// flagRows describes the flags of a command: the everyday flags of its manual if it has such, or else all flags, or
-// else those that its usage and its own examples have.
-func flagRows(c *cobra.Command, all bool) []string {
-	if _, rest, found := strings.Cut(c.Long, "\n"+EverydayFlags+"\n"); found {
-		rows, _, _ := strings.Cut(rest, "\n\n")
-		return strings.Split(rows, "\n")
+// SetEveryday names the flags that -h shows for a command with many. It also lists them in the command's manual, after
+// the first examples.
+func SetEveryday(c *cobra.Command, names ...string) {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	c.Annotations[everydayKey] = strings.Join(names, " ")
+	list := section("Everyday flags:", rowsOf(everydayFlags(c)))
+	c.Long = afterFirstExamples(c.Long, list+"\n\nThe whole manual follows, and then all flags.")
+}
+
+// afterFirstExamples inserts a text between a manual's first indented lines and the paragraph that follows them.
+func afterFirstExamples(manual, text string) string {
+	paragraphs := strings.Split(manual, "\n\n")
+	for i := 1; i < len(paragraphs); i++ {
+		if strings.HasPrefix(paragraphs[i-1], " ") && !strings.HasPrefix(paragraphs[i], " ") {
+			return strings.Join(slices.Insert(paragraphs, i, text), "\n\n")
+		}
+	}
+	return manual
+}
+
+// everydayFlags returns the flags that SetEveryday has named, in that order.
+func everydayFlags(c *cobra.Command) []*pflag.Flag {
+	var flags []*pflag.Flag
+	for name := range strings.FieldsSeq(c.Annotations[everydayKey]) {
+		f := c.Flag(name)
+		if f != nil { // on macOS and Windows, the commands that need Linux have no flags
+			flags = append(flags, f)
+		}
+	}
+	return flags
+}
+
+// shownFlags returns the flags that -h shows. These are the everyday flags if the command has any. Otherwise they are
+// all flags, or with all false those that the command's usage and its own examples have.
+func shownFlags(c *cobra.Command, all bool) []*pflag.Flag {
+	flags := everydayFlags(c)
+	if len(flags) > 0 {
+		return flags
 	}
 	used := c.Use
 	for _, example := range Examples(c.Long) {
@@ -27,17 +62,24 @@ func flagRows(c *cobra.Command, all bool) []string {
 			used += "\n" + example
 		}
 	}
-	var names, texts []string
 	c.InheritedFlags() // adds them to Flags
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		needed := mentions(used, "--"+f.Name) || f.Shorthand != "" && mentions(used, "-"+f.Shorthand)
-		if f.Hidden || f.Name == "help" || !all && !needed {
-			return
+		if !f.Hidden && f.Name != "help" && (all || needed) {
+			flags = append(flags, f)
 		}
+	})
+	return flags
+}
+
+// rowsOf describes each flag in a row of a table.
+func rowsOf(flags []*pflag.Flag) []string {
+	var names, texts []string
+	for _, f := range flags {
 		name, text := describe(f)
 		names = append(names, name)
 		texts = append(texts, text)
-	})
+	}
 	return table(names, texts)
 }
 
@@ -60,9 +102,6 @@ func describe(f *pflag.Flag) (name, text string) {
 	name = strings.TrimSpace("--" + f.Name + " " + strings.ToUpper(value))
 	if f.Shorthand != "" {
 		name = "-" + f.Shorthand + ", " + name
-	}
-	if f.Name == "farm" { // its description has one long clause, and most commands have it
-		return name, "the farm's directory or address"
 	}
 	return name, clauseEnd.Split(text, 2)[0]
 }

@@ -43,7 +43,7 @@ func (l layout) screen(c *cobra.Command) string {
 		usage(c),
 		section("Examples:", examples),
 		section("Commands:", commandRows(c, l.commandTable)),
-		section("Flags:", flagRows(c, l.allFlags)),
+		section("Flags:", rowsOf(shownFlags(c, l.allFlags))),
 		fmt.Sprintf("`%s --help` has the whole manual and all flags.", c.CommandPath()),
 	}
 	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
@@ -41,13 +42,13 @@ func printed(t *testing.T, line string) string {
 func TestEveryCommandHasOneScreen(t *testing.T) {
 	root := commands.Root()
 	root.InitDefaultCompletionCmd()
-	flagRow := regexp.MustCompile(`(?m)^  (?:-\w, )*--([a-z-]+)`)
+	flagRow := regexp.MustCompile(`(?m)^  (?:-\w, )?--([a-z-]+)(?: \S+)?  +(.*(?:\n    .*)*)`)
 	for _, c := range tree(root) {
 		path := c.CommandPath()
 		screen := printed(t, path+" -h")
 		t.Logf("%s -h\n%s", path, screen)
 		if rows := strings.Count(screen, "\n"); rows > 23 {
-			t.Errorf("%s -h has %d rows, and leaves none to the prompt: name its everyday flags in its manual", path, rows)
+			t.Errorf("%s -h has %d rows, and leaves none to the prompt: name its everyday flags in commands/help.go", path, rows)
 		}
 		for line := range strings.SplitSeq(screen, "\n") {
 			if cli.ShownWidth(line) > 80 {
@@ -65,8 +66,14 @@ func TestEveryCommandHasOneScreen(t *testing.T) {
 		}
 		c.InheritedFlags() // adds them to Flags
 		for _, m := range flagRow.FindAllStringSubmatch(screen, -1) {
-			if f := c.Flags().Lookup(m[1]); f == nil || f.Hidden {
+			f := c.Flags().Lookup(m[1])
+			if f == nil || f.Hidden {
 				t.Errorf("%s -h shows --%s, which --help lacks", path, m[1])
+				continue
+			}
+			_, usage := pflag.UnquoteUsage(f)
+			if row := strings.Join(strings.Fields(m[2]), " "); !strings.HasPrefix(usage, row) {
+				t.Errorf("%s -h says %q of --%s, but --help says %q", path, row, m[1], usage)
 			}
 		}
 		shown := func(example string) bool { return strings.Contains(example, path) && strings.Contains(screen, example) }
