@@ -52,15 +52,15 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 			"Build once with --noremote_accept_cached, or the cache gives Bazel the upload again")
 	}
 	if counts[client.CauseUnsampled] > 0 {
-		term.Say("have each result built again: order with --verify 100%%. gavel confirm FILE repeats only the steps of one file")
+		term.Say("have each result built again: give the proxy or token --verify 100%%. gavel confirm FILE repeats only the steps of one file")
 	}
 	if counts[client.CauseWarm] > 0 {
-		term.Say("have each result built cold: order without --warm. gavel confirm FILE repeats only the steps of one file")
+		term.Say("have each result built cold: use a proxy or token without --warm. gavel confirm FILE repeats only the steps of one file")
 	}
 	if counts[client.CauseTooFew] > 0 {
 		n := max(1, f.demanded)
 		term.Say("have the weak steps of each file built again, and then repeat this check: gavel confirm FILE --validators %d. That needs %d workers that are present", n, n+1)
-		term.Say("a weak test must run again: order with --validators %d, and give Bazel --nocache_test_results", n)
+		term.Say("a weak test must run again: give the proxy or token --validators %d, and give Bazel --nocache_test_results", n)
 	}
 	if len(counts) == 1 && counts[client.CauseTooFew] > 0 && len(found.Fallen)+len(found.Uploads) == 0 {
 		return // Bazel's files may be right, and the cache would give them again

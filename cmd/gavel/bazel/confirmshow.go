@@ -147,7 +147,7 @@ func showTests(term *cli.Terminal, found *client.Confirmed) {
 		term.Print("and %d more: --json lists them", len(found.Flaky)-maxShown)
 	}
 	if found.TestsOnce > 0 {
-		term.Print("%s ran once as ordered, so no status of these is confirmed", words.Count(found.TestsOnce, "test action"))
+		term.Print("%s ran once as requested, so no status of these is confirmed", words.Count(found.TestsOnce, "test action"))
 	}
 }
 

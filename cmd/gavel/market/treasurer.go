@@ -335,7 +335,7 @@ Transfers and payouts wait for this, or their credits could leave twice.
 
 FILE has the columns reference, account and amount, with a line for each payout
 that the bank has paid since the time that the recovery names, at most 1024. Wait
-until the bank has no order open. All lines are booked, or none.
+until the bank has no payment open. All lines are booked, or none.
 
 An account may lack the credits, or the farm may have lost the account too. That
 account then owes the rest, and its next credits repay it. The others go on.`,

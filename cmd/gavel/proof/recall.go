@@ -48,7 +48,7 @@ action in a shift. Give one of these:
   gavel recall --digest third_party/libz.a       # the same, from a copy of it
   gavel recall --package pkg:npm/left-pad@1.3.0  # without @1.3.0: any version
 
-It sees the steps that you or your team ordered, and those whose results you got
+It sees the steps that you or your team requested, and those whose results you got
 from the cache. Without --key it also looks at Bazel without a proxy, if --farm
 has its key, FARM/keys/local. The admin also sees every step that the worker or
 the image ran itself.

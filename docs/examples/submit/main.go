@@ -12,8 +12,8 @@ func main() {
 	ctx := context.Background()
 	farm := must(client.Connect(ctx, "farm"))
 	defer farm.Close()
-	order := must(client.NewOrder("src", []string{"make"}, "app"))
-	id := must(farm.Submit(ctx, order))
+	request := must(client.NewOrder("src", []string{"make"}, "app"))
+	id := must(farm.Submit(ctx, request))
 	report := must(farm.Wait(ctx, id, nil))
 	if err := farm.Download(ctx, id, "out"); err != nil {
 		log.Fatal(err)

@@ -14,7 +14,7 @@ func (q *inquiry) demandCount() {
 	}
 	cure := fmt.Sprintf("To build such steps again, run gavel confirm FILE --validators %d", q.Validators)
 	if r.byRecipe() {
-		cure = fmt.Sprintf("Its maintainer can order more with validators = %d in the job", q.Validators)
+		cure = fmt.Sprintf("Its maintainer can ask for more with validators = %d in the job", q.Validators)
 	}
 	for i := range r.Steps {
 		s := &r.Steps[i]

@@ -54,7 +54,7 @@ func (q *inquiry) jobSource() string {
 
 // said describes the CI job for the report's "from" line.
 func (j *Job) said(commit string) string {
-	text := "ordered by " + j.String()
+	text := "requested by " + j.String()
 	if j.Cached {
 		text = "taken from the cache by " + j.String()
 	}

@@ -51,7 +51,7 @@ type Release struct {
 
 	Recoveries   []string `json:"-"` // the hex ids of the farm's disaster recoveries that the commit accepts
 	FarmByCommit bool     `json:"-"` // the farm was taken from the commit, because the user named none
-	Source       string   `json:"-"` // git+URL@COMMIT; set if the builds must have been ordered by a CI job of that repository
+	Source       string   `json:"-"` // git+URL@COMMIT; set if the builds must have been requested by a CI job of that repository
 }
 
 // Folder lists how a folder differs from its release, by the paths in the folder.

@@ -122,7 +122,7 @@ func (r *Report) work() string {
 	}
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
 	if r.byRecipe() && r.Verified() {
-		line = fmt.Sprintf("%d, whose commands come from the commit, ordered by %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
+		line = fmt.Sprintf("%d, whose commands come from the commit, requested by %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
 	} else if r.byRecipe() {
 		line = fmt.Sprintf("%d, which %s ordered", len(r.Steps), r.accounts())
 	}

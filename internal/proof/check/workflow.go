@@ -35,7 +35,7 @@ func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
 	} else if err := job.Released(w.Repository, w.Path, q.Tag, q.Checkout.Commit); err != nil {
 		r.fail("the CI job that built or fetched the file %v", err)
 	} else if !job.Logged {
-		r.fail("only the cluster's key says that the CI job built or fetched the file. The log does not confirm this claim, because the job did not order the file's last step. The job must run gavel confirm FILE before gavel prove FILE")
+		r.fail("only the cluster's key says that the CI job built or fetched the file. The log does not confirm this claim, because the job did not request the file's last step. The job must run gavel confirm FILE before gavel prove FILE")
 	} else {
 		r.Release.CIJob, q.answered = job.String(), true
 	}

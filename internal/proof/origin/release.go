@@ -248,7 +248,7 @@ func checkClaims(p *lineage.Proof, r *check.Report) error {
 		salt := saltOf(blobs[r.Steps[at].Action])
 		ofJob := strings.HasPrefix(salt, fmt.Sprintf("gavel release %d: job %s of ", p.Release.Recipe, j.Name))
 		if !ofJob || !strings.HasSuffix(salt, ", commit "+p.Commit+", tag "+p.Release.Tag) {
-			return fmt.Errorf("it claims job %.80q of tag %.80q and commit %.12s, but that build was ordered as %.200q", j.Name, p.Release.Tag, p.Commit, salt)
+			return fmt.Errorf("it claims job %.80q of tag %.80q and commit %.12s, but that build was requested as %.200q", j.Name, p.Release.Tag, p.Commit, salt)
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func setVariable(a *action.Action, name, value string) {
 
 const zip = "deps/go/example.org/lib/@v/v1.0.0.zip"
 
-// Each forgery has genuine evidence, and all but one are ordered by the right account.
+// Each forgery has genuine evidence, and all but one are requested by the right account.
 func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 	p := newProject(t, "")
 	p.commit("v2", map[string]string{"part/fix.go": "package part\n"})
@@ -150,7 +150,7 @@ func TestTheFarmIsTheCommitsOrThePolicys(t *testing.T) {
 		{"both", []string{ProofName, "second"}, ""},
 		{"both", []string{ProofName, ProofName}, fmt.Sprintf("no proof of the farm %x", second.World.Cluster)},
 		{"no account", []string{ProofName}, "release_farms does not name"},
-		{"no account", []string{"second"}, "was ordered by the account"},
+		{"no account", []string{"second"}, "was requested by the account"},
 	} {
 		r := Request{Tag: "v1", Source: p.dir}
 		r.File = filepath.Join(dir, "doc/page")

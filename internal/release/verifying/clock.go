@@ -52,7 +52,7 @@ func clockOf(b *build.Build) Clock {
 func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...any)) {
 	switch c, about := clockOf(b), q.report.Release; {
 	case q.commit.VaryClock && !c.Asked:
-		wrong("was ordered without varying the clock, but the commit has vary-clock = true")
+		wrong("was requested without varying the clock, but the commit has vary-clock = true")
 	case q.commit.VaryClock && c.Dated():
 		wrong("depends on the clock, according to %s. The commit has vary-clock = true, which forbids this", plural.Of(c.Dependent, "validator", "validators"))
 	case c.Doubt() != "" && !slices.Contains(about.Notes, c.Doubt()):

@@ -30,7 +30,7 @@ func TestAReleaseSaysWhetherItsClockWasVaried(t *testing.T) {
 		t.Errorf("the notes are %q", r.Release.Notes)
 	}
 	c.VaryClock = true
-	names(t, "demanded", p.check(c, fixed.proof(all, c), "the app"), "ordered without varying the clock")
+	names(t, "demanded", p.check(c, fixed.proof(all, c), "the app"), "requested without varying the clock")
 	r = p.check(c, varied.proof(all, c), "the app")
 	names(t, "varied", r, "")
 	if strings.Contains(fmt.Sprint(r.Release.Notes), "clock") {

@@ -22,11 +22,11 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool
 	switch err := step.Assurance.Meets(order); {
 	case t.Builder != build.ID{} || t.Kind != "" || t.Provisional:
-		wrong("was ordered with a chosen builder, a chosen kind of machine or a provisional result. A release allows none of these")
+		wrong("was requested with a chosen builder, a chosen kind of machine or a provisional result. A release allows none of these")
 	case len(t.Warm) > 0:
-		wrong("was ordered with warm directories, but a release must be built without them")
+		wrong("was requested with warm directories, but a release must be built without them")
 	case t.SamplePPM != draw.PPM:
-		wrong("was ordered with sampling, so it had only a chance of being validated. A release must always be validated")
+		wrong("was requested with sampling, so it had only a chance of being validated. A release must always be validated")
 	case errors.Is(err, assurance.ErrTooFew) && len(step.Dissenters) > 0:
 		wrong("is disputed: %s got another result, and too few workers confirm this one. A release needs %d confirmations besides the first result, but this job has %d", strings.Join(step.Dissenters, " and "), order.Confirmations, step.Confirmations)
 	case err != nil && !errors.Is(err, assurance.ErrFailed): // ErrFailed is skipped, because package check already reports failed jobs
@@ -39,17 +39,17 @@ func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format
 func (q *inquiry) checkOrderer(b *build.Build, wrong func(format string, args ...any)) {
 	if account := cmp.Or(q.Account, q.commit.Account); account != (build.ID{}) {
 		if b.Requester != account {
-			wrong("was ordered by the account %x, but the release's account is %x", b.Requester, account)
+			wrong("was requested by the account %x, but the release's account is %x", b.Requester, account)
 		}
 		return
 	}
 	run, err := cirun.Read(q.proof.Release.Run)
 	if err != nil || run.Digest() != b.Job || run.Account != b.Requester {
-		wrong("was ordered by the account %x, but the proof does not show that a CI job of %s owned that account", b.Requester, q.commit.Repository)
+		wrong("was requested by the account %x, but the proof does not show that a CI job of %s owned that account", b.Requester, q.commit.Repository)
 		return
 	}
 	q.report.Release.CIJob = run.String()
 	if err := run.Released(q.commit.Repository, q.commit.Workflow, q.commit.Tag, q.commit.ID); err != nil {
-		wrong("was ordered by a CI job that %v", err)
+		wrong("was requested by a CI job that %v", err)
 	}
 }

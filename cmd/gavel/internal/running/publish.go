@@ -174,7 +174,7 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 		w.Account = account
 	} else if c.Repository != "" {
 		if claim.Run, err = r.ciRun(ctx, p); err != nil {
-			return nil, "", fmt.Errorf("only a CI job of %s may release, and the farm does not say that one ordered these builds: %w", c.Repository, err)
+			return nil, "", fmt.Errorf("only a CI job of %s may release, and the farm does not say that one requested these builds: %w", c.Repository, err)
 		}
 	}
 	report, err := verifying.Check(ctx, c, p, w)
