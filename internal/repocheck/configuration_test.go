@@ -15,7 +15,7 @@ import (
 	"gavel/internal/testkit/files"
 )
 
-const configurationPage = "docs/reference/CONFIGURATION.md"
+const configurationPage = "docs/spec/CONFIGURATION.md"
 
 var (
 	// keyTable is a mark that names a package and a struct, with the table below it.

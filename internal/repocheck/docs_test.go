@@ -155,15 +155,16 @@ func functionsOf(t *testing.T, file string) map[string]bool {
 	return there
 }
 
-// The manual speaks of today's product. Only the page on upgrading and the specification know earlier rules and releases.
+// The manual speaks of today's product. Only the pages on upgrading and the specification know earlier rules and releases.
 func TestTheManualIsOfToday(t *testing.T) {
 	for _, page := range append(manual(t), "README.md") {
-		if strings.HasPrefix(page, "docs/spec/") {
+		name := filepath.Base(page)
+		if strings.HasPrefix(page, "docs/spec/") || name == "UPGRADING.md" || name == "OLD-RELEASES.md" {
 			continue
 		}
 		text := strings.Join(linesOf(t, page), "\n")
-		if found := earlier.FindString(text); found != "" && filepath.Base(page) != "UPGRADING.md" {
-			t.Errorf("%s says %q, which belongs to UPGRADING.md", page, found)
+		if found := earlier.FindString(text); found != "" {
+			t.Errorf("%s says %q, which belongs to UPGRADING.md or OLD-RELEASES.md", page, found)
 		}
 	}
 }

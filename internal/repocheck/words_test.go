@@ -79,7 +79,8 @@ func usersTexts(t *testing.T) map[string][]string {
 		t.Fatal("the window has no pages", err)
 	}
 	for _, page := range slices.Concat(pages, manual(t), []string{"README.md"}) {
-		if !strings.HasPrefix(page, "docs/spec/") { // the specification uses the names of the wire
+		forUsers := page == configurationPage || page == "docs/spec/GLOSSARY.md"
+		if forUsers || !strings.HasPrefix(page, "docs/spec/") { // the rest of the specification uses the names of the wire
 			texts[page] = linesOf(t, page)
 		}
 	}

@@ -63,7 +63,7 @@ var knownVerdicts, defaultVerdicts = func() (known, strict []string) {
 	return known, strict
 }()
 
-// Parse reads a policy: a JSON object with the keys that docs/reference/CONFIGURATION.md lists, each at most once.
+// Parse reads a policy: a JSON object with the keys that docs/spec/CONFIGURATION.md lists, each at most once.
 // Errors wrap ErrPolicy.
 func Parse(raw []byte) (*Policy, error) {
 	p, err := parse(raw)

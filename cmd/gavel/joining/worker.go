@@ -71,7 +71,7 @@ gavel cluster invite --worker.
 The first command makes the worker's key, has the farm admit it, writes
 worker.json and exits. It talks only to the farm whose id is in the invitation,
 and so does the worker. If it was interrupted, run it again. It never changes a
-worker.json that exists; docs/reference/CONFIGURATION.md lists its keys.
+worker.json that exists; docs/spec/CONFIGURATION.md lists its keys.
 A new one has a slot for each core of this machine that has 2 GiB of memory.
 
 With --sandbox docker the worker runs builds in containers of this machine's

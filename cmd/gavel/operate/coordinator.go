@@ -54,7 +54,7 @@ and needs these keys:
                                    this node and those of the genesis
   }
 
-All keys are in docs/reference/CONFIGURATION.md.
+All keys are in docs/spec/CONFIGURATION.md.
 Paths are relative to the file. Unknown keys are refused. Flags override the file.
 
 A service for the blobs must be the same on all coordinators:

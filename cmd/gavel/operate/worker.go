@@ -54,7 +54,7 @@ prints it there. The worker then sends nothing to anybody else.
 The configuration is JSON. Amounts are credits, such as "1.25". Relative paths
 count from the file's directory. Flags override the file. Some keys have no
 flag, such as memory_bytes and max_stake. All keys are in
-docs/reference/CONFIGURATION.md.
+docs/spec/CONFIGURATION.md.
 
 In a rate pool the worker asks one rate for a core-second. gavel worker rate
 computes it from what the machine costs an hour. Without rate and machine_cost

@@ -129,7 +129,7 @@ genesis beside BUNDLE, and the report says so. That genesis names no farm for
 --policy FILE adds your own conditions: how many workers of how many operators
 got the same result, in which image, with whose keys, how long ago, and with how
 many signatures. The report names each rule that is broken. The file is JSON;
-docs/reference/CONFIGURATION.md lists the rules.
+docs/spec/CONFIGURATION.md lists the rules.
 
 --as-of DATE checks what was true on that day, until its end in UTC: a later
 withdrawal or revocation does not count.
