@@ -23,6 +23,7 @@ var replacedWords = map[string]string{
 	`fallen`:                  "refuted",
 	`(lays?|laid) out`:        "materialise",
 	`door|habits|purse|shelf`: "front end, estimator, budget or store",
+	`ordered`:                 "requested or sorted",
 	`gatherer`:                "batcher",
 }
 

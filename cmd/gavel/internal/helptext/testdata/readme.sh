@@ -1,26 +1,19 @@
 # The README from top to bottom, and the examples of the help that use its two farms. story_test.go explains the commands.
 excuse README 'make demo' 'it builds gavel and runs gavel demo, as long.sh does'
 excuse README 'make test' 'it would run the tests again'
-excuse README 'make install' 'it changes this machine; make installed tries it'
-excuse README 'gavel worker join' 'it needs root and an engine; the journey a-farm-for-years.md types it'
-excuse README 'gavel worker --config' 'it needs root and an engine; the journey a-farm-for-years.md types it'
+excuse README 'make build' 'the test has built the program already'
 
 mkdir -p clone/testdata && cd clone
 cp -R "$REPOSITORY/testdata/projects" testdata && cp "$REPOSITORY/.gitignore" .
 rm -f testdata/projects/hello/hello
 git init -q && git add . && git commit -qm first
 examples README GAVEL_FARM hello/hello
-grep -qxF "$(testdata/projects/hello/hello)" "$REPOSITORY/README.md"
+test "$(testdata/projects/hello/hello)" = 'hello, built on gavel'
 gavel submit --download --output hello testdata/projects/hello -- sh build.sh # a second time
 test -x testdata/projects/hello/hello && test -z "$(git status --porcelain)"
 
-# The table of mechanisms.
-examples README 'gavel submit' '--worth-per-minute'
-
 mkdir ~/project && cd ~/project
 printf 'app:\n\techo app >app\n' >Makefile
-instead ahead ahead-2
-instead free free-2
 gavel keys new ~/alice && gavel account open alice --key ~/alice
 examples 'gavel lease' 'pool create' 'lease list'
 examples 'gavel lease' 'lease lend'
@@ -50,7 +43,8 @@ cd ~/workspace && rm farm && echo two >in
 instead bazel-bin/app bazel-bin/app.txt
 mkdir app && echo 'sh_test(name = "main", srcs = ["main.sh"])' >app/BUILD
 echo '#!/bin/sh' >app/main.sh && chmod +x app/main.sh
-examples README 'gavel bazel'
+gavel down
+examples README GAVEL_FARM 'gavel bazel'
 test "$(cat bazel-bin/app.txt)" = two
 echo 'genrule(name = "stamp", outs = ["stamp.txt"], cmd = "echo today >$@")' >>BUILD
 examples 'gavel bazel'
