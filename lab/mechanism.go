@@ -105,7 +105,7 @@ func buyersBid() []member {
 		{Mechanism: Mechanism{Name: "attested-floor", Title: "open auction whose floor a committee attests; the floor is burned", Controls: "the seller, if a majority of the committee attests",
 			Sells: rightToGo, When: "at the start of the work", Signal: "the best bid that the committee saw in time",
 			Chosen: "the highest bid", Lane: "lab"}, solve: solveAttestedFloor, reserve: true, sybils: always},
-		{Mechanism: Mechanism{Name: "gsp-slots", Title: "generalised second price for ordered slots sold ahead", Controls: rule,
+		{Mechanism: Mechanism{Name: "gsp-slots", Title: "generalised second price for ranked slots sold ahead", Controls: rule,
 			Sells: "slots of an epoch, in order", When: "ahead of time", Signal: "the next lower bid",
 			Chosen: "the highest bids, in order", Lane: "spot"}, solve: solveSlots, units: true, sybils: always},
 		{Mechanism: Mechanism{Name: "candle", Title: "candle auction for leases of 1 to 4 periods", Controls: "the rule, at a close the beacon draws afterwards",

@@ -117,7 +117,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 	flags.StringVar(&f.source, "source", "", "state that DIR is a clean checkout of `git+URL@COMMIT`; COMMIT is the full id")
 	flags.BoolVar(&f.withhold, "withhold", false, "do not show the command and its environment in attestations")
 	flags.Bool("cache", false, "reuse the result of an identical build of yours; it must be verified, and you pay nothing")
-	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run, a `TIME` such as 30m")
+	flags.DurationVar(&f.Timeout, "timeout", client.DefaultTimeout, "how long the command may run")
 	return c
 }
 

@@ -10,12 +10,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// farmUsage describes --farm. -h shows its first clause.
-const farmUsage = "the `FARM`'s directory or address; the directory is the --dir of gavel up or gavel cluster init, and an address looks like farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)"
+// FarmUsage describes --farm. -h shows its first clause.
+const FarmUsage = "the `FARM`'s directory or address; the directory is the --dir of gavel up or gavel cluster init, and an address looks like farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)"
 
 // FarmFlag adds --farm.
 func FarmFlag(c *cobra.Command, farm *string) {
-	c.Flags().StringVar(farm, "farm", "", farmUsage)
+	c.Flags().StringVar(farm, "farm", "", FarmUsage)
 }
 
 // ofLines keeps keys out of the list of processes.

@@ -143,8 +143,7 @@ has an account too, its escrow, until it has settled.`,
 		}
 		return r.write(call.Term, answer.Currency)
 	})
-	cli.FarmFlag(c, new(string))
-	c.PersistentFlags().AddFlag(c.Flag("farm"))
+	c.PersistentFlags().String("farm", "", cli.FarmUsage)
 	c.PersistentFlags().Bool("json", false, "print the result as JSON")
 	c.AddCommand(
 		moneyCommand("grant", "move credits from the treasury to an account", build.TypeGrant),

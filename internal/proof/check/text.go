@@ -124,7 +124,7 @@ func (r *Report) work() string {
 	if r.byRecipe() && r.Verified() {
 		line = fmt.Sprintf("%d, whose commands come from the commit, requested by %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
 	} else if r.byRecipe() {
-		line = fmt.Sprintf("%d, which %s ordered", len(r.Steps), r.accounts())
+		line = fmt.Sprintf("%d, which %s requested", len(r.Steps), r.accounts())
 	}
 	if weak == 2 {
 		line += ", and 1 more is as weak"
