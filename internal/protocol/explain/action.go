@@ -10,7 +10,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
@@ -153,7 +152,7 @@ func (c *Comparer) Compare(ctx context.Context, before, after *Action) (Differen
 		changes = append(changes, Change{Kind: Output, Name: out, How: Added})
 	}
 	d, err := walk{c, before.from, after.from}.compare(ctx, directories{"", before.Inputs, after.Inputs})
-	d.Changes = append(changes, d.Changes...)
+	d.Changes = withoutEffectsOfCommit(append(changes, d.Changes...))
 	slices.SortStableFunc(d.Changes, sideEffectsLast)
 	if len(d.Changes) == 0 && !d.Gone && before.Digest != after.Digest && before.uncacheable == after.uncacheable {
 		d.Changes = []Change{{Kind: Setting, Name: "encoding of the action", How: Changed}}
@@ -168,10 +167,7 @@ func sideEffectsLast(a, b Change) int {
 // sideEffect is 1 for a change that any new commit or edit can cause, and else 0. The changed sources say more.
 // The times of an upload say which sources are newer than which build products, so one edit can change many of them.
 func sideEffect(kind, name, before string) int {
-	switch {
-	case kind == File && (strings.HasPrefix(name, ".git/") || before == oldTime),
-		kind == Variable && (name == "SOURCE_DATE_EPOCH" || name == "GAVEL_GIT_DESCRIBE"),
-		kind == Property && name == "source":
+	if isGitSetting(kind, name) || comesFromCommit(kind, name) || kind == File && before == oldTime {
 		return 1
 	}
 	return 0

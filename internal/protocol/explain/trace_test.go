@@ -3,6 +3,7 @@ package explain
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -95,12 +96,26 @@ func TestChangesAreTracedToTheirCause(t *testing.T) {
 	}
 }
 
-func TestGitsFilesComeLast(t *testing.T) {
+// An empty commit was explained by seven changes, such as ".git/objects/12/caed… was added".
+func TestOneChangeStandsForGitsFiles(t *testing.T) {
 	m := newMemory()
-	job := func(text string) *Run {
-		return m.run(m.note(failed, spec{argv: "make", outputs: "app", inputs: files{".git/index": text, "src/a.c": text}}))
+	job := func(inputs files) *Run {
+		return m.run(m.note(built, spec{argv: "make", outputs: "app", inputs: inputs}))
 	}
-	says(t, question(job("2"), job("1")), "1 action ran again because src/a.c and .git/index changed")
+	old := files{".git/HEAD": "1", ".git/objects/aa": "", "lib/.git/HEAD": "1", "src/a.c": "1"}
+	for want, changed := range map[string]files{
+		"the commit changed":             {".git/HEAD": "2", ".git/objects/bb": ""},
+		"src/a.c and the commit changed": {".git/HEAD": "2", "src/a.c": "2"},
+		"the git metadata changed":       {".git/packed-refs": "v1"},
+		"the commit of lib changed":      {"lib/.git/HEAD": "2"},
+	} {
+		now := maps.Clone(old)
+		maps.Copy(now, changed)
+		e := says(t, question(job(now), job(old)), "1 action ran again because "+want)
+		if lines := Details(e, e.Causes[0], 9); len(lines) > 0 {
+			t.Errorf("%s, and also %q", want, lines)
+		}
+	}
 }
 
 func TestSourcesComeBeforeWhatAnyCommitChanges(t *testing.T) {
@@ -108,14 +123,14 @@ func TestSourcesComeBeforeWhatAnyCommitChanges(t *testing.T) {
 	job := func(output, commit, source string) *gavelv1.InvocationNote {
 		return m.note(built, spec{
 			argv: "make", outputs: output, env: map[string]string{"SOURCE_DATE_EPOCH": commit}, platform: map[string]string{"source": commit},
-			inputs: files{".git/index": commit, "src/a.c": source},
+			inputs: files{".git/HEAD": commit, "src/a.c": source},
 		})
 	}
 	says(t, question(m.run(job("app", "2", "new")), m.run(job("app", "1", "old"))),
-		"1 action ran again because src/a.c changed, and because of 3 more changes")
+		"1 action ran again because src/a.c and the commit changed")
 	says(t, question(m.run(job("docs", "2", "old"), job("app", "2", "new")), m.run(job("docs", "1", "old"), job("app", "1", "old"))),
 		"1 action ran again because src/a.c changed",
-		"2 actions ran again because variable SOURCE_DATE_EPOCH changed, and because of 2 more changes")
+		"2 actions ran again because the commit changed")
 }
 
 func TestAnEditComesBeforeATimeThatAnEarlierActionFound(t *testing.T) {

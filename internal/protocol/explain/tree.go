@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"gavel/api/stored"
 	"gavel/cas"
@@ -68,15 +69,22 @@ func (c *Comparer) list(ctx context.Context, from stored.Reader, at string, d ca
 	return entries, nil
 }
 
+func (w walk) listBoth(ctx context.Context, dirs directories) (before, after map[string]entry, err error) {
+	if before, err = w.list(ctx, w.before, dirs.path, dirs.before); err != nil {
+		return nil, nil, err
+	}
+	after, err = w.list(ctx, w.after, dirs.path, dirs.after)
+	return before, after, err
+}
+
 func (w walk) compare(ctx context.Context, dirs directories) (d Difference, _ error) {
 	if known, ok := w.known[dirs]; ok || dirs.before == dirs.after {
 		return known, nil
 	}
-	before, err := w.list(ctx, w.before, dirs.path, dirs.before)
-	var after map[string]entry
-	if err == nil {
-		after, err = w.list(ctx, w.after, dirs.path, dirs.after)
+	if strings.HasSuffix("/"+dirs.path, "/.git/") {
+		return w.compareGit(ctx, dirs)
 	}
+	before, after, err := w.listBoth(ctx, dirs)
 	if errors.Is(err, cas.ErrNotFound) {
 		return Difference{Gone: true}, nil
 	} else if err != nil {

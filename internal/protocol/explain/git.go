@@ -1,0 +1,58 @@
+package explain
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/cas"
+)
+
+// These are the names of the settings that stand for the files below a .git. A submodule's path may follow.
+const (
+	commitName   = "commit"
+	metadataName = "git metadata"
+)
+
+// commitChanged stands for all that a new commit of the top repository changes, besides the sources.
+var commitChanged = Change{Kind: Setting, Name: commitName, How: Changed}
+
+// compareGit returns one change for two versions of a directory .git. In an upload, HEAD has the commit's id. With the
+// same HEAD, the tags or the index differ.
+func (w walk) compareGit(ctx context.Context, dirs directories) (Difference, error) {
+	before, after, err := w.listBoth(ctx, dirs)
+	if errors.Is(err, cas.ErrNotFound) {
+		return Difference{Gone: true}, nil
+	} else if err != nil {
+		return Difference{}, err
+	}
+	c := commitChanged
+	if before["HEAD"].digest == after["HEAD"].digest {
+		c.Name = metadataName
+	}
+	if repository := path.Dir(path.Clean(dirs.path)); repository != "." {
+		c.Name += " of " + repository
+	}
+	return Difference{Changes: []Change{c}}, nil
+}
+
+// isGitSetting reports whether compareGit has made a change.
+func isGitSetting(kind, name string) bool {
+	name, _, _ = strings.Cut(name, " of ")
+	return kind == Setting && (name == commitName || name == metadataName)
+}
+
+// comesFromCommit reports whether Gavel takes a variable or a property from the commit.
+func comesFromCommit(kind, name string) bool {
+	return kind == Variable && (name == "SOURCE_DATE_EPOCH" || name == "GAVEL_GIT_DESCRIBE") || kind == Property && name == "source"
+}
+
+// withoutEffectsOfCommit drops the changes that commitChanged stands for, if the list has it.
+func withoutEffectsOfCommit(changes []Change) []Change {
+	if !slices.Contains(changes, commitChanged) {
+		return changes
+	}
+	return slices.DeleteFunc(changes, func(c Change) bool { return c.How == Changed && comesFromCommit(c.Kind, c.Name) })
+}
