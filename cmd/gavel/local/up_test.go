@@ -104,6 +104,33 @@ func TestReadyCountsTheLastWorker(t *testing.T) {
 	}
 }
 
+// restartedFarm lists all of its workers at once. The last one takes work only after it has registered again.
+type restartedFarm struct {
+	joiningFarm
+	registered chan struct{}
+}
+
+func (f *restartedFarm) Info(context.Context, *gavelv1.InfoRequest, ...grpc.CallOption) (*gavelv1.InfoResponse, error) {
+	pool := &gavelv1.Pool{Name: founding.PoolName, Domains: 3}
+	select {
+	case <-f.registered:
+	default:
+		pool.Domains--
+		close(f.registered)
+	}
+	return &gavelv1.InfoResponse{Ready: true, Pools: []*gavelv1.Pool{pool}}, nil
+}
+
+// A restarted farm of 3 workers said that it had 2, and that it would refuse usual builds.
+func TestARestartCountsTheWorkersAfterTheyAreBack(t *testing.T) {
+	farm := &restartedFarm{registered: make(chan struct{})}
+	last := &nodeProcess{Node: farmdir.Node{Role: "worker"}, ready: farm.registered}
+	f := &upFarm{settings: &founding.Settings{Workers: 3}, nodes: []*nodeProcess{last}}
+	if err := f.awaitFarm(t.Context(), farm); err != nil || f.pool.Domains != 3 {
+		t.Errorf("the farm is ready with %d of 3 workers: %v", f.pool.GetDomains(), err)
+	}
+}
+
 // With HTTPS_PROXY and an address that is not loopback, gavel up waited for its own coordinators without a word.
 func TestTheFarmsDirectoryIsReachedWithoutAProxy(t *testing.T) {
 	dir := farmfiles.New(t, t.TempDir())

@@ -322,9 +322,6 @@ func (f *upFarm) waitReady(ctx context.Context) error {
 		}
 	})
 	err := f.pollReady(ctx)
-	if err == nil {
-		err = f.awaitWorkers(ctx)
-	}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -384,7 +381,23 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 		}
 	}
 	defer c.Close()
-	for !f.isReady(ctx, c.Farm()) {
+	return f.awaitFarm(ctx, c.Farm())
+}
+
+// awaitFarm returns when the farm takes builds and its workers are back. It counts the pool last: a farm that was there
+// before still has the workers' old states, and a worker that was stopping then takes no work until it has registered.
+func (f *upFarm) awaitFarm(ctx context.Context, farm gavelv1.FarmClient) error {
+	if err := poll(ctx, func() bool { return f.isReady(ctx, farm) }); err != nil {
+		return err
+	}
+	if err := f.awaitWorkers(ctx); err != nil {
+		return err
+	}
+	return poll(ctx, func() bool { return f.readPool(ctx, farm) })
+}
+
+func poll(ctx context.Context, done func() bool) error {
+	for !done() {
 		if !retry.Pause(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
@@ -396,9 +409,11 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 // the pool's count includes the last of them.
 func (f *upFarm) isReady(ctx context.Context, farm gavelv1.FarmClient) bool {
 	workers, err := farm.Workers(ctx, &gavelv1.WorkersRequest{})
-	if err != nil || !f.allIn(workers.Workers) {
-		return false
-	}
+	return err == nil && f.allIn(workers.Workers) && f.readPool(ctx, farm)
+}
+
+// readPool reports whether the farm takes builds. If so, it stores the farm's pool and rules.
+func (f *upFarm) readPool(ctx context.Context, farm gavelv1.FarmClient) bool {
 	info, err := farm.Info(ctx, &gavelv1.InfoRequest{})
 	if err != nil || !info.Ready {
 		return false
