@@ -95,7 +95,8 @@ FILE --release TAG checks one file in that way, with the release.proof beside it
 or above it, or with --proof. If no farm is named, FILE alone takes the tag from
 that proof, and must have its released name. A folder that only lacks files, or
 has foreign ones, is "NOT verified as a whole". Packages come from the folder, or
-their registries.
+their registries. Without a clone, FILE --proof release.proof checks how one file
+was built, but not that its sources and commands are the project's.
 A file that a CI job built with Bazel's own remote execution has no recipe. It
 needs --proof, and a --policy that names that job's repository, ref and workflow.
 

@@ -66,6 +66,9 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 		return s.verifyWorkflow(ctx, cli.NewTerminal(c), r.File)
 	}
 	checked, err := r.Check(ctx)
+	if none, ok := errors.AsType[*verifying.NoCloneError](err); ok {
+		return cli.Refused(adviseClone(none, r.File))
+	}
 	switch {
 	case errors.Is(err, recipe.ErrNoRelease):
 		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w", err)}

@@ -97,6 +97,9 @@ func TestAnyChangeOfAFolderFailsAndIsNamed(t *testing.T) {
 		if passes, said := checked(t, p.Clone, dir); !passes || !strings.HasPrefix(said, "verified: it is the whole release of tag v1") {
 			t.Fatal(said)
 		}
+		if passes, said := checked(t, t.TempDir(), dir); passes || !strings.Contains(said, `needs a clone of its project, to compare the files with the tag "v1`) {
+			t.Errorf("without a clone: %s", said)
+		}
 		var entries []string
 		must(0, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
 			if !d.IsDir() {

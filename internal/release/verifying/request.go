@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,6 +38,26 @@ type Request struct {
 
 // ErrNoProof says that a file or a folder came without the proof of a release.
 var ErrNoProof = errors.New("no file " + ProofName)
+
+// NoCloneError says that a release was not checked, because the directory for its clone is no git repository.
+type NoCloneError struct {
+	Source     string // as in Request
+	Tag, Proof string // of the release; Proof is a path
+}
+
+func (e *NoCloneError) Error() string {
+	return fmt.Sprintf("the check of a release needs a clone of its project, to compare the files with the tag %.200q. %s is not in a git repository",
+		e.Tag, cmp.Or(e.Source, "The working directory"))
+}
+
+// isNoClone reports whether a directory is neither in a work tree nor a bare clone. It is false if git cannot be run.
+func isNoClone(ctx context.Context, dir string) bool {
+	if checkout.InWorkTree(dir) {
+		return false
+	}
+	_, refused := errors.AsType[*exec.ExitError](checkout.Git(ctx, dir, "rev-parse", "--git-dir").Run())
+	return !IsFolder(dir) || refused && ctx.Err() == nil
+}
 
 // Checked is a release whose proofs were checked.
 type Checked struct {
@@ -122,8 +143,8 @@ func (r *Request) check(ctx context.Context, whole bool) (_ *Checked, err error)
 	}
 	if out.Commit, err = openProject(ctx, cmp.Or(r.Source, "."), tag, out.first); errors.Is(err, recipe.ErrNoRelease) {
 		return nil, adviseRecipe(err)
-	} else if err != nil && !checkout.InWorkTree(cmp.Or(r.Source, ".")) {
-		return nil, fmt.Errorf("%w. The check needs a clone of the project: run it in one, or name its directory with --source", err)
+	} else if err != nil && isNoClone(ctx, cmp.Or(r.Source, ".")) {
+		return nil, &NoCloneError{Source: r.Source, Tag: tag, Proof: proofs[0]}
 	} else if err != nil {
 		return nil, err
 	}

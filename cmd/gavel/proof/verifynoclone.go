@@ -1,0 +1,54 @@
+package proof
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/kballard/go-shellquote"
+
+	"gavel/api/client/farmdir"
+	"gavel/internal/release/verifying"
+)
+
+// maxSumsBytes bounds the list of checksums from which an example is taken.
+const maxSumsBytes = 16 << 20
+
+// adviseClone says how to check a release's folder or file with a clone, and what can be checked without one.
+func adviseClone(none *verifying.NoCloneError, checked string) error {
+	file := checked
+	if verifying.IsFolder(checked) {
+		file = releasedFile(checked)
+	}
+	return fmt.Errorf(`%w, so nothing was checked.
+Clone the project. Then run this command again in the clone, or add --source CLONE.
+Without a clone, gavel can check one file at a time against the proof:
+  gavel verify %s --proof %s
+That shows which commands made the file, and which machines got the same bytes. It does not show that the sources and commands are the project's, or that the project trusts the farm`,
+		none, asArgument(file), asArgument(none.Proof))
+}
+
+// releasedFile returns the first file of a folder that its checksums list, or else a placeholder.
+func releasedFile(folder string) string {
+	sums, _ := farmdir.ReadFile(filepath.Join(folder, verifying.SumsName), maxSumsBytes) // the file is only an example
+	for line := range strings.Lines(string(sums)) {
+		_, name, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "  ")
+		if !filepath.IsLocal(name) {
+			continue
+		}
+		path := filepath.Join(folder, name)
+		if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() {
+			return path
+		}
+	}
+	return filepath.Join(folder, "FILE")
+}
+
+// asArgument quotes a path for a shell, so that gavel does not take it for a flag.
+func asArgument(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	return shellquote.Join(path)
+}
