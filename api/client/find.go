@@ -37,7 +37,13 @@ func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32
 	if err != nil {
 		return err
 	}
-	if err = do(f, id); errors.Is(err, cas.ErrNotFound) {
+	return f.OnBuild(ctx, id, do)
+}
+
+// OnBuild calls `do` with a build. If `do` misses a file of another account's build, the error says whose build it is.
+func (f *Farm) OnBuild(ctx context.Context, id [32]byte, do func(f *Farm, id [32]byte) error) error {
+	err := do(f, id)
+	if errors.Is(err, cas.ErrNotFound) {
 		if b, asked := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]}); asked == nil {
 			err = f.explainHiddenBlob(ctx, b, err)
 		}

@@ -15,26 +15,30 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/runnotes"
-	"gavel/internal/release/jobfile"
 	"gavel/raftfsm/build"
 )
 
 func CancelCommand() *cobra.Command {
 	var all, stopped bool
 	c := connect.Command(&cobra.Command{
-		Use:   "cancel BUILD…",
+		Use:   "cancel (BUILD | JOB)…",
 		Short: "cancel builds that wait or run",
 		Long: `Cancels builds that wait or run. Their workers stop the commands.
 
   gavel cancel 5f2c91aa --farm farm
+  gavel cancel test/gcc
   gavel cancel --all --farm farm
   gavel cancel --stopped --farm farm
+
+` + jobnames.Help + ` The name of a matrix stands for
+all of its jobs.
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
 A worker that has won the build is paid as if it had finished now, and you also
 pay the validators' fees. Once the worker has finished, the build is checked and
-cannot be cancelled.
+cannot be cancelled. gavel then says when the check will end.
 
 If you submitted the build with --key, give the same --key here. The admin's
 key cancels anybody's build by its id. --all cancels only the builds of your own
@@ -44,8 +48,8 @@ account, also those of other terminals and CI jobs that use this account.
 checkout when it was stopped. It spares those of a run that still lives.
 
 A build that cannot be cancelled does not stop the others, and the exit status
-is the worst of them. With --all and --stopped, a build whose worker has finished
-is no error.`,
+is the worst of them. With --all, --stopped or the name of a matrix, a build whose
+worker has finished is no error.`,
 		Args: func(c *cobra.Command, args []string) error {
 			switch {
 			case stopped && (all || len(args) > 0):
@@ -53,7 +57,7 @@ is no error.`,
 			case all && len(args) > 0:
 				return cli.Usage("give builds or --all, not both")
 			case !all && !stopped && len(args) == 0:
-				return cli.Usage("BUILD is missing: give one or more ids, --all for all of your builds, or --stopped for those of a stopped gavel run")
+				return cli.Usage("BUILD or JOB is missing: give one or more ids or jobs, --all for all of your builds, or --stopped for those of a stopped gavel run")
 			}
 			return nil
 		},
@@ -97,15 +101,11 @@ func (c canceller) all(ctx context.Context) error {
 
 // stopped cancels the builds that stopped runs have noted. The notes stay, so the next run still finds the finished builds.
 func (c canceller) stopped(ctx context.Context) error {
-	top := "."
-	if file, err := jobfile.Find("."); err == nil {
-		top = jobfile.Top(file)
-	}
 	account, err := c.farm.Account(ctx)
 	if err != nil {
 		return err
 	}
-	notes := runnotes.Open(ctx, top, c.farm.Cluster()).TakeAll()
+	notes := runnotes.Open(ctx, jobnames.Top(), c.farm.Cluster()).TakeAll()
 	for _, note := range notes {
 		defer note.Leave() // until then no run can follow the build
 	}
@@ -129,36 +129,68 @@ func (c canceller) stopped(ctx context.Context) error {
 	return cancelEach(ctx, names, c.unlessFinished)
 }
 
-// named cancels the build whose id is name or begins with name.
+// named cancels the builds that an argument names.
 func (c canceller) named(ctx context.Context, name string) error {
-	id, err := c.farm.Build(ctx, name)
+	all, err := jobnames.All(ctx, c.farm, name)
 	if err != nil {
 		return err
 	}
-	return c.cancel(ctx, id)
+	if all[0].Job == "" {
+		return c.cancel(ctx, all[0].Build)
+	}
+	if all[0].Job == name {
+		if err := announce(ctx, c.farm, c.term, all[0]); err != nil {
+			return err
+		}
+		return c.cancel(ctx, all[0].Build)
+	}
+	var ids []string
+	for _, found := range all {
+		err := announce(ctx, c.farm, c.term, found)
+		switch {
+		case errors.Is(err, errNotOnFarm):
+			c.term.Say("%v", err)
+		case err != nil:
+			return err
+		default:
+			ids = append(ids, found.ID())
+		}
+	}
+	return cancelEach(ctx, ids, c.unlessFinished)
 }
 
-// unlessFinished is like named, but a build whose builder has finished is no error, because that build ends by itself.
-func (c canceller) unlessFinished(ctx context.Context, name string) error {
-	id, err := c.farm.Build(ctx, name)
+// unlessFinished cancels a build by its id. A build whose builder has finished is no error, because it ends by itself.
+func (c canceller) unlessFinished(ctx context.Context, digits string) error {
+	id, err := c.farm.Build(ctx, digits)
 	if err != nil {
 		return err
 	}
 	err = c.cancel(ctx, id)
-	if no, refused := errors.AsType[*api.RefusedError](err); !refused || no.Code != build.CodeWrongState {
+	late, ok := errors.AsType[*uncancelledError](err)
+	if !ok || !late.builderFinished() {
 		return err
 	}
-	b, asked := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
-	if asked != nil || b.Verdict == "" && b.CommittedMillis == 0 {
-		return err
-	}
-	c.term.Say("not cancelled %x: it has ended, or is being checked", id)
+	c.term.Say("not cancelled %x: %v", id, late)
 	return nil
+}
+
+// explain replaces the farm's refusal of a build in the wrong state by one that says when the build will end.
+func (c canceller) explain(ctx context.Context, id [32]byte, err error) error {
+	no, refused := errors.AsType[*api.RefusedError](err)
+	if !refused || no.Code != build.CodeWrongState {
+		return err
+	}
+	b, noBuild := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	info, noInfo := c.farm.Farm().Info(ctx, &gavelv1.InfoRequest{})
+	if noBuild != nil || noInfo != nil {
+		return err
+	}
+	return &uncancelledError{refusal: err, build: b, nowMillis: info.FarmMillis}
 }
 
 func (c canceller) cancel(ctx context.Context, id [32]byte) error {
 	if _, err := c.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
-		return cli.NotDone("the build was not cancelled", err)
+		return cli.NotDone("the build was not cancelled", c.explain(ctx, id, err))
 	}
 	c.term.Say("cancelled %x", id)
 	if !c.asJSON {
@@ -180,7 +212,7 @@ func cancelEach(ctx context.Context, names []string, cancel func(ctx context.Con
 		if err == nil {
 			continue
 		}
-		failures = append(failures, fmt.Errorf("%s: %w", client.ShortID(name), err))
+		failures = append(failures, fmt.Errorf("%s: %w", shortName(name), err))
 		code = Worst(code, cli.StatusOf(err))
 		if ctx.Err() != nil {
 			code = client.ExitInterrupted
@@ -194,4 +226,12 @@ func cancelEach(ctx context.Context, names []string, cancel func(ctx context.Con
 		return nil
 	}
 	return &cli.Exit{Code: code, Err: errors.Join(failures...)}
+}
+
+// shortName shortens a whole id. It leaves a job's name as it is.
+func shortName(name string) string {
+	if raw, err := hex.DecodeString(name); err == nil && len(raw) == len(build.ID{}) {
+		return client.ShortID(name)
+	}
+	return name
 }

@@ -16,6 +16,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/placing"
 	"gavel/cmd/gavel/internal/proving"
 )
@@ -23,7 +24,7 @@ import (
 func DownloadCommand() *cobra.Command {
 	var to, inputs string
 	c := connect.Command(&cobra.Command{
-		Use:   "download BUILD -o DIR | --inputs DIR",
+		Use:   "download (BUILD | JOB) (-o DIR | --inputs DIR)",
 		Short: "fetch the outputs of a build, or its inputs",
 		Long: `Writes the outputs of a build into the directory DIR. They replace files of the
 same names, and other files stay. A file that changes during the download stays
@@ -31,7 +32,10 @@ too, and the exit status is then 1. The files of a failed command need a new or
 empty DIR. gavel submit --download builds and fetches in one step.
 
   gavel download 5f2c91aa --farm farm -o out
+  gavel download test/gcc -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
+
+` + jobnames.Help + `
 
 Every file is checked against its digest. Nothing is written outside of DIR.
 Reports go to DIR/not-compared: no other machine confirms them.
@@ -46,7 +50,7 @@ to get its inputs.
 If other builds made inputs of this one, their steps are saved as graph.proof
 beside the attestations, and gavel verify BUNDLE FILE checks them too. That file
 has their commands and environment, so only you can read it.`,
-		Args: cli.Wants("BUILD"),
+		Args: cli.Wants(buildOrJob),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {
 			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
@@ -57,7 +61,7 @@ has their commands and environment, so only you can read it.`,
 				return err
 			}
 		}
-		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+		return onBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			call.Term.Watch(f)
 			var beside *occupiedDir
 			var err error

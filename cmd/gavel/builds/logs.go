@@ -11,19 +11,22 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/jobnames"
 )
 
 func LogsCommand() *cobra.Command {
 	var followIt bool
 	var tail uint32
 	c := connect.Command(&cobra.Command{
-		Use:   "logs BUILD",
+		Use:   "logs BUILD | JOB",
 		Short: "show what a build's command printed",
 		Long: `Shows what the command of a build printed at the worker that won the build,
 standard output and standard error together.
 
   gavel logs -f 5f2c91aa --farm farm
-  gavel logs --tail 20 5f2c91aa
+  gavel logs --tail 20 test/gcc
+
+` + jobnames.Help + `
 
 With -f it goes on until the log is complete. Only the requester can read a log,
 and in a private pool its team; see gavel team logs. If you submitted the build
@@ -37,13 +40,13 @@ line between them says how much is missing.
 
 The exit status is 1 if the build has finished, and its log is lost, removed or
 cut off.`,
-		Args: cli.Wants("BUILD"),
+		Args: cli.Wants(buildOrJob),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		last := -1
 		if call.Command.Flags().Changed("tail") {
 			last = int(min(tail, math.MaxInt32))
 		}
-		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+		return onBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			log := console.NewLog(call.Term)
 			log.Strict = true
 			err := log.Print(ctx, f, id, followIt, last)

@@ -14,6 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/internal/protocol/overview"
 )
@@ -21,18 +22,20 @@ import (
 func StatusCommand() *cobra.Command {
 	var web bool
 	c := connect.Command(&cobra.Command{
-		Use:   "status [BUILD]",
+		Use:   "status [BUILD | JOB]",
 		Short: "show the state or the result of a build, or list your newest",
 		Long: `Shows the state of a build, or its result if it has ended. It prints what gavel
 submit -v prints at its end.
 
   gavel status 5f2c91aa --farm farm --json
-  gavel status 5f2c91aa --web
+  gavel status test/gcc --web
 
-BUILD is the build's id, or at least its first 8 digits. Without BUILD, gavel
-lists your 20 newest builds. On the machine of a private farm, Bazel builds as
-the account local: add --key farm/keys/local to list its builds. With a
-worker's directory as --farm, it shows that worker's builds, without their files.
+` + jobnames.Help + `
+
+Without an argument, gavel lists your 20 newest builds. On the machine of a
+private farm, Bazel builds as the account local: add --key farm/keys/local to
+list its builds. With a worker's directory as --farm, it shows that worker's
+builds, without their files.
 
 --web logs the browser in as gavel login --web does, so the page has the error
 and the log. One coordinator gets your log key for that. A link that is printed
@@ -41,7 +44,7 @@ into a pipe, or with CI set, logs nobody in.`,
 			if len(args) == 0 {
 				return nil
 			}
-			return cli.Wants("BUILD")(c, args)
+			return cli.Wants(buildOrJob)(c, args)
 		},
 	}, connect.Requester, "print what submit --json prints, or a list of builds", func(ctx context.Context, call *connect.Call) error {
 		switch {
@@ -52,7 +55,7 @@ into a pipe, or with CI set, logs nobody in.`,
 		case len(call.Args) == 0:
 			return listBuilds(ctx, call)
 		}
-		return client.OnBuild(ctx, call.Farm, call.Key, call.Args[0], func(f *client.Farm, id [32]byte) error {
+		return onBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			return printBuild(ctx, f, call.Term, id, call.JSON)
 		})
 	})
@@ -68,7 +71,7 @@ func openPage(ctx context.Context, call *connect.Call) error {
 	}
 	path := "/builds"
 	if len(call.Args) > 0 {
-		id, err := f.Build(ctx, call.Args[0])
+		id, err := findBuild(ctx, f, call.Term, call.Args[0])
 		if err != nil {
 			return err
 		}

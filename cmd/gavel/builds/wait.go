@@ -15,6 +15,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/jobnames"
 )
 
 // waitedAtOnce limits how many builds are followed at the same time. Each needs a stream from
@@ -34,16 +35,17 @@ func WaitCommand() *cobra.Command {
 	var timeout time.Duration
 	var voice console.Voice
 	c := connect.Command(&cobra.Command{
-		Use:   "wait BUILD…",
+		Use:   "wait (BUILD | JOB)…",
 		Short: "wait for builds that were submitted with --detach",
 		Long: `Waits until builds have ended, and shows for each what gavel submit shows.
 
   id=$(gavel submit --detach --farm farm --output app . -- make)
   gavel wait $id --farm farm --timeout 30m
 
-BUILD is the build's id, or at least its first 8 digits. With --json it prints
-one line for each build, in the order in which you name them, with the same
-content as gavel status --json.
+` + jobnames.Help + `
+
+With --json it prints one line for each build, in the order in which you name
+them, with the same content as gavel status --json.
 
 If a rate pool stops a build because it runs far longer than expected, wait
 submits it again with a longer time, as gavel submit does, and shows that build.
@@ -53,7 +55,7 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
-				return cli.Usage("the build is missing: give the id that submit --detach printed")
+				return cli.Usage("the build is missing: give the id that submit --detach printed, or a job's name")
 			case len(args) > waitedAtOnce:
 				return cli.Usage("%d builds: want at most %d at once", len(args), waitedAtOnce)
 			}
@@ -73,7 +75,7 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 		}
 		var ids [][32]byte
 		for _, name := range call.Args {
-			id, err := f.Build(ctx, name)
+			id, err := findBuild(ctx, f, call.Term, name)
 			if err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 )
 
 // completions returns what a shell gets when TAB is pressed after args, without descriptions,
@@ -74,6 +75,17 @@ func TestCompletionWithoutFarm(t *testing.T) {
 		words, directive := completions(t, strings.Split(c.args, " ")...)
 		if strings.Join(words, " ") != c.offers || directive != c.directive {
 			t.Errorf("gavel %s<TAB>: %q and %s, want %q and %s", c.args, words, directive, c.offers, c.directive)
+		}
+	}
+}
+
+func TestCompletionOffersJobsWithoutAFarm(t *testing.T) {
+	t.Setenv("GAVEL_FARM", "")
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{"gavel.toml": "[jobs.lint]\ncommand = 'true'\n[jobs.test]\nmatrix = { cc = ['gcc', 'clang'] }\ncommand = 'echo {matrix.cc}'\n"})
+	for _, command := range []string{"logs", "status", "download", "cancel", "explain", "wait", "run"} {
+		if words, directive := completions(t, command, "te"); strings.Join(words, " ") != "test/gcc test/clang" || directive != noFiles {
+			t.Errorf("gavel %s te<TAB>: %q and %s", command, words, directive)
 		}
 	}
 }

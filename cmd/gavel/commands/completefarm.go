@@ -15,6 +15,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/operate"
 	"gavel/verify/keys"
 )
@@ -27,6 +28,7 @@ const CompletionTimeout = time.Second
 type asked struct {
 	names func(ctx context.Context, f *client.Farm) ([]cobra.Completion, error)
 	most  int  // how many arguments are such names; 0 for a flag, and if there is no limit
+	jobs  bool // the jobs of gavel.toml are offered too
 	files bool // this argument or the next can also be a file
 }
 
@@ -41,11 +43,14 @@ var askedFlags = map[string]asked{
 	"to": {names: accountNames}, "from": {names: accountNames},
 }
 
+// oneBuild is the argument of a command that takes a build or a job.
+var oneBuild = asked{names: buildNames, most: 1, jobs: true}
+
 // askedArguments are the commands whose arguments the farm knows.
 var askedArguments = map[string]asked{
-	"status": {names: buildNames, most: 1}, "download": {names: buildNames, most: 1}, "logs": {names: buildNames, most: 1},
-	"cancel": {names: buildNames}, "wait": {names: buildNames}, "diff": {names: buildNames, most: 2, files: true},
-	"explain":    {names: buildNames, most: 1},
+	"status": oneBuild, "download": oneBuild, "logs": oneBuild, "explain": oneBuild,
+	"cancel": {names: buildNames, jobs: true}, "wait": {names: buildNames, jobs: true}, "diff": {names: buildNames, most: 2, files: true},
+	"run":        {jobs: true},
 	"image show": {names: imageNames, most: 1}, "image rm": {names: imageNames, most: 1},
 	"pool show": {names: poolNames, most: 1}, "pool verify": {names: poolNames, most: 1},
 	"account grant": {names: accountNames, most: 1}, "account mint": {names: accountNames, most: 1}, "account burn": {names: accountNames, most: 1},
@@ -55,8 +60,7 @@ var askedArguments = map[string]asked{
 	"keys history": {names: keyNames, most: 1}, "keys revoke": {names: keyNames, most: 1}, "keys rotate": {names: keyNames, most: 1, files: true},
 }
 
-// complete implements cobra.CompletionFunc. If no farm answers in time, it offers nothing and
-// prints no error, because the error would appear in the line that is being typed.
+// complete implements cobra.CompletionFunc.
 func (a asked) complete(c *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	directive := cobra.ShellCompDirectiveNoFileComp
 	if a.files {
@@ -65,21 +69,36 @@ func (a asked) complete(c *cobra.Command, args []string, typed string) ([]cobra.
 	if a.most > 0 && len(args) >= a.most {
 		return nil, directive
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), CompletionTimeout)
-	defer cancel()
-	f, err := connectSilently(ctx, flagOf(c, "farm"), flagOf(c, "key"))
-	if err != nil {
-		return nil, directive
+	var names []cobra.Completion
+	if a.jobs {
+		for _, job := range jobnames.Jobs() {
+			names = append(names, cobra.CompletionWithDesc(job, "job"))
+		}
 	}
-	defer f.Close()
-	names, err := a.names(ctx, f)
-	if err != nil {
-		return nil, directive
+	if a.names != nil {
+		names = append(names, a.ask(c)...)
 	}
 	return slices.DeleteFunc(names, func(name cobra.Completion) bool {
 		word, _, _ := strings.Cut(name, "\t")
 		return !strings.HasPrefix(word, typed) || slices.Contains(args, word)
 	}), directive
+}
+
+// ask returns the names that the farm knows. If no farm answers in time, it returns none and
+// prints no error, because the error would appear in the line that is being typed.
+func (a asked) ask(c *cobra.Command) []cobra.Completion {
+	ctx, cancel := context.WithTimeout(c.Context(), CompletionTimeout)
+	defer cancel()
+	f, err := connectSilently(ctx, flagOf(c, "farm"), flagOf(c, "key"))
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	names, err := a.names(ctx, f)
+	if err != nil {
+		return nil
+	}
+	return names
 }
 
 // flagOf returns the value of a flag, or "" if the command has no flag of that name.

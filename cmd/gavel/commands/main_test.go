@@ -77,7 +77,7 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{submit("--output", "a", "--env", "X", project, "--", "make"), client.ExitUsage, "NAME=VALUE"},
 		{submit("--output", "a", project, "--", "make"), client.ExitNoFarm, "gavel up --farm nowhere"},
 		{[]string{"status", id}, client.ExitUsage, "GAVEL_FARM"},
-		{[]string{"logs", "--farm", "nowhere"}, client.ExitUsage, "BUILD is missing"},
+		{[]string{"logs", "--farm", "nowhere"}, client.ExitUsage, "BUILD or JOB is missing"},
 		{[]string{"status", "--farm", "nowhere", id}, client.ExitNoFarm, "gavel up"},
 		{[]string{"status", "--farm", "nowhere", id, "more"}, client.ExitUsage, "one argument too many"},
 		{[]string{"logs", "--farm", "nowhere", id}, client.ExitNoFarm, "gavel up"},

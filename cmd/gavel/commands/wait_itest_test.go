@@ -75,7 +75,7 @@ func TestBuildsOfAnotherAccount(t *testing.T) {
 			t.Errorf("%s of another account's build says %s", args[0], stderr)
 		}
 	}
-	if _, stderr := run(client.ExitUsage, "cancel", good, "--key", key); !strings.Contains(stderr, "settled") {
+	if _, stderr := run(client.ExitUsage, "cancel", good, "--key", key); !strings.Contains(stderr, "it has ended already") {
 		t.Errorf("cancel says %s", stderr)
 	}
 	inputs := filepath.Join(t.TempDir(), "inputs")

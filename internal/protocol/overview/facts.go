@@ -158,5 +158,6 @@ func (o *Overview) describe(a *action.Action) {
 		o.Name = a.Outputs[0]
 	}
 	o.title = nameOf(a)
-	_, o.Commit, _ = attest.ParseSource(a.Source) // most actions name no source
+	repository, commit, _ := attest.ParseSource(a.Source) // most actions name no source
+	o.project, o.Commit = projectOf(repository), commit
 }

@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -14,6 +15,9 @@ import (
 const (
 	// JobMnemonic is the mnemonic in the note about a job of gavel run.
 	JobMnemonic = "Job"
+	// ProjectMnemonic marks the note whose output names the project of a gavel run. That note has no kind, so
+	// coordinators store it as it is, and count it as no action.
+	ProjectMnemonic = "Project"
 	// testMarker is among the outputs of every test of Bazel, although hardly any test writes it.
 	testMarker = "test.exited_prematurely"
 )
@@ -74,13 +78,38 @@ func (o *Overview) Title() string {
 	return o.title
 }
 
-// Call gives a build the name that one of the notes has for it. A row other than -1 selects an action of a shift.
-// The reader must be allowed to see the notes.
+// Origin returns the project and the commit of a build, as far as the reader may know them, such as "shop at 12caed0eec88".
+// It may have control characters.
+func (o *Overview) Origin() string {
+	commit := fmt.Sprintf("%.12s", cmp.Or(o.Commit, o.notedCommit))
+	switch {
+	case commit == "":
+		return o.project
+	case o.project == "":
+		return "commit " + commit
+	}
+	return o.project + " at " + commit
+}
+
+// projectOf returns the name of a repository, which is the end of its URL.
+func projectOf(repository string) string {
+	repository = strings.TrimSuffix(strings.TrimRight(repository, "/"), ".git")
+	return repository[strings.LastIndexByte(repository, '/')+1:]
+}
+
+// Call gives a build the name, the project and the commit that the notes have for it. A row other than -1 selects an
+// action of a shift. The action's own source counts more than a note. The reader must be allowed to see the notes.
 func (o *Overview) Call(notes []*gavelv1.InvocationNote, build []byte, row int) {
+	named := false
 	for _, n := range notes {
-		if n.Target != "" && slices.Equal(n.Build, build) && (row < 0 || n.Row != nil && int(*n.Row) == row) {
-			o.title = Name(n.Target, n.Mnemonic)
-			return
+		switch {
+		case !slices.Equal(n.Build, build):
+		case n.Kind == gavelv1.InvocationNote_KIND_COMMIT:
+			o.notedCommit = n.Detail
+		case n.Target == "" && n.Mnemonic == ProjectMnemonic:
+			o.project = cmp.Or(o.project, n.Output)
+		case !named && n.Target != "" && (row < 0 || n.Row != nil && int(*n.Row) == row):
+			o.title, named = Name(n.Target, n.Mnemonic), true
 		}
 	}
 }

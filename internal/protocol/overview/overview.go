@@ -74,8 +74,10 @@ type Overview struct {
 	// Cost is all that the requester paid, in micro-credits. It is nil in a private pool, and before the settlement.
 	Cost *int64 `json:"cost,omitempty"`
 
-	title string // of the action, or of one action of a shift
-	rows  int    // of a whole shift
+	title       string // of the action, or of one action of a shift
+	rows        int    // of a whole shift
+	project     string // by the action's source, or else by a note
+	notedCommit string // of the invocation that asked for the build
 }
 
 // Badge returns the trust in words, such as "reproduced by 2".

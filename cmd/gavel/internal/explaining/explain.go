@@ -26,6 +26,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/internal/protocol/explain"
 	"gavel/internal/reapi/buildevents"
 )
@@ -36,7 +37,7 @@ const shownChanges = 6
 // Command returns gavel explain.
 func Command() *cobra.Command {
 	return connect.Command(&cobra.Command{
-		Use:   "explain [INVOCATION [TARGET] | BUILD | LINK]",
+		Use:   "explain [INVOCATION [TARGET] | BUILD | JOB | LINK]",
 		Short: "say which file, argument or variable made actions run again",
 		Long: `Compares each action that ran with its earlier run, and names the file, argument
 or variable that differs. A changed output of another action is traced back to
@@ -46,11 +47,13 @@ its own cause.
   gavel explain 7d1c09e2             # an invocation of Bazel, or a build
   gavel explain 7d1c09e2 //app:main  # the actions of a target or output
   gavel explain //app:main           # the same in your newest invocation
-  gavel explain test/gcc             # a job of your last gavel run
+  gavel explain test/gcc             # a job of gavel.toml
   gavel explain https://farm.example:7501/bazel/7d1c09e2
 
-An id may be cut to its first 8 characters. LINK is the address of the page of
-an invocation, an action or a build. BUILD/N is action N of a shift.
+` + jobnames.Help + `
+
+INVOCATION is an id, or at least its first 8 characters. LINK is the address of
+the page of an invocation, an action or a build. BUILD/N is action N of a shift.
 
 An action of Bazel is compared with the newest earlier one that has the same
 target, mnemonic and output, and a job of gavel run with the one of its name.
@@ -62,7 +65,7 @@ variables only if you can read both actions.
 
 Exit status:
   0  explained, also if there is no earlier run
-  2  wrong usage, or there is no such invocation or build
+  2  wrong usage, or there is no such invocation, build or job
   4  no farm answers`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 2 {
@@ -203,29 +206,47 @@ func ask(ctx context.Context, at *access.Place, key string, q query) (*gavelv1.E
 	}
 	defer f.Close()
 	in := &gavelv1.ExplainRequest{Invocation: q.invocation, Action: q.action}
-	if q.either {
-		e, err := f.Explain(ctx, in)
-		if status.Code(err) != codes.NotFound {
-			return e, refused(err)
-		}
-		in.Invocation = ""
-	}
-	if q.build != nil {
+	if q.build != nil && !q.either {
 		id, err := f.Build(ctx, q.build.id)
-		if err != nil && q.either && cli.StatusOf(err) != client.ExitNoFarm {
-			return nil, unknown(fmt.Errorf("no Bazel invocation of this account or its team has an id that begins with %s, and %w", q.invocation, err))
-		} else if err != nil {
+		if err != nil {
 			return nil, err
 		}
 		in.Build, in.Row = id[:], q.build.row
 	}
 	e, err := f.Explain(ctx, in)
-	if status.Code(err) == codes.NotFound && q.build == nil && q.action == "" && q.invocation != "" { // it may name a job
+	if status.Code(err) == codes.NotFound && in.Invocation != "" && in.Action == "" && in.Build == nil {
+		return askByName(ctx, f, q)
+	}
+	return e, refused(err)
+}
+
+// askByName asks about an argument that names no invocation.
+func askByName(ctx context.Context, f *client.Farm, q query) (*gavelv1.Explanation, error) {
+	found, err := jobnames.One(ctx, f, q.invocation)
+	if err == nil {
+		return askAbout(ctx, f, found)
+	}
+	if cli.StatusOf(err) == client.ExitNoFarm {
+		return nil, err
+	}
+	if !q.either { // the newest invocation may have a job of another checkout, or an output of that name
 		if e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Action: q.invocation}); err == nil {
 			return e, nil
 		}
-		return nil, unknown(fmt.Errorf("%s, and your last gavel run has no job %q", status.Convert(err).Message(), q.invocation))
 	}
+	return nil, unknown(fmt.Errorf("%w. This account and its team have no Bazel invocation with that id either", err))
+}
+
+// askAbout asks about a job as a part of its run, which knows whether the job came from the cache. The farm hears of a
+// run only at its end. Until then the question is about the job's build.
+func askAbout(ctx context.Context, f *client.Farm, found jobnames.Found) (*gavelv1.Explanation, error) {
+	if found.Job != "" {
+		e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Invocation: found.Run, Action: found.Job})
+		if code := status.Code(err); code != codes.NotFound && code != codes.FailedPrecondition {
+			return e, refused(err)
+		}
+	}
+	e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Build: found.Build[:]})
 	return e, refused(err)
 }
 

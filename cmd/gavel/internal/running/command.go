@@ -5,6 +5,7 @@ package running
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/joblogin"
+	"gavel/internal/reapi/buildevents"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/ordering"
 )
@@ -97,6 +99,9 @@ After Ctrl-C the builds go on. The next run in this checkout follows those that
 it still needs, and cancels those that it replaces. gavel cancel --stopped
 cancels all of them.
 
+gavel logs, status, download, cancel and explain take a job's name, also in
+another terminal while the job runs.
+
 A file that you change during the run is kept. Gavel names each output that it
 does not write, and says how to get it.
 
@@ -172,6 +177,7 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 	} else {
 		defer r.rehearse(ctx)()
 	}
+	r.id = buildevents.JobsPrefix + rand.Text()
 	r.openNotes(ctx)
 	defer r.closeNotes(ctx)
 	r.schedule(ctx)

@@ -14,6 +14,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/runnotes"
 	"gavel/internal/release/jobfile"
 	"gavel/raftfsm/build"
@@ -23,10 +24,15 @@ import (
 func (r *run) openNotes(ctx context.Context) {
 	switch {
 	case r.release == nil:
-		r.notes = runnotes.Open(ctx, jobfile.Top(r.file), r.farm.Cluster())
+		r.top = jobfile.Top(r.file)
+		r.notes = runnotes.Open(ctx, r.top, r.farm.Cluster())
 	case r.release.first == nil:
+		r.top = jobnames.Top()
 		r.notes = runnotes.Open(ctx, ".", r.farm.Cluster())
+	default:
+		return
 	}
+	r.last = runnotes.OpenLast(ctx, r.top, r.farm.Cluster())
 }
 
 // closeNotes leaves the notes to the next run if this one was stopped, or has lost sight of a build. A job that has
@@ -75,6 +81,10 @@ func (j journal) Note(digest, id [32]byte) {
 	}
 	if err != nil && !r.unnoted.Swap(true) {
 		r.term.Say("warning: if this run is stopped, the next one will not find its builds: %v", err)
+	}
+	err = r.last.Write(t.Name, runnotes.Last{Build: id, Run: r.id})
+	if err != nil && !r.unnoted.Swap(true) {
+		r.term.Say("warning: gavel logs and other commands will not find this run's builds by their jobs' names: %v", err)
 	}
 }
 

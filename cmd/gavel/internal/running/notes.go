@@ -2,8 +2,8 @@ package running
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/hex"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +28,7 @@ const (
 func (r *run) tellNames(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), notesTimeout)
 	defer cancel()
-	id := buildevents.JobsPrefix + rand.Text()
+	id := r.id
 	all := notesOf(id, r.tasks, time.Since(r.began))
 	if i := slices.IndexFunc(all, func(n *gavelv1.InvocationNote) bool { return n.Kind == gavelv1.InvocationNote_KIND_STATE }); i >= 0 && r.interrupted() {
 		all[i].Detail = buildevents.Cancelled
@@ -42,6 +42,9 @@ func (r *run) tellNames(ctx context.Context) {
 	if commit != "" && all != nil {
 		all = append(all, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Invocation: id, Detail: commit})
 	}
+	if project := projectName(r.top); project != "" && all != nil {
+		all = append(all, &gavelv1.InvocationNote{Invocation: id, Mnemonic: overview.ProjectMnemonic, Output: project})
+	}
 	var batch uint64
 	for notes := range slices.Chunk(all, notesPerCall) {
 		batch++
@@ -50,6 +53,15 @@ func (r *run) tellNames(ctx context.Context) {
 		}
 		r.noted = id
 	}
+}
+
+// projectName returns the name of a project's top directory, without the path to it. It is empty if top is.
+func projectName(top string) string {
+	abs, err := filepath.Abs(top)
+	if top == "" || err != nil {
+		return ""
+	}
+	return strings.ToValidUTF8(filepath.Base(abs), "\uFFFD") // a note with other bytes cannot be sent
 }
 
 // buildOf returns the farm's record of a build, or nil. Its action lets gavel explain compare a job with its earlier run.

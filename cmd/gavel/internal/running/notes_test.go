@@ -2,6 +2,7 @@ package running
 
 import (
 	"bytes"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -35,5 +36,13 @@ func TestNotesNameAForger(t *testing.T) {
 	notes := notesOf("id", []*task{{Job: &jobfile.Job{Name: "build"}, state: passed, report: caught}}, time.Second)
 	if n := notes[1]; n.Kind != gavelv1.InvocationNote_KIND_CAUGHT || n.Target != "build" || n.Detail != "forger caught: worker-7" {
 		t.Errorf("the notes are %v", notes)
+	}
+}
+
+func TestAProjectIsNamedWithoutItsPath(t *testing.T) {
+	for top, want := range map[string]string{filepath.Join(t.TempDir(), "shop", ".ci") + "/..": "shop", "a\xff": "a\uFFFD", "": ""} {
+		if got := projectName(top); got != want {
+			t.Errorf("%q is named %q, want %q", top, got, want)
+		}
 	}
 }

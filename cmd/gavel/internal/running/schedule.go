@@ -72,11 +72,14 @@ type run struct {
 	unproved error             // why proofs are missing
 	stage    string            // the directory with the downloaded results
 	tasks    []*task
-	release  *release        // nil for gavel run
-	brief    bool            // a terminal gets the jobs' output and an ending
-	noted    string          // the id under which the farm knows the run, or ""
-	notes    *runnotes.Notes // nil if the run keeps none
-	unnoted  atomic.Bool     // the user knows that a note could not be written
+	release  *release             // nil for gavel run
+	brief    bool                 // a terminal gets the jobs' output and an ending
+	id       string               // of the run as an invocation
+	noted    string               // id, once the farm knows the run
+	top      string               // the project's directory; empty if the run keeps no notes
+	last     *runnotes.LastBuilds // nil if the run keeps no notes
+	notes    *runnotes.Notes      // nil if the run keeps none
+	unnoted  atomic.Bool          // the user knows that a note could not be written
 	began    time.Time
 	said     sync.Map // the notes that were shown; jobs of one directory have the same
 }

@@ -1,6 +1,6 @@
 // Package runnotes keeps a note of each build that gavel run or gavel release has submitted in a checkout. A run locks
 // its notes, and removes them unless it is stopped. So a note that can be locked belongs to a run that has ended, however
-// it ended. The package never talks to a farm.
+// it ended. It also keeps the last build of each job. The package never talks to a farm.
 package runnotes
 
 import (
@@ -29,6 +29,8 @@ const (
 	// tailBytes is how much of a note's end is read. It holds several entries.
 	tailBytes = 4 << 10
 )
+
+var errNoPlace = errors.New("there is neither a git repository nor a cache directory")
 
 // Notes are the notes about one farm's builds in one checkout.
 type Notes struct {
@@ -86,7 +88,7 @@ type entry struct {
 
 // New makes an empty note for a job.
 func (n *Notes) New(job string) (*Note, error) {
-	err := errors.New("there is neither a git repository nor a cache directory")
+	err := errNoPlace
 	for _, dir := range n.dirs {
 		var note *Note
 		if note, err = create(dir, n.stem(job)+rand.Text()); err == nil {

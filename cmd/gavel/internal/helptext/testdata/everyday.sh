@@ -49,9 +49,9 @@ echo 'echo app >app' >build.sh
 gavel submit --json --output app . -- sh build.sh >~/report.json
 build=$(jq -r '.build[:8]' ~/report.json)
 for name in 5f2c91aa 1a2b3c4d 0b7e44d1 BUILD; do instead $name "$build"; done
-examples 'gavel status'
-examples 'gavel logs'
-examples 'gavel download'
+examples 'gavel status' 5f2c91aa
+examples 'gavel logs' 5f2c91aa
+examples 'gavel download' 5f2c91aa
 cp -R "$(dirname "$(jq -r .summary ~/report.json)")"/. .
 examples 'gavel verify' 1a2b3c4d summary
 examples 'gavel diff' 5f2c91aa 0b7e44d1
@@ -63,7 +63,9 @@ commit
 examples 'gavel run' 'all jobs'
 examples 'gavel explain' test/gcc
 examples 'gavel run'
-{ gavel explain test/gcc 2>&1 || test $? = 2; } | grep 'your last gavel run has no job "test/gcc"'
+gavel explain test/gcc
+{ gavel explain test/tcc 2>&1 || test $? = 2; } | grep 'gavel.toml has no job "test/tcc": name build/gcc or test/gcc'
+for command in status logs download; do examples "gavel $command" test/gcc; done
 
 log=$(gavel cluster status --json | jq -r .log_url)
 instead https://farm.example/log "$log"

@@ -1,0 +1,76 @@
+package builds
+
+import (
+	"fmt"
+	"time"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/raftfsm/build"
+)
+
+// uncancelledError says why a build cannot be cancelled in its state, and when it will end.
+type uncancelledError struct {
+	refusal   error // the farm's
+	build     *gavelv1.Build
+	nowMillis int64 // farm time
+}
+
+func (e *uncancelledError) Unwrap() error { return e.refusal }
+
+// builderFinished reports whether only the check of the build is left, or nothing.
+func (e *uncancelledError) builderFinished() bool {
+	return e.build.Verdict != "" || e.build.CommittedMillis > 0
+}
+
+func (e *uncancelledError) Error() string {
+	const unless = "It takes longer only if a worker is busy or fails, or if the results differ"
+	b := e.build
+	switch {
+	case b.State == build.Settled.String(), b.State == build.Pricing.String():
+		return "it has ended already"
+	case b.Verdict != "":
+		return "its commands have ended. The build ends as soon as a worker has uploaded the outputs"
+	case b.Contest != nil:
+		return fmt.Sprintf("it is a challenge. Its timeout ends the check in %s at the latest. %s", e.latest(), unless)
+	case !e.builderFinished():
+		return fmt.Sprintf("%v. Once its command has started, the timeout stops that command after %s at the latest", refusal.Plain(e.refusal), words.LastingMillis(b.LimitMillis))
+	}
+	took := millis(b.CommittedMillis - max(b.StartedMillis, b.AwardedMillis)).Round(time.Second)
+	return fmt.Sprintf("its builder has finished, and other workers now check the result by building it again. The builder took %s. The build's timeout ends the check in %s at the latest. %s",
+		words.Lasting(max(took, time.Second)), e.latest(), unless)
+}
+
+// latest returns the time, in whole minutes, in which the workers that check the build now must have finished.
+// A worker that has not started counts as if it started now.
+func (e *uncancelledError) latest() string {
+	b := e.build
+	var leftMillis int64
+	assigned := false
+	for _, a := range b.Attempts {
+		switch a.State {
+		case build.AttemptAssigned.String():
+			leftMillis, assigned = max(leftMillis, e.allowedMillis(a.Round)), true
+		case build.AttemptStarted.String():
+			leftMillis, assigned = max(leftMillis, a.StartedMillis+e.allowedMillis(a.Round)-e.nowMillis), true
+		}
+	}
+	if !assigned { // the draw may be still to come
+		leftMillis = e.allowedMillis(build.RoundFirst.String())
+	}
+	return words.Lasting(millis(leftMillis).Truncate(time.Minute) + time.Minute)
+}
+
+// allowedMillis returns how long the commands of one worker that checks the build may run.
+func (e *uncancelledError) allowedMillis(round string) int64 {
+	switch {
+	case round == build.RoundRecheck.String():
+		return build.RecheckRuns * e.build.LimitMillis
+	case len(e.build.Vary) > 0:
+		return build.VariedBuilds * e.build.LimitMillis
+	}
+	return e.build.LimitMillis
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
