@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
 
@@ -53,7 +54,8 @@ func (s invocations) Names(ctx context.Context, in *gavelv1.NamesRequest) (*gave
 }
 
 // NamesOf returns the targets of the actions in some builds, from the invocations that the caller may see. Only a
-// build's own requester names it. After an error it returns what it has found.
+// build's own requester names it. After the targets of a build come notes with its invocation's commit and project.
+// After an error it returns what it has found.
 func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []*gavelv1.InvocationNote, _ error) {
 	runs, err := s.TeamInvocations(ctx, "")
 	if err != nil {
@@ -67,7 +69,7 @@ func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []
 				if err := s.Bazel.Load(ctx, &whole); err != nil {
 					return names, err
 				}
-				loaded[r], read = namesByBuild(whole.Actions), read+len(whole.Actions)+len(whole.Targets)+len(whole.Console)
+				loaded[r], read = namesByBuild(&whole), read+len(whole.Actions)+len(whole.Targets)+len(whole.Console)
 			}
 			if found := loaded[r][string(b.Id)]; found != nil {
 				names = append(names, found...)
@@ -94,12 +96,20 @@ func (s *Server) runsNear(b *gavelv1.Build, runs []*Invocation) (near []*Invocat
 	return near[:min(len(near), maxNamingRuns)]
 }
 
-func namesByBuild(actions []*gavelv1.InvocationNote) map[string][]*gavelv1.InvocationNote {
+func namesByBuild(r *Invocation) map[string][]*gavelv1.InvocationNote {
 	names := map[string][]*gavelv1.InvocationNote{}
-	for _, n := range actions {
+	for _, n := range r.Actions {
 		id := string(n.Build)
 		if n.Target != "" {
 			names[id] = append(names[id], &gavelv1.InvocationNote{Build: n.Build, Row: n.Row, Target: n.Target, Mnemonic: n.Mnemonic})
+		}
+	}
+	for id := range names {
+		if r.Commit != "" {
+			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: r.Commit})
+		}
+		if r.Project != "" {
+			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Mnemonic: overview.ProjectMnemonic, Output: r.Project})
 		}
 	}
 	return names

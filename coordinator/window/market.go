@@ -33,9 +33,13 @@ func (w *Window) marketPage(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	draws, err := w.drawRows(v, w.loggedBuilds(recent))
+	if err != nil {
+		return nil, err
+	}
 	sample, err := w.sampleLog()
 	paid := slices.DeleteFunc(w.loggedBuilds(sample), func(b loggedBuild) bool { return !b.Priced() })
-	data := map[string]any{"Pools": pools, "Listed": listed, "Draws": w.loggedBuilds(recent), "Paid": paid, "Chart": paidChart(paid)}
+	data := map[string]any{"Pools": pools, "Listed": listed, "Draws": draws, "Paid": paid, "Chart": paidChart(paid)}
 	return &view{Template: "market", Title: "The market", Tab: "Market", Data: data}, err
 }
 

@@ -48,6 +48,31 @@ func TestOnlyItsTeamSeesWhatABuildIsCalled(t *testing.T) {
 	}
 }
 
+func TestListsNameABuildByItsJobProjectAndCommit(t *testing.T) {
+	h := newHistory(t, 1, 0)
+	all, owner := h.newestFirst(), h.requesters[0]
+	newest := all[slices.IndexFunc(all, func(b settledBuild) bool { return b.Build.Requester == owner.ID && b.Build.Contest == nil })].Build
+	const run = buildevents.JobsPrefix + "1"
+	h.tell(owner, run, "lint", overview.JobMnemonic, newest.ID[:])
+	h.must(h.Farm.TakeNotes(t.Context(), owner.ID, &gavelv1.InvocationNotes{Batch: 2, Notes: []*gavelv1.InvocationNote{
+		{Invocation: run, Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: strings.Repeat("c0ffee", 6)},
+		{Invocation: run, Mnemonic: overview.ProjectMnemonic, Output: "<b>shop"},
+	}}))
+	for _, path := range []string{"/", "/builds", fmt.Sprintf("/builds?q=%x", newest.ID), "/market"} {
+		h.logIn(owner)
+		if page := h.read(path, http.StatusOK); !strings.Contains(page, ">lint</a> <small>&lt;b&gt;shop at c0ffeec0ffee<") {
+			t.Errorf("%s does not name the build:\n%s", path, page)
+		}
+		h.logIn(h.requesters[1])
+		page := h.read(path, http.StatusOK)
+		h.cookie = ""
+		page += h.read(path, http.StatusOK)
+		if strings.Contains(page, "shop") || strings.Contains(page, "c0ffee") || strings.Contains(page, ">lint<") {
+			t.Errorf("%s names the build for a stranger:\n%s", path, page)
+		}
+	}
+}
+
 func TestTheFrontPageBeginsWithTheLatestRuns(t *testing.T) {
 	h := newHistory(t, 1, 0)
 	h.tell(h.requesters[0], "own", "//:a", "", nil)

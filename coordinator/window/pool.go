@@ -196,7 +196,11 @@ func (w *Window) poolPage(v *visit) (*view, error) {
 		return nil, err
 	}
 	recent := slices.DeleteFunc(w.loggedBuilds(page), func(b loggedBuild) bool { return b.Pool.Name != name })
-	data := map[string]any{"Pool": p, "Draws": recent[:min(len(recent), maxDraws)]}
+	draws, err := w.drawRows(v, recent)
+	if err != nil {
+		return nil, err
+	}
+	data := map[string]any{"Pool": p, "Draws": draws}
 	if last := p.Market.Epoch.Last; last != nil && len(last.Lots) > 0 {
 		lots := partOf(v, last.Lots, 1)
 		data["Clearing"], data["Lots"] = p.lotClearing(lots.First-1), lots

@@ -47,6 +47,25 @@ func (w *Window) loggedBuilds(page []*build.Transcript) (out []loggedBuild) {
 	return out
 }
 
+// drawRow is a row of the template "last-draws".
+type drawRow struct {
+	loggedBuild
+	Shown shownBuild
+}
+
+// drawRows names the first builds of a list for the reader.
+func (w *Window) drawRows(v *visit, builds []loggedBuild) (out []drawRow, _ error) {
+	var page []*build.Transcript
+	for _, b := range builds[:min(len(builds), maxDraws)] {
+		page = append(page, b.Transcript)
+	}
+	rows, err := w.settledRows(v, page)
+	for i, row := range rows {
+		out = append(out, drawRow{builds[i], row.shownBuild})
+	}
+	return out, err
+}
+
 // listedBuild is a row of a list of builds.
 type listedBuild struct {
 	shownBuild

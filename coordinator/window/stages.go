@@ -41,6 +41,9 @@ func (b shownBuild) Title() string {
 	return cmp.Or(clip(b.Overview.Title()), "A build of "+b.RequesterName)
 }
 
+// Origin is the build's project and commit. It is empty if the build has none, or if the reader may not know them.
+func (b shownBuild) Origin() string { return clip(b.Overview.Origin()) }
+
 // Cost is all that the requester paid, in credits. It is empty in a private pool.
 func (b shownBuild) Cost() string {
 	if b.Overview.Cost == nil {

@@ -120,7 +120,7 @@ type workerPage struct {
 // rejection is a build that has rejected the worker's result.
 type rejection struct {
 	buildindex.Rejection
-	Title string
+	Title, Origin string
 }
 
 // Unlisted counts the rejections that the index no longer has.
@@ -162,7 +162,7 @@ func (w *Window) fillRejections(v *visit, p *workerPage) error {
 	}
 	w.name(v, builds...)
 	for i, r := range p.Record.Rejections {
-		p.Rejections = append(p.Rejections, rejection{r, builds[i].Title()})
+		p.Rejections = append(p.Rejections, rejection{r, builds[i].Title(), builds[i].Origin()})
 	}
 	return nil
 }

@@ -36,6 +36,8 @@ type Run struct {
 	// Incomplete says that events or notes were dropped. It is final after Store.Load.
 	Incomplete bool
 
+	// Project is the name that a gavel run has given its project. Store.Load sets it.
+	Project string
 	// Store.Load fills the lists.
 	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
 	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones; a test that repeats itself is listed once
@@ -128,6 +130,9 @@ func (r *Run) list(notes []*gavelv1.InvocationNote) {
 	for _, n := range notes {
 		switch n.Kind {
 		case gavelv1.InvocationNote_KIND_UNSPECIFIED:
+			if n.Mnemonic == overview.ProjectMnemonic {
+				r.Project = n.Output
+			}
 			r.Incomplete = r.Incomplete || n.Detail == buildevents.Incomplete
 		case gavelv1.InvocationNote_KIND_CACHED, gavelv1.InvocationNote_KIND_BUILT:
 			r.Actions = append(r.Actions, n)
