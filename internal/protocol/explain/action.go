@@ -152,7 +152,7 @@ func (c *Comparer) Compare(ctx context.Context, before, after *Action) (Differen
 		changes = append(changes, Change{Kind: Output, Name: out, How: Added})
 	}
 	d, err := walk{c, before.from, after.from}.compare(ctx, directories{"", before.Inputs, after.Inputs})
-	d.Changes = withoutEffectsOfCommit(append(changes, d.Changes...))
+	d.Changes = withoutGitEffects(append(changes, d.Changes...))
 	slices.SortStableFunc(d.Changes, sideEffectsLast)
 	if len(d.Changes) == 0 && !d.Gone && before.Digest != after.Digest && before.uncacheable == after.uncacheable {
 		d.Changes = []Change{{Kind: Setting, Name: "encoding of the action", How: Changed}}

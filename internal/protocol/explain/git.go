@@ -49,10 +49,12 @@ func comesFromCommit(kind, name string) bool {
 	return kind == Variable && (name == "SOURCE_DATE_EPOCH" || name == "GAVEL_GIT_DESCRIBE") || kind == Property && name == "source"
 }
 
-// withoutEffectsOfCommit drops the changes that commitChanged stands for, if the list has it.
-func withoutEffectsOfCommit(changes []Change) []Change {
-	if !slices.Contains(changes, commitChanged) {
-		return changes
-	}
-	return slices.DeleteFunc(changes, func(c Change) bool { return c.How == Changed && comesFromCommit(c.Kind, c.Name) })
+// withoutGitEffects drops the changes that follow from others in the list. A new commit changes what Gavel takes from
+// it, and an edited file changes git's index.
+func withoutGitEffects(changes []Change) []Change {
+	committed := slices.Contains(changes, commitChanged)
+	edited := slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == File && c.Before != oldTime })
+	return slices.DeleteFunc(changes, func(c Change) bool {
+		return committed && c.How == Changed && comesFromCommit(c.Kind, c.Name) || edited && c.Kind == Setting && c.Name == metadataName
+	})
 }

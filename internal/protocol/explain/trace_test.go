@@ -106,6 +106,7 @@ func TestOneChangeStandsForGitsFiles(t *testing.T) {
 	for want, changed := range map[string]files{
 		"the commit changed":             {".git/HEAD": "2", ".git/objects/bb": ""},
 		"src/a.c and the commit changed": {".git/HEAD": "2", "src/a.c": "2"},
+		"src/a.c changed":                {".git/index": "2", "src/a.c": "2"},
 		"the git metadata changed":       {".git/packed-refs": "v1"},
 		"the commit of lib changed":      {"lib/.git/HEAD": "2"},
 	} {
