@@ -31,7 +31,6 @@ same names, and other files stay. A file that changes during the download stays
 too, and the exit status is then 1. The files of a failed command need a new or
 empty DIR. gavel submit --download builds and fetches in one step.
 
-  gavel download 5f2c91aa --farm farm -o out
   gavel download test/gcc -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
 
@@ -40,16 +39,12 @@ empty DIR. gavel submit --download builds and fetches in one step.
 Every file is checked against its digest. Nothing is written outside of DIR.
 Reports go to DIR/not-compared: no other machine confirms them.
 
-With --inputs it writes all that anybody needs to build it again without the
-farm (gavel rebuild): the action, its command, the input files, the image and
-the attestations. Blobs are stored under their digests, in an OCI layout. Files
-that are there already are not fetched again. The farm keeps inputs for as long
-as its --retain says. If you submitted the build with --key, give the same --key
-to get its inputs.
-
-If other builds made inputs of this one, their steps are saved as graph.proof
-beside the attestations, and gavel verify BUNDLE FILE checks them too. That file
-has their commands and environment, so only you can read it.`,
+--inputs writes all that gavel rebuild needs without the farm: the action, its
+command, the input files, the image and the attestations, in an OCI layout. It
+skips files that DIR has already. The farm keeps inputs as long as its --retain
+says. Give the --key with which you submitted the build. If other builds made
+the inputs, graph.proof gets their steps, for gavel verify BUNDLE FILE. That
+file has their commands and environment, so only you can read it.`,
 		Args: cli.Wants(buildOrJob),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {

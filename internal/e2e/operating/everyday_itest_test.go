@@ -162,6 +162,37 @@ command = "cat source; sleep 54{matrix.n}"
 	}
 }
 
+func TestCommandsTakeTheNameOfAJobThatRunsInAnotherTerminal(t *testing.T) {
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private")
+	dir := projectWith(t, map[string]string{"source": "the job has begun\n", "gavel.toml": `[jobs.long]
+matrix.n = [1, 2]
+command = "cat source; sleep 55{matrix.n}"
+`})
+	run := startRun(t, f, dir, 2)
+	t.Chdir(dir)
+	var first client.Report
+	f.Ask(&first, "status", "long/1")
+	f.Cli(client.ExitDone, "logs", "long/1")
+	f.Cli(client.ExitDone, "explain", "long/1")
+	f.Cli(client.ExitUsage, "logs", "long")
+	if both, _ := buildsOf(t, f); !slices.Contains(both, first.Build) {
+		t.Fatalf("long/1 is build %s, and under way are %v", first.Build, both)
+	}
+	f.Cli(client.ExitDone, "cancel", "long/1")
+	if left, _ := buildsOf(t, f); len(left) != 1 || left[0] == first.Build {
+		t.Fatalf("gavel cancel long/1 has left %v", left)
+	}
+	f.Cli(client.ExitDone, "cancel", "long")
+	if err := run.Wait(); err == nil {
+		t.Fatalf("a run whose jobs were cancelled has passed: %s", run.said)
+	}
+	var after client.Report
+	f.Ask(&after, "status", "long/1")
+	if after.Build != first.Build {
+		t.Errorf("after the run, long/1 is build %s, want %s", after.Build, first.Build)
+	}
+}
+
 // The job "first" is not cached, so only the notes can keep it from being built again.
 func TestAStoppedRunIsTakenUpAfterItsFirstJob(t *testing.T) {
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private")

@@ -51,7 +51,8 @@ build=$(jq -r '.build[:8]' ~/report.json)
 for name in 5f2c91aa 1a2b3c4d 0b7e44d1 BUILD; do instead $name "$build"; done
 examples 'gavel status' 5f2c91aa
 examples 'gavel logs' 5f2c91aa
-examples 'gavel download' 5f2c91aa
+gavel download "$build" -o out
+examples 'gavel download' --inputs
 cp -R "$(dirname "$(jq -r .summary ~/report.json)")"/. .
 examples 'gavel verify' 1a2b3c4d summary
 examples 'gavel diff' 5f2c91aa 0b7e44d1
@@ -65,7 +66,9 @@ examples 'gavel explain' test/gcc
 examples 'gavel run'
 gavel explain test/gcc
 { gavel explain test/tcc 2>&1 || test $? = 2; } | grep 'gavel.toml has no job "test/tcc": name build/gcc or test/gcc'
-for command in status logs download; do examples "gavel $command" test/gcc; done
+examples 'gavel status'
+examples 'gavel logs'
+examples 'gavel download'
 
 log=$(gavel cluster status --json | jq -r .log_url)
 instead https://farm.example/log "$log"
