@@ -10,13 +10,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/runnotes"
+	"gavel/cmd/gavel/internal/uncancelled"
 	"gavel/raftfsm/build"
 )
 
@@ -139,16 +139,16 @@ func (c canceller) named(ctx context.Context, name string) error {
 		return c.cancel(ctx, all[0].Build)
 	}
 	if all[0].Job == name {
-		if err := announce(ctx, c.farm, c.term, all[0]); err != nil {
+		if err := jobnames.Announce(ctx, c.farm, c.term, all[0]); err != nil {
 			return err
 		}
 		return c.cancel(ctx, all[0].Build)
 	}
 	var ids []string
 	for _, found := range all {
-		err := announce(ctx, c.farm, c.term, found)
+		err := jobnames.Announce(ctx, c.farm, c.term, found)
 		switch {
-		case errors.Is(err, errNotOnFarm):
+		case errors.Is(err, jobnames.ErrNotOnFarm):
 			c.term.Say("%v", err)
 		case err != nil:
 			return err
@@ -166,31 +166,17 @@ func (c canceller) unlessFinished(ctx context.Context, digits string) error {
 		return err
 	}
 	err = c.cancel(ctx, id)
-	late, ok := errors.AsType[*uncancelledError](err)
-	if !ok || !late.builderFinished() {
+	late, ok := errors.AsType[*uncancelled.Error](err)
+	if !ok || !late.BuilderFinished() {
 		return err
 	}
 	c.term.Say("not cancelled %x: %v", id, late)
 	return nil
 }
 
-// explain replaces the farm's refusal of a build in the wrong state by one that says when the build will end.
-func (c canceller) explain(ctx context.Context, id [32]byte, err error) error {
-	no, refused := errors.AsType[*api.RefusedError](err)
-	if !refused || no.Code != build.CodeWrongState {
-		return err
-	}
-	b, noBuild := c.farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
-	info, noInfo := c.farm.Farm().Info(ctx, &gavelv1.InfoRequest{})
-	if noBuild != nil || noInfo != nil {
-		return err
-	}
-	return &uncancelledError{refusal: err, build: b, nowMillis: info.FarmMillis}
-}
-
 func (c canceller) cancel(ctx context.Context, id [32]byte) error {
 	if _, err := c.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
-		return cli.NotDone("the build was not cancelled", c.explain(ctx, id, err))
+		return cli.NotDone("the build was not cancelled", uncancelled.Explain(ctx, c.farm.Farm(), id, err))
 	}
 	c.term.Say("cancelled %x", id)
 	if !c.asJSON {

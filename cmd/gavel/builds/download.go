@@ -45,7 +45,7 @@ skips files that DIR has already. The farm keeps inputs as long as its --retain
 says. Give the --key with which you submitted the build. If other builds made
 the inputs, graph.proof gets their steps, for gavel verify BUNDLE FILE. That
 file has their commands and environment, so only you can read it.`,
-		Args: cli.Wants(buildOrJob),
+		Args: cli.Wants(jobnames.Argument),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {
 			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
@@ -56,7 +56,7 @@ file has their commands and environment, so only you can read it.`,
 				return err
 			}
 		}
-		return onBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			call.Term.Watch(f)
 			var beside *occupiedDir
 			var err error

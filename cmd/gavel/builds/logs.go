@@ -40,13 +40,13 @@ line between them says how much is missing.
 
 The exit status is 1 if the build has finished, and its log is lost, removed or
 cut off.`,
-		Args: cli.Wants(buildOrJob),
+		Args: cli.Wants(jobnames.Argument),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		last := -1
 		if call.Command.Flags().Changed("tail") {
 			last = int(min(tail, math.MaxInt32))
 		}
-		return onBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			log := console.NewLog(call.Term)
 			log.Strict = true
 			err := log.Print(ctx, f, id, followIt, last)

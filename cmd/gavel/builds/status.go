@@ -44,7 +44,7 @@ into a pipe, or with CI set, logs nobody in.`,
 			if len(args) == 0 {
 				return nil
 			}
-			return cli.Wants(buildOrJob)(c, args)
+			return cli.Wants(jobnames.Argument)(c, args)
 		},
 	}, connect.Requester, "print what submit --json prints, or a list of builds", func(ctx context.Context, call *connect.Call) error {
 		switch {
@@ -55,7 +55,7 @@ into a pipe, or with CI set, logs nobody in.`,
 		case len(call.Args) == 0:
 			return listBuilds(ctx, call)
 		}
-		return onBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			return printBuild(ctx, f, call.Term, id, call.JSON)
 		})
 	})
@@ -71,7 +71,7 @@ func openPage(ctx context.Context, call *connect.Call) error {
 	}
 	path := "/builds"
 	if len(call.Args) > 0 {
-		id, err := findBuild(ctx, f, call.Term, call.Args[0])
+		id, err := jobnames.FindBuild(ctx, f, call.Term, call.Args[0])
 		if err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 		}
 		var ids [][32]byte
 		for _, name := range call.Args {
-			id, err := findBuild(ctx, f, call.Term, name)
+			id, err := jobnames.FindBuild(ctx, f, call.Term, name)
 			if err != nil {
 				return err
 			}

@@ -67,7 +67,7 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	}
 	checked, err := r.Check(ctx)
 	if none, ok := errors.AsType[*verifying.NoCloneError](err); ok {
-		return cli.Refused(adviseClone(none, r.File))
+		return cli.Refused(proving.AdviseClone(none, r.File))
 	}
 	switch {
 	case errors.Is(err, recipe.ErrNoRelease):

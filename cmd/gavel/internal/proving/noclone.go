@@ -1,4 +1,4 @@
-package proof
+package proving
 
 import (
 	"fmt"
@@ -15,8 +15,8 @@ import (
 // maxSumsBytes bounds the list of checksums from which an example is taken.
 const maxSumsBytes = 16 << 20
 
-// adviseClone says how to check a release's folder or file with a clone, and what can be checked without one.
-func adviseClone(none *verifying.NoCloneError, checked string) error {
+// AdviseClone says how to check a release's folder or file with a clone, and what can be checked without one.
+func AdviseClone(none *verifying.NoCloneError, checked string) error {
 	file := checked
 	if verifying.IsFolder(checked) {
 		file = releasedFile(checked)

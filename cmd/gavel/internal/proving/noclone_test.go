@@ -1,4 +1,4 @@
-package proof
+package proving
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ func TestWithoutACloneTheAdviceNamesAReleasedFile(t *testing.T) {
 		"dl/SHA256SUMS": "00  ../outside\n00  missing\n00  my app\n", "SHA256SUMS": "00  -x\n",
 	})
 	for checked, want := range map[string]string{"dl": "'dl/my app'", "dl/README": "dl/README", "bare": "bare/FILE", ".": "./-x"} {
-		err := adviseClone(&verifying.NoCloneError{Tag: "v1", Proof: "release.proof"}, checked)
+		err := AdviseClone(&verifying.NoCloneError{Tag: "v1", Proof: "release.proof"}, checked)
 		if !strings.Contains(err.Error(), "\n  gavel verify "+want+" --proof release.proof\n") {
 			t.Errorf("for %s it says:\n%v", checked, err)
 		}

@@ -1,4 +1,4 @@
-package builds
+package uncancelled
 
 import (
 	"strings"
@@ -37,9 +37,9 @@ func TestARefusedCancelSaysWhenTheBuildEnds(t *testing.T) {
 		{&gavelv1.Build{Verdict: "agreed", State: build.Settled.String()}, true, "it has ended already"},
 	} {
 		c.build.LimitMillis = 10 * minute
-		late := &uncancelledError{refusal: &api.RefusedError{Code: build.CodeWrongState}, build: c.build, nowMillis: now}
+		late := &Error{refusal: &api.RefusedError{Code: build.CodeWrongState}, build: c.build, nowMillis: now}
 		err := cli.NotDone("not cancelled", late)
-		if !strings.Contains(err.Error(), c.want) || cli.StatusOf(err) != client.ExitUsage || late.builderFinished() != c.finished {
+		if !strings.Contains(err.Error(), c.want) || cli.StatusOf(err) != client.ExitUsage || late.BuilderFinished() != c.finished {
 			t.Errorf("%v: %q with status %d, want %q", c.build, err, cli.StatusOf(err), c.want)
 		}
 	}

@@ -1,30 +1,49 @@
-package builds
+// Package uncancelled says when a build that the farm refuses to cancel will end. It never changes a farm. Its error keeps
+// the exit status of the farm's refusal.
+package uncancelled
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/raftfsm/build"
 )
 
-// uncancelledError says why a build cannot be cancelled in its state, and when it will end.
-type uncancelledError struct {
+// Error says why a build cannot be cancelled in its state, and when it will end.
+type Error struct {
 	refusal   error // the farm's
 	build     *gavelv1.Build
 	nowMillis int64 // farm time
 }
 
-func (e *uncancelledError) Unwrap() error { return e.refusal }
+// Explain replaces the farm's refusal of a build in the wrong state by one that says when the build will end.
+func Explain(ctx context.Context, farm gavelv1.FarmClient, id [32]byte, err error) error {
+	no, refused := errors.AsType[*api.RefusedError](err)
+	if !refused || no.Code != build.CodeWrongState {
+		return err
+	}
+	b, noBuild := farm.GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	info, noInfo := farm.Info(ctx, &gavelv1.InfoRequest{})
+	if noBuild != nil || noInfo != nil {
+		return err
+	}
+	return &Error{refusal: err, build: b, nowMillis: info.FarmMillis}
+}
 
-// builderFinished reports whether only the check of the build is left, or nothing.
-func (e *uncancelledError) builderFinished() bool {
+func (e *Error) Unwrap() error { return e.refusal }
+
+// BuilderFinished reports whether only the check of the build is left, or nothing.
+func (e *Error) BuilderFinished() bool {
 	return e.build.Verdict != "" || e.build.CommittedMillis > 0
 }
 
-func (e *uncancelledError) Error() string {
+func (e *Error) Error() string {
 	const unless = "It takes longer only if a worker is busy or fails, or if the results differ"
 	b := e.build
 	switch {
@@ -34,7 +53,7 @@ func (e *uncancelledError) Error() string {
 		return "its commands have ended. The build ends as soon as a worker has uploaded the outputs"
 	case b.Contest != nil:
 		return fmt.Sprintf("it is a challenge. Its timeout ends the check in %s at the latest. %s", e.latest(), unless)
-	case !e.builderFinished():
+	case !e.BuilderFinished():
 		return fmt.Sprintf("%v. Once its command has started, the timeout stops that command after %s at the latest", refusal.Plain(e.refusal), words.LastingMillis(b.LimitMillis))
 	}
 	took := millis(b.CommittedMillis - max(b.StartedMillis, b.AwardedMillis)).Round(time.Second)
@@ -44,7 +63,7 @@ func (e *uncancelledError) Error() string {
 
 // latest returns the time, in whole minutes, in which the workers that check the build now must have finished.
 // A worker that has not started counts as if it started now.
-func (e *uncancelledError) latest() string {
+func (e *Error) latest() string {
 	b := e.build
 	var leftMillis int64
 	assigned := false
@@ -63,7 +82,7 @@ func (e *uncancelledError) latest() string {
 }
 
 // allowedMillis returns how long the commands of one worker that checks the build may run.
-func (e *uncancelledError) allowedMillis(round string) int64 {
+func (e *Error) allowedMillis(round string) int64 {
 	switch {
 	case round == build.RoundRecheck.String():
 		return build.RecheckRuns * e.build.LimitMillis
