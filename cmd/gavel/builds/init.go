@@ -221,7 +221,7 @@ func (f *InitFlags) aboutRebuilds(r *InitReport, has offer) string {
 	case pinned != nil:
 		return fmt.Sprintf("the jobs pin image %s by its digest. No registry has that image, so others can rebuild a release only if you make it with --with-inputs", r.Image)
 	case r.Image == "" || r.Image == sandbox.HostRoot:
-		return fmt.Sprintf("the jobs have no image, so nobody else can rebuild a release. To change that, add image %s. Then %s", f.imageAdvice(r.Project, has), again)
+		return fmt.Sprintf("the jobs have no image. You can release without one, but others can rebuild the release only if they have the same tools. To give them the tools, add image %s. Then %s", f.imageAdvice(r.Project, has), again)
 	}
 	return "a release needs the image's digest and address, which are not known yet. Add the image, " + again
 }
@@ -282,7 +282,7 @@ func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitRepor
 	lacking := r.OnMachine(ctx)
 	if has.here && len(lacking) == 0 {
 		if len(r.Tools) > 0 {
-			term.Say("this machine has %s, so no image is needed", listed(r.Tools))
+			term.Say("this machine has %s, so the build needs no image", listed(r.Tools))
 		}
 		return
 	}

@@ -432,3 +432,11 @@ func TestTheReportCountsEquallyWeakSteps(t *testing.T) {
 		says(t, (&Report{Steps: make([]Step, n), Weakest: &Step{}}).work(), want)
 	}
 }
+
+// A reader without a clone was told of 16 source files, although the commit had 4.
+func TestFilesOfGitAreNotCountedAsSources(t *testing.T) {
+	r := Report{Sources: []Leaf{{Path: "main.c"}, {Path: ".git/HEAD"}, {Path: "src/.git/index"}, {Path: ".gitignore"}}}
+	if got, want := r.countSources(), "2 source files and 2 files of .git"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -56,9 +56,24 @@ func (r *Report) Brief(name string) string {
 	return b.String()
 }
 
+// countSources says how many sources there are. Without a commit to compare with, the files of a .git are among them.
+func (r *Report) countSources() string {
+	ofGit := 0
+	for _, source := range r.Sources {
+		if inGit(source.Path) {
+			ofGit++
+		}
+	}
+	text := count(len(r.Sources)-ofGit, "source file")
+	if ofGit > 0 {
+		text += " and " + count(ofGit, "file") + " of .git"
+	}
+	return text
+}
+
 func (r *Report) origin() string {
 	var parts []string
-	sources := count(len(r.Sources), "source file")
+	sources := r.countSources()
 	switch {
 	case r.byRecipe():
 		parts = append(parts, r.recipe())
@@ -252,7 +267,7 @@ func (r *Report) trusted() string {
 	if f.Named {
 		return fmt.Sprintf("%s, cluster %.12s, which you named", line, f.Cluster)
 	}
-	return fmt.Sprintf("%s, named only by the proof itself; if that is your farm, give --cluster %s", line, f.Cluster)
+	return fmt.Sprintf("%s, named only by the proof itself; if you trust that farm, give --cluster %s", line, f.Cluster)
 }
 
 // String returns the details that Brief leaves out.

@@ -242,7 +242,7 @@ func (r *run) showRelease() {
 	}
 	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), verifying.ProofName, verifying.SumsName, x.Folder)
 	if !r.release.lacks(recovery) {
-		r.term.Print("Anybody can check it in a clone: %s", x.verifyCommand())
+		r.term.Print("Anybody who has that folder and a clone can check it: %s", x.verifyCommand())
 	}
 }
 

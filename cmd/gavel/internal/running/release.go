@@ -176,7 +176,7 @@ func (r *run) planRelease(ctx context.Context) error {
 			r.note(t, "left out, because .gavelignore names them or they are links that lead out: %s", words.Paths(left))
 		}
 		if config == nil {
-			r.note(t, "warning: a job without an image uses the workers' own tools, so nobody else can rebuild this release")
+			r.note(t, "warning: a job without an image uses the workers' own tools, so others can rebuild this release only if they have the same tools")
 		}
 		o = t.order
 		o.Warm, o.Once, o.SamplePPM, o.Cached, o.Validators = nil, false, 0, false, max(o.Validators, verifying.Validators)
