@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/escrow"
 )
 
@@ -28,6 +29,8 @@ type clearing struct {
 	Reserve escrow.Credits
 	Offers  []offer // the cheapest first
 	LeftOut int     // bids that could not win, and so are no supply
+	// Payments say what the winners in the table are paid, and why. Only a lot has them.
+	Payments []string
 }
 
 // lotClearing returns a lot of the pool's last cleared epoch.
@@ -37,6 +40,9 @@ func (p *poolMarket) lotClearing(lot int) *clearing {
 	c := &clearing{Title: fmt.Sprintf("Epoch %d, lot %d", last.Number, lot), Units: l.Units, Reserve: last.Reserve}
 	for i, a := range l.Asks {
 		c.Offers = append(c.Offers, offer{p.Name(a.Worker), a.Price, a.Capacity, a.Given, l.Paid[i] / escrow.Credits(max(1, a.Given))})
+		if a.Given > 0 && i < maxOffers {
+			c.Payments = append(c.Payments, poolwords.Payment(&p.Rules.Batch, &l, i, p.Name))
+		}
 	}
 	return c
 }

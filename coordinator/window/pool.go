@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -41,12 +40,7 @@ func (p *poolMarket) Path() string { return "/pool/" + url.PathEscape(p.Rules.Na
 func (p *poolMarket) Name(id build.ID) string { return p.Names[hex.EncodeToString(id[:])] }
 
 // When says how far a farm time is from now.
-func (p *poolMarket) When(at int64) string {
-	if at > p.now {
-		return "in " + millis(at-p.now)
-	}
-	return millis(p.now-at) + " ago"
-}
+func (p *poolMarket) When(at int64) string { return poolwords.When(p.now, at) }
 
 // Unit returns what the pool's prices are for.
 func (p *poolMarket) Unit() string {
@@ -60,7 +54,7 @@ var pricingWords = map[auction.Pricing]string{
 	auction.PricingVCG:         "what their work would have cost without them",
 	auction.PricingUniform:     "the lowest price that lost",
 	auction.PricingUniformLast: "the highest price that won",
-	auction.PricingGSP:         "the next price in order",
+	auction.PricingGSP:         "the next higher price",
 	auction.PricingFirst:       "their own price",
 }
 
@@ -68,7 +62,7 @@ var pricingWords = map[auction.Pricing]string{
 func (p *poolMarket) Sentence() string {
 	text := p.lane()
 	for _, line := range append(poolwords.Rate(&p.Rules), poolwords.Settings(&p.Rules)...) {
-		text += " " + strings.ToUpper(line[:1]) + line[1:] + "."
+		text += " " + fullSentence(line)
 	}
 	return text
 }
@@ -144,31 +138,6 @@ func (p *poolMarket) PriceRows() (rows []priceRow) {
 		rows = append(rows, priceRow{kind.String(), string(kinds[kind][len("; "):])})
 	}
 	return rows
-}
-
-// ticketDraw is a draw of a lottery.
-type ticketDraw struct {
-	Number, Tickets uint64
-	Signature       []byte
-	Winners         string
-}
-
-// TicketDraws returns the last draws of a lottery, the newest first.
-func (p *poolMarket) TicketDraws() (out []ticketDraw) {
-	all := p.Market.Lottery.Drawn
-	for _, d := range slices.Backward(all[max(0, len(all)-maxDraws):]) {
-		row := ticketDraw{Number: d.Number, Signature: d.Sigma[:]}
-		for _, h := range d.Holdings {
-			row.Tickets += h.Tickets
-		}
-		var names []string
-		for _, id := range d.Owners {
-			names = append(names, p.Name(id))
-		}
-		row.Winners = words.First(names)
-		out = append(out, row)
-	}
-	return out
 }
 
 // Leases returns the leases that begin first.

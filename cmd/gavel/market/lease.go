@@ -62,7 +62,7 @@ CREDITS for each period.
 The first bid starts an auction. The whole amount is reserved until the closing
 time is drawn. Your bid must be at least 5 % above the best bid for exactly the
 same periods. If you are winning some periods already, the new ones must overlap
-them or be next to them.
+them or be next to them. gavel pool show P --wait prints who has won.
 
 If you say what a period is worth to you, gavel finds the bid that pays most on
 average: the best bid so far, and a share of that value. A higher bid leads
@@ -167,7 +167,7 @@ You see:
     closing time are marked. That time was drawn afterwards
   - who has which worker, and until when
   - the leases that their holders offer, each with the command that buys it
-Times are in seconds of farm time; the first line says what time it is now.
+The time of a bid counts from the auction's first bid.
 gavel pool verify computes the closing time again.`,
 		Args: cli.Wants(),
 	}, connect.Requester, "print JSON, amounts in micro-credits", func(ctx context.Context, call *connect.Call) error {
@@ -179,9 +179,8 @@ gavel pool verify computes the closing time again.`,
 		if call.JSON {
 			return json.NewEncoder(call.Term.Out).Encode(r)
 		}
-		term := call.Term
-		term.Print("%s", words.FarmNow(v.now))
-		r.write(term)
+		r.write(call.Term, v)
+		v.writeNext(call.Term)
 		return nil
 	})
 	c.Flags().StringVar(&pool, "pool", "", "the lease pool (default: the only one)")

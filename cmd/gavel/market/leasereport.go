@@ -5,6 +5,7 @@ import (
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -115,7 +116,7 @@ func (v *PoolView) closed() *closedReport {
 	}
 	r := &closedReport{
 		Auction: l.Number, EndingAt: l.EndingAt, EndedAt: l.EndingAt + rules.EndingMillis, Sample: l.Step, Samples: rules.Samples,
-		ClosedAt: l.EndingAt + int64(l.Step)*(rules.EndingMillis/int64(rules.Samples)), Won: v.ranges(l.Won), Bids: []timedReport{},
+		ClosedAt: poolwords.ClosedAt(rules, l), Won: v.ranges(l.Won), Bids: []timedReport{},
 	}
 	if l.Worker != (build.ID{}) {
 		r.Worker = v.name(l.Worker)
@@ -126,7 +127,7 @@ func (v *PoolView) closed() *closedReport {
 	return r
 }
 
-func (r *LeaseReport) write(term *cli.Terminal) {
+func (r *LeaseReport) write(term *cli.Terminal, v *PoolView) {
 	kept := fmt.Sprintf("%d are for community projects", r.Community)
 	switch r.Community {
 	case 0:
@@ -144,57 +145,49 @@ func (r *LeaseReport) write(term *cli.Terminal) {
 	} else if r.LeastBid > 0 {
 		term.Print("  the least bid is %s a period", escrow.Credits(r.LeastBid))
 	}
-	r.writeAuction(term)
+	term.Print("  %s", poolwords.Auction(&v.rules.Lease, &v.Market.Candle, v.now))
 	for _, b := range r.Best {
 		term.Print("    %s: %s offers %s a period", words.PeriodRange(b.First, b.Last), b.Bidder, escrow.Credits(b.PerPeriod))
 	}
 	if r.Closed != nil {
-		r.Closed.write(term)
+		r.Closed.write(term, v)
 	}
 	for i := range r.Reservations {
-		r.Reservations[i].write(term)
+		r.Reservations[i].write(term, v.now)
 	}
 	writeOffers(term, r.Pool, r.Offers)
 }
 
-func (x *reservationReport) write(term *cli.Terminal) {
-	word := "will serve"
+func (x *reservationReport) write(term *cli.Terminal, now int64) {
+	ends := poolwords.When(now, x.Until)
 	if x.Running {
-		word = "serves"
+		term.Print("  %s serves only %s. The lease ends %s", x.Worker, x.Holder, ends)
+	} else {
+		term.Print("  %s will serve only %s. The lease begins %s, and ends %s", x.Worker, x.Holder, poolwords.When(now, x.From), ends)
 	}
-	term.Print("  %s %s only %s, from %s to %s of farm time", x.Worker, word, x.Holder, words.FarmSeconds(x.From), words.FarmSeconds(x.Until))
 	if x.Lease != "" {
-		term.Print("    lease %s, with %s", x.Lease, leaseCosts(escrow.Credits(x.PerPeriod), escrow.Credits(x.Deposit)))
+		term.Print("    lease %s, with %s. %s is paid after each period", x.Lease, leaseCosts(escrow.Credits(x.PerPeriod), escrow.Credits(x.Deposit)), x.Worker)
 	}
 }
 
-// writeAuction says until when the current auction accepts bids.
-func (r *LeaseReport) writeAuction(term *cli.Terminal) {
-	head := fmt.Sprintf("  auction %d is %s, with %s", r.Auction, r.State, words.Count(r.Bids, "bid"))
-	switch r.State {
-	case build.CandleOpening.String():
-		term.Print("%s: bids until %s will count in any case. It ends at %s of farm time", head, words.FarmSeconds(r.EndingAt), words.FarmSeconds(r.EndsAt))
-	case build.CandleEnding.String():
-		term.Print("%s: bids since %s count only if they came before the closing time, which is drawn later. It ends at %s of farm time", head, words.FarmSeconds(r.EndingAt), words.FarmSeconds(r.EndsAt))
-	case build.CandleClosing.String():
-		term.Print("%s: it ended at %s of farm time, and the closing time is being drawn", head, words.FarmSeconds(r.EndsAt))
-	}
-}
-
-func (r *closedReport) write(term *cli.Terminal) {
-	term.Print("  auction %d ended at %s of farm time. Its closing time is %s (number %d of %d possible times, drawn afterwards):",
-		r.Auction, words.FarmSeconds(r.EndedAt), words.FarmSeconds(r.ClosedAt), r.Sample+1, r.Samples)
+// write shows the auction that closed last in the pool v.
+func (r *closedReport) write(term *cli.Terminal, v *PoolView) {
+	rules, last := &v.rules.Lease, v.Market.Candle.Last
+	term.Print("  %s:", poolwords.Closing(rules, last, v.now))
 	for _, b := range r.Bids {
 		remark := ""
 		if b.Void {
 			remark = ", too late"
 		}
-		term.Print("    %9s  %s: %s a period for %s%s", words.FarmSeconds(b.At), b.Bidder, escrow.Credits(b.PerPeriod), words.PeriodRange(b.First, b.Last), remark)
+		term.Print("    %9s  %s: %s a period for %s%s", poolwords.Elapsed(rules, last, b.At), b.Bidder, escrow.Credits(b.PerPeriod), words.PeriodRange(b.First, b.Last), remark)
 	}
 	for _, b := range r.Won {
 		term.Print("  %s won %s of %s, at %s a period", b.Bidder, words.PeriodRange(b.First, b.Last), r.Worker, escrow.Credits(b.PerPeriod))
 	}
 	if len(r.Won) == 0 {
 		term.Print("  nobody won")
+	}
+	if len(r.Bids) > len(r.Won) {
+		term.Print("  the bids that did not win cost nothing")
 	}
 }

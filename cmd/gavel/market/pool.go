@@ -61,6 +61,8 @@ type PoolView struct {
 	rules  build.Pool
 	Market build.Market
 	now    int64
+	// justMade says that this command has made the pool.
+	justMade bool
 }
 
 // name returns an account's name, or the beginning of its id if the market does not know the
@@ -147,6 +149,7 @@ the default pool.`,
 
 func poolShowCommand() *cobra.Command {
 	var lot int
+	var wait bool
 	c := connect.Command(&cobra.Command{
 		Use:   "show NAME",
 		Short: "show a pool's rules, market and price index",
@@ -154,9 +157,13 @@ func poolShowCommand() *cobra.Command {
 bids, prices paid, tickets, leases).
 
   gavel pool show burst
+  gavel pool show burst --wait
   gavel pool show burst --case 0 | gavel lab clear --check -
 
-If you doubt a price of a batch pool, you can compute it again, as in the second
+--wait first waits for the outcome of the epoch, lease auction or draw of
+tickets that is under way. If none is under way, it shows the pool at once.
+
+If you doubt a price of a batch pool, you can compute it again, as in the third
 line. --case LOT prints a lot of the last epoch that was cleared, in the format
 of gavel lab clear: the asks with the capacity that was left for this lot, in
 the order in which equal prices are served, and the result.`,
@@ -168,6 +175,11 @@ the order in which equal prices are served, and the result.`,
 		f, err := call.Connect(ctx)
 		if err != nil {
 			return err
+		}
+		if wait {
+			if err := awaitOutcome(ctx, farmAuction{f, call.Args[0]}, call.Term); err != nil {
+				return err
+			}
 		}
 		if !call.Command.Flags().Changed("case") {
 			return showPools(ctx, f, call.Term, call.Args[0], call.JSON)
@@ -184,6 +196,7 @@ the order in which equal prices are served, and the result.`,
 		e.SetIndent("", " ")
 		return e.Encode(one)
 	})
+	c.Flags().BoolVar(&wait, "wait", false, "first wait for the outcome of the epoch, auction or draw that is under way")
 	c.Flags().IntVar(&lot, "case", 0, "print lot number `LOT` of the last cleared epoch as a case; the first is 0")
 	return c
 }
@@ -193,10 +206,14 @@ func showPools(ctx context.Context, f *client.Farm, term *cli.Terminal, name str
 	if err != nil {
 		return err
 	}
-	r := views[0].report()
+	return views[0].show(term, asJSON)
+}
+
+func (v *PoolView) show(term *cli.Terminal, asJSON bool) error {
+	r := v.report()
 	if asJSON {
 		return json.NewEncoder(term.Out).Encode(r)
 	}
-	r.write(term, views[0])
+	r.write(term, v)
 	return nil
 }

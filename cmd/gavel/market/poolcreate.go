@@ -111,7 +111,12 @@ Fees and the time for bids are the farm's unless you set them.`,
 			return cli.NotDone("no pool was made", err)
 		}
 		admission.OpenedToCustomers(call.Term, info, p)
-		return showPools(ctx, farm, call.Term, p.Name, call.JSON)
+		views, err := ReadPools(ctx, farm, p.Name)
+		if err != nil {
+			return err
+		}
+		views[0].justMade = true
+		return views[0].show(call.Term, call.JSON)
 	})
 	f.add(c)
 	return c

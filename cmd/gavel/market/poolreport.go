@@ -5,15 +5,12 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/plural"
 	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/raftfsm/wire"
 )
 
 // poolReport is what pool prints as JSON: amounts in micro-credits, times in
@@ -78,6 +75,7 @@ type askReport struct {
 	Given    uint64 `json:"given"`
 	Tie      string `json:"tie"` // lower is served first at equal prices
 	Closed   bool   `json:"closed,omitempty"`
+	passed   bool   // a build went to a dearer ask while its worker was busy
 }
 
 type lotReport struct {
@@ -171,7 +169,7 @@ func (v *PoolView) epoch() *epochReport {
 	c := &clearingReport{Number: l.Number, ClosedAt: l.ClosedAt}
 	for i := range l.Asks {
 		a := &l.Asks[i]
-		c.Asks = append(c.Asks, askReport{Worker: v.name(a.Worker), Price: int64(a.Price), Capacity: a.Capacity, Given: a.Given, Tie: hex.EncodeToString(a.Tie[:]), Closed: a.Closed})
+		c.Asks = append(c.Asks, askReport{Worker: v.name(a.Worker), Price: int64(a.Price), Capacity: a.Capacity, Given: a.Given, Tie: hex.EncodeToString(a.Tie[:]), Closed: a.Closed, passed: a.Passed})
 	}
 	slices.SortFunc(c.Asks, func(a, b askReport) int {
 		return cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(len(a.Worker), len(b.Worker)), cmp.Compare(a.Worker, b.Worker))
@@ -250,7 +248,7 @@ func (v *PoolView) lotCase(lot int) (*MarketCase, error) {
 // write shows a pool to a person.
 func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	term.Print("pool %s, lane %s: %s", r.Name, r.Lane, v.sentence())
-	term.Print("  %s present, %s; %s", words.Count(r.Workers, "worker"), words.Count(r.Domains, r.Domain), words.FarmNow(r.FarmMillis))
+	term.Print("  %s present, %s", words.Count(r.Workers, "worker"), words.Count(r.Domains, r.Domain))
 	if r.ProfileOpen {
 		term.Print("  sandbox profile %s, until its first workers decide", r.Profile)
 	} else if r.Profile != "" {
@@ -271,18 +269,19 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 			term.Print("  %s", s)
 		}
 	case r.Epoch != nil:
-		r.Epoch.write(term, v)
+		v.writeEpochs(term)
 	case r.Leases != nil:
-		r.Leases.write(term)
+		r.Leases.write(term, v)
 	case r.Lottery != nil:
-		r.Lottery.write(term)
+		r.Lottery.write(term, v)
 	}
 	if len(v.Market.Index) > 0 {
 		term.Print("  price index:")
 	}
 	for _, q := range v.Market.Index[max(0, len(v.Market.Index)-shownQuotes):] {
-		term.Print("    %10s  %-8s  %s %s × %d", words.FarmSeconds(q.At), q.Kind, q.Amount, v.unitOf(q.Kind), q.Units)
+		term.Print("    %11s  %-8s  %s %s × %d", poolwords.When(v.now, q.At), q.Kind, q.Amount, v.unitOf(q.Kind), q.Units)
 	}
+	v.writeNext(term)
 }
 
 // shownQuotes is how many entries of the price index people see. The JSON has all.
@@ -298,35 +297,42 @@ func (v *PoolView) asksMissing() string {
 	return fmt.Sprintf("no worker asks at or below %s %s in pool %s yet", v.rules.Batch.Reserve, v.unit(), v.rules.Name)
 }
 
-func (e *epochReport) write(term *cli.Terminal, v *PoolView) {
-	stands := fmt.Sprintf("epoch %d is %s", e.Number, e.State)
-	if e.Number == 0 {
-		stands = "no epoch has begun"
-	}
-	switch text := v.asksMissing(); {
-	case text != "":
-		term.Print("  %s; %s", stands, text)
-	case e.Sealed == 1:
-		term.Print("  %s; there is 1 sealed ask for the next", stands)
+// writeEpochs shows the epoch that comes or runs, and the outcome of the last one.
+func (v *PoolView) writeEpochs(term *cli.Terminal) {
+	e := &v.Market.Epoch
+	state := poolwords.Epoch(e, v.now)
+	switch missing := v.asksMissing(); {
+	case v.justMade: // its workers have had no time to ask
+		term.Print("  %s; workers whose price is at most %s will send sealed asks", state, v.rules.Batch.Reserve)
+	case missing != "":
+		term.Print("  %s; %s", state, missing)
+	case e.State == build.EpochIdle || e.State == build.EpochGathering:
+		term.Print("  %s; it has %s", state, words.Count(len(e.Next), "sealed ask"))
 	default:
-		term.Print("  %s; the next has %s", stands, plural.Of(e.Sealed, "sealed ask", "sealed asks"))
+		term.Print("  %s", state)
 	}
-	if e.Last == nil {
-		return
+	if e.Last != nil {
+		v.writeClearing(term, e.Last)
 	}
-	term.Print("  epoch %d was cleared:", e.Last.Number)
-	for _, a := range e.Last.Asks {
-		term.Print("    %s asked %s for up to %d, got %d", a.Worker, escrow.Credits(a.Price), a.Capacity, a.Given)
+}
+
+// writeClearing shows who asked what in an epoch, who got builds, and what each winner is paid.
+func (v *PoolView) writeClearing(term *cli.Terminal, last *build.Clearing) {
+	term.Print("  epoch %d ended %s:", last.Number, poolwords.When(v.now, last.ClosedAt))
+	for _, a := range v.epoch().Last.Asks {
+		remark := ""
+		if a.passed {
+			remark = ", then was busy"
+		}
+		term.Print("    %s asked %s for up to %s, got %d%s", a.Worker, escrow.Credits(a.Price), words.Count(a.Capacity, "build"), a.Given, remark)
 	}
-	for i, l := range e.Last.Lots {
-		term.Print("    lot %d: %s", i, words.Count(l.Units, "build"))
-		for _, worker := range wire.SortedKeys(l.Payments, strings.Compare) {
-			paid, n := escrow.Credits(l.Payments[worker]), l.Given[worker]
-			if v.rules.Batch.Metered { // a build is paid this price times its core-seconds, so the sum means nothing
-				term.Print("      %s is paid %s a core-second for each of %d", worker, paid/escrow.Credits(max(1, n)), n)
-				continue
+	for n := range last.Lots {
+		lot, _ := last.Lot(n)
+		term.Print("    lot %d: %s", n, words.Count(lot.Units, "build"))
+		for i := range lot.Asks {
+			if lot.Asks[i].Given > 0 {
+				term.Print("      %s", poolwords.Payment(&v.rules.Batch, &lot, i, v.name))
 			}
-			term.Print("      %s is paid %s for %d", worker, paid, n)
 		}
 	}
 }

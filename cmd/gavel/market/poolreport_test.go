@@ -52,7 +52,7 @@ func meteredPool(metered bool) *PoolView {
 	k.Epoch.Next = []build.Ask{{Worker: someone(1)}}
 	k.Epoch.Last = &build.Clearing{
 		Number: 1, Reserve: 2 * escrow.One,
-		Asks:  []build.Ask{{Worker: someone(1), Price: 1_200_000, Capacity: 5}, {Worker: someone(2), Price: 1_100_000, Capacity: 3, Given: 3}, {Worker: someone(10), Price: 1_100_000, Capacity: 1}},
+		Asks:  []build.Ask{{Worker: someone(1), Price: 1_200_000, Capacity: 5}, {Worker: someone(2), Price: 1_100_000, Capacity: 3, Given: 3}, {Worker: someone(10), Price: 1_100_000, Capacity: 1, Passed: true}},
 		Lots:  []build.Lot{{Asks: []uint32{0, 1, 2}, Paid: []escrow.Credits{0, 3_600_000, 0}, Units: 3}},
 		Units: []build.Unit{{Build: someone(1), Ask: 1}, {Build: someone(2), Ask: 1}, {Build: someone(3), Ask: 1}},
 	}
@@ -63,12 +63,12 @@ func meteredPool(metered bool) *PoolView {
 // The payments of a metered pool are rates, and each price says for what it is.
 func TestPoolShowNamesTheUnit(t *testing.T) {
 	text := meteredPool(true).shown()
-	wantIn(t, text, "it is 212.4 s of farm time", "1 worker present, 1 operator;", "epoch 1 is idle; there is 1 sealed ask for the next", "lot 0: 3 builds",
-		"worker-2 is paid 1.2 a core-second for each of 3", "1.2 a core-second × 3", "0.5 a place in the queue × 1", "at most 2 a core-second, epochs of 10s")
+	wantIn(t, text, "1 worker present, 1 operator\n", "epoch 2 begins when a build is submitted; it has 1 sealed ask\n", "epoch 1 ended 4 min ago:", "lot 0: 3 builds",
+		"worker-2 is paid 1.2 a core-second for 3 builds", "1.2 a core-second × 3", "0.5 a place in the queue × 1", "at most 2 a core-second, epochs of 10s")
 	if first, second, third := strings.Index(text, "worker-2 asked"), strings.Index(text, "worker-10 asked"), strings.Index(text, "worker-1 asked"); first < 0 || first > second || second > third {
 		t.Errorf("asks are not by price, then name:\n%s", text)
 	}
-	wantIn(t, meteredPool(false).shown(), "worker-2 is paid 3.6 for 3\n", "1.2 an action × 3")
+	wantIn(t, meteredPool(false).shown(), "worker-10 asked 1.1 for up to 1 build, got 0, then was busy\n", "worker-2 is paid 3.6 for 3 builds. Without worker-2: worker-1 builds 3 more at 1.2\n", "1.2 an action × 3")
 	lease := testView(build.Pool{Lane: build.LaneLease})
 	lease.Market.Index = []build.Quote{{Kind: build.QuoteLease, Amount: 5 * escrow.One, Units: 2}, {Kind: build.QuotePaid, Amount: escrow.One, Units: 1}}
 	wantIn(t, lease.shown(), "5 a period × 2", "1 a build × 1")
@@ -97,8 +97,11 @@ func TestMissingAsksAreTold(t *testing.T) {
 		if got := v.Reminder(someone(20)); got != missing+": the build waits until one does, or until its deadline" {
 			t.Errorf("%v: %q", state, got)
 		}
-		wantIn(t, v.shown(), "  no epoch has begun; "+missing+"\n")
+		wantIn(t, v.shown(), "; "+missing+"\n")
 	}
+	v.justMade = true
+	wantIn(t, v.shown(), "; workers whose price is at most 0.01 will send sealed asks\n")
+	v.justMade = false
 	v.Market.Epoch.State = build.EpochRunning // its asks are with it
 	if got := v.Reminder(someone(20)); got != "" {
 		t.Errorf("while an epoch runs: %q", got)
@@ -107,7 +110,7 @@ func TestMissingAsksAreTold(t *testing.T) {
 	if got := v.Reminder(someone(20)); got != "" {
 		t.Errorf("with asks: %q", got)
 	}
-	wantIn(t, v.shown(), "  no epoch has begun; the next has 2 sealed asks\n")
+	wantIn(t, v.shown(), "  epoch 1 begins when a build is submitted; it has 2 sealed asks\n")
 }
 
 // A pool that clears no epochs says of which lane it is.
@@ -134,8 +137,9 @@ func TestTicketsAreTold(t *testing.T) {
 	v.Market.Lottery = build.Lottery{
 		Draws: 2, Slots: 3, Sold: 4, Holders: []build.TicketHolder{{Owner: me, Tickets: 1}},
 		Upcoming: []build.Slot{{Number: 3, Draw: 2, Owner: someone(21)}}, Taken: []build.Slot{{Number: 2, Draw: 1, Owner: me, Build: someone(7)}},
+		Drawn: []build.TicketDraw{{Number: 2, Holdings: []auction.Holding{{Owner: me, Tickets: 1}, {Owner: someone(21), Tickets: 2}}, Owners: []build.ID{someone(21)}}},
 	}
-	wantIn(t, v.shown(), "4 tickets of pool free sold, 3 drawn", "alice holds 1 ticket\n", "slot 3 goes to bob (draw 2)", "slot 2 went to alice (draw 1), build 0700")
+	wantIn(t, v.shown(), "4 tickets of pool free sold, 3 drawn", "alice holds 1 ticket\n", "draw 2 was among bob with 2 tickets, alice with 1 ticket. Drawn: bob\n", "slot 3 goes to bob (draw 2)", "slot 2 went to alice (draw 1), build 0700")
 	for _, owner := range []build.ID{me, someone(21)} { // a ticket, and a slot
 		if got := v.Reminder(owner); got != "" {
 			t.Errorf("with a ticket or a slot: %q", got)

@@ -124,7 +124,7 @@ func TestRebidsAreTheLeastSteps(t *testing.T) {
 		if won := want[len(want)-1].Bidder == alice; !slices.Equal(got, want) || code != map[bool]int{true: client.ExitDone, false: client.ExitFailed}[won] {
 			t.Fatalf("seed %d: exit status %d after %d bids, want %d bids:\n%s", seed, code, len(got), len(want), said)
 		}
-		wantIn(t, said, fmt.Sprintf("You made %d bid", (len(want)+1)/2))
+		wantIn(t, said, "waiting: auction 1 has ", fmt.Sprintf("You made %d bid", (len(want)+1)/2))
 	}
 }
 

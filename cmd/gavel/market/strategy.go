@@ -91,11 +91,16 @@ const (
 	rebidPatience = 2 * time.Minute
 )
 
+// poolReader reads one pool again and again.
+type poolReader interface {
+	look(ctx context.Context) (*PoolView, error)
+	pause(ctx context.Context) error
+}
+
 // auctionHouse is the farm as a rebidder uses it.
 type auctionHouse interface {
-	look(ctx context.Context) (*PoolView, error)
+	poolReader
 	bid(ctx context.Context, m *build.LeaseBid) error
-	pause(ctx context.Context) error
 }
 
 // farmAuction is the auctionHouse of a real pool.
@@ -156,7 +161,12 @@ func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 	if r.want.Auction = cmp.Or(r.want.Auction, next); r.want.Auction != next {
 		return nil, cli.Refused(fmt.Errorf("no bid was made: auction %d is not open for bids; the open auction is %d", r.want.Auction, next))
 	}
+	announced := false
 	for {
+		if a := &v.Market.Candle; !announced && a.Number == r.want.Auction && a.State != build.CandleIdle {
+			announced = true
+			r.term.Say("waiting: %s", v.underWay())
+		}
 		if last := v.Market.Candle.Last; last != nil && last.Number >= r.want.Auction {
 			return v, nil
 		}
@@ -164,24 +174,24 @@ func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 			return nil, err
 		}
 		var err error
-		if v, err = r.lookAgain(ctx); err != nil {
+		if v, err = lookAgain(ctx, r.house, r.term); err != nil {
 			return nil, fmt.Errorf("stopped following auction %d. Your bids stay valid, and gavel lease list shows who wins: %w", r.want.Auction, err)
 		}
 	}
 }
 
 // lookAgain pauses and reads the pool. It goes on trying while coordinators change.
-func (r *rebidder) lookAgain(ctx context.Context) (*PoolView, error) {
+func lookAgain(ctx context.Context, pool poolReader, term *cli.Terminal) (*PoolView, error) {
 	for began, said := time.Now(), false; ; said = true {
-		if err := r.house.pause(ctx); err != nil {
+		if err := pool.pause(ctx); err != nil {
 			return nil, err
 		}
-		v, err := r.house.look(ctx)
+		v, err := pool.look(ctx)
 		if err == nil || ctx.Err() != nil || cli.StatusOf(err) == client.ExitUsage || time.Since(began) > rebidPatience {
 			return v, err
 		}
 		if !said {
-			r.term.Say("the farm does not answer: trying again for %s", words.Lasting(rebidPatience))
+			term.Say("the farm does not answer: trying again for %s", words.Lasting(rebidPatience))
 		}
 	}
 }
@@ -310,9 +320,9 @@ func (r *rebidder) account(v *PoolView, asJSON bool) error {
 			return err
 		}
 	} else {
-		out.Closed.write(r.term)
+		out.Closed.write(r.term, v)
 		for i := range out.Leases {
-			out.Leases[i].write(r.term)
+			out.Leases[i].write(r.term, v.now)
 		}
 	}
 	periods := words.PeriodRange(r.want.First, r.want.Last)

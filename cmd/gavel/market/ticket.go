@@ -14,6 +14,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/internal/protocol/poolwords"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -111,20 +112,24 @@ func (v *PoolView) Lottery() *lotteryReport {
 	return r
 }
 
-func (r *lotteryReport) write(term *cli.Terminal) {
+func (r *lotteryReport) write(term *cli.Terminal, v *PoolView) {
 	if r.Sold == 0 {
-		term.Print("  nobody has bought a ticket of pool %s yet (gavel ticket buy 1 --pool %s)", r.Pool, r.Pool)
+		term.Print("  nobody has bought a ticket of pool %s yet", r.Pool)
 		return
 	}
-	term.Print("  %s of pool %s sold, %d drawn", words.Count(r.Sold, "ticket"), r.Pool, r.Drawn)
+	term.Print("  %s of pool %s sold, %d drawn. A ticket takes part in draws while a build of its owner waits", words.Count(r.Sold, "ticket"), r.Pool, r.Drawn)
 	for _, owner := range wire.SortedKeys(r.Tickets, strings.Compare) {
 		term.Print("  %s holds %s", owner, words.Count(r.Tickets[owner], "ticket"))
 	}
-	for _, s := range r.Upcoming {
-		term.Print("  slot %d goes to %s (draw %d)", s.Slot, s.Owner, s.Draw)
+	for i := range v.Market.Lottery.Drawn {
+		d := &v.Market.Lottery.Drawn[i]
+		term.Print("  draw %d was among %s. Drawn: %s", d.Number, poolwords.Entrants(d, v.name), poolwords.Winners(d, v.name))
 	}
 	for _, s := range r.Taken {
 		term.Print("  slot %d went to %s (draw %d), build %s", s.Slot, s.Owner, s.Draw, s.Build[:12])
+	}
+	for _, s := range r.Upcoming {
+		term.Print("  slot %d goes to %s (draw %d)", s.Slot, s.Owner, s.Draw)
 	}
 	writeOffers(term, r.Pool, r.Offers)
 }
@@ -214,7 +219,8 @@ coordinators' signature on it), and the owners who got slots.`,
 		case call.JSON:
 			return json.NewEncoder(call.Term.Out).Encode(r)
 		}
-		r.write(call.Term)
+		r.write(call.Term, v)
+		v.writeNext(call.Term)
 		return nil
 	})
 	c.Flags().StringVar(&pool, "pool", "", "the lottery pool (default: the only one)")

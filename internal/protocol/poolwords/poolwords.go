@@ -1,4 +1,4 @@
-// Package poolwords says a pool's rate rules and settings in words. It decides nothing and asks no farm. The
+// Package poolwords says a pool's rules, settings and outcomes in words. It decides nothing and asks no farm. The
 // terminal and the window use the same lines, which begin in lower case and have no full stop.
 package poolwords
 

@@ -1,0 +1,75 @@
+package poolwords
+
+import (
+	"fmt"
+	"strings"
+
+	"gavel/api/words"
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// maxNamed bounds the accounts that one line names.
+const maxNamed = 4
+
+// Epoch says what a batch pool does now, and when it fixes its next prices.
+func Epoch(e *build.Epoch, now int64) string {
+	switch e.State {
+	case build.EpochIdle:
+		return fmt.Sprintf("epoch %d begins when a build is submitted", e.Number+1)
+	case build.EpochGathering:
+		return fmt.Sprintf("builds wait for epoch %d to begin", e.Number+1)
+	case build.EpochRunning:
+		return fmt.Sprintf("epoch %d takes builds, and fixes their prices %s", e.Number, When(now, max(now+1, e.Deadline)))
+	}
+	return fmt.Sprintf("epoch %d is beginning, and the workers open their sealed asks", e.Number)
+}
+
+// Payment says what ask i of a cleared lot is paid. Under VCG it adds the asks that make up this amount.
+func Payment(rules *build.BatchRules, lot *build.LotCase, i int, name func(build.ID) string) string {
+	a := &lot.Asks[i]
+	builds := words.Count(a.Given, "build")
+	text := fmt.Sprintf("%s is paid %s for %s", name(a.Worker), lot.Paid[i], builds)
+	if rules.Metered { // a build is paid this price times its core-seconds, so the sum means nothing
+		text = fmt.Sprintf("%s is paid %s a core-second for %s", name(a.Worker), lot.Paid[i]/escrow.Credits(max(1, a.Given)), builds)
+	}
+	if rules.Pricing != auction.PricingVCG {
+		return text
+	}
+	parts, cost := replacements(rules.Reserve, lot, i, name)
+	if cost != lot.Paid[i] { // gavel pool verify reports a wrong payment
+		return text
+	}
+	return fmt.Sprintf("%s. Without %s: %s", text, name(a.Worker), list(parts))
+}
+
+// replacements says who would have taken the builds of ask i, and returns what they ask for these builds.
+// The asks of a lot are sorted by price.
+func replacements(reserve escrow.Credits, lot *build.LotCase, i int, name func(build.ID) string) (parts []string, cost escrow.Credits) {
+	left := lot.Asks[i].Given
+	for j := range lot.Asks {
+		other := &lot.Asks[j]
+		n := min(left, other.Capacity-other.Given)
+		if j == i || n == 0 || other.Price > reserve {
+			continue
+		}
+		parts = append(parts, fmt.Sprintf("%s builds %d more at %s", name(other.Worker), n, other.Price))
+		cost += other.Price * escrow.Credits(n)
+		left -= n
+	}
+	if left > 0 {
+		parts = append(parts, fmt.Sprintf("%s without a worker at the reserve price of %s", words.Count(left, "build"), reserve))
+		cost += reserve * escrow.Credits(left)
+	}
+	return parts, cost
+}
+
+// list joins the first parts, and counts the rest.
+func list(parts []string) string {
+	text := strings.Join(parts[:min(len(parts), maxNamed)], ", ")
+	if more := len(parts) - maxNamed; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
