@@ -78,7 +78,7 @@ func (p *poolMarket) lane() string {
 			words.LastingMillis(r.Batch.EpochMillis), r.Batch.Reserve, p.Unit(), cmp.Or(pricingWords[r.Batch.Pricing], "by the rule "+r.Batch.Pricing.String()))
 	case build.LaneLease:
 		return fmt.Sprintf("Requesters lease up to %s for periods of %s, at %s a period or more, in an auction whose end is drawn afterwards.",
-			words.Count(r.Lease.Slots, "machine"), words.LastingMillis(r.Lease.PeriodMillis), r.Lease.Reserve)
+			words.Count(r.Lease.Slots, "machine"), words.LastingMillis(r.Lease.PeriodMillis), max(r.Lease.Reserve, escrow.Credits(p.LeastLeaseBid)))
 	case build.LaneLottery:
 		paid := "every ticket is paid"
 		if r.Lottery.Rule == auction.TicketWinnerPays {

@@ -2,6 +2,7 @@ package window
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -30,5 +31,13 @@ func TestClosedAuctionSaysWhatBecameOfEachBid(t *testing.T) {
 	}
 	if want := []string{"31.0 s lost", "32.0 s won", "33.0 s too late"}; !slices.Equal(got, want) {
 		t.Errorf("the last bids are %q, want %q", got, want)
+	}
+}
+
+// The page once named the reserve price, 0, although the farm refused bids below 1.
+func TestLeasePoolNamesTheLeastBid(t *testing.T) {
+	p := &poolMarket{PoolView: &gavelv1.PoolView{LeastLeaseBid: int64(escrow.One)}, Rules: build.Pool{Lane: build.LaneLease}}
+	if got := p.Sentence(); !strings.Contains(got, "at 1 a period or more") {
+		t.Error(got)
 	}
 }

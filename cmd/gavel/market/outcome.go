@@ -59,7 +59,7 @@ func (v *PoolView) writeNext(term *cli.Terminal) {
 	name := v.rules.Name
 	submit := "gavel submit --pool " + name + " DIR -- COMMAND"
 	wait := "gavel pool show " + name + " --wait"
-	step := func(purpose, command string) { term.Print("%-19s  %s", purpose+":", command) }
+	step := func(purpose, command string) { term.Print("%-20s  %s", purpose+":", command) }
 	switch lane := v.rules.Lane; {
 	case v.underWay() != "":
 	case v.Pool.Closed:

@@ -68,7 +68,7 @@ func TestPoolShowNamesTheUnit(t *testing.T) {
 	if first, second, third := strings.Index(text, "worker-2 asked"), strings.Index(text, "worker-10 asked"), strings.Index(text, "worker-1 asked"); first < 0 || first > second || second > third {
 		t.Errorf("asks are not by price, then name:\n%s", text)
 	}
-	wantIn(t, meteredPool(false).shown(), "worker-10 asked 1.1 for up to 1 build, got 0, then was busy\n", "worker-2 is paid 3.6 for 3 builds. Without worker-2: worker-1 builds 3 more at 1.2\n", "1.2 an action × 3")
+	wantIn(t, meteredPool(false).shown(), "worker-10 asked 1.1 for up to 1 build, got 0, then was busy\n", "worker-2 is paid 3.6 for 3 builds. Without worker-2, worker-1 would build 3 more at 1.2\n", "1.2 an action × 3")
 	lease := testView(build.Pool{Lane: build.LaneLease})
 	lease.Market.Index = []build.Quote{{Kind: build.QuoteLease, Amount: 5 * escrow.One, Units: 2}, {Kind: build.QuotePaid, Amount: escrow.One, Units: 1}}
 	wantIn(t, lease.shown(), "5 a period × 2", "1 a build × 1")

@@ -41,7 +41,7 @@ func Payment(rules *build.BatchRules, lot *build.LotCase, i int, name func(build
 	if cost != lot.Paid[i] { // gavel pool verify reports a wrong payment
 		return text
 	}
-	return fmt.Sprintf("%s. Without %s: %s", text, name(a.Worker), list(parts))
+	return fmt.Sprintf("%s. Without %s, %s", text, name(a.Worker), list(parts))
 }
 
 // replacements says who would have taken the builds of ask i, and returns what they ask for these builds.
@@ -54,12 +54,12 @@ func replacements(reserve escrow.Credits, lot *build.LotCase, i int, name func(b
 		if j == i || n == 0 || other.Price > reserve {
 			continue
 		}
-		parts = append(parts, fmt.Sprintf("%s builds %d more at %s", name(other.Worker), n, other.Price))
+		parts = append(parts, fmt.Sprintf("%s would build %d more at %s", name(other.Worker), n, other.Price))
 		cost += other.Price * escrow.Credits(n)
 		left -= n
 	}
 	if left > 0 {
-		parts = append(parts, fmt.Sprintf("%s without a worker at the reserve price of %s", words.Count(left, "build"), reserve))
+		parts = append(parts, fmt.Sprintf("%s would cost the reserve price of %s", words.Count(left, "build"), reserve))
 		cost += reserve * escrow.Credits(left)
 	}
 	return parts, cost

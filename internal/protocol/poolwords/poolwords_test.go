@@ -58,7 +58,7 @@ func TestPaymentNamesTheReplacements(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	check("w1 is paid 13 for 4 builds. Without w1: w2 builds 1 more at 2, w3 builds 2 more at 3, 1 build without a worker at the reserve price of 5")
+	check("w1 is paid 13 for 4 builds. Without w1, w2 would build 1 more at 2, w3 would build 2 more at 3, 1 build would cost the reserve price of 5")
 	rules.Pricing = auction.PricingGSP
 	check("w1 is paid 13 for 4 builds")
 	rules.Pricing, lot.Paid[0] = auction.PricingVCG, 14*escrow.One
