@@ -47,6 +47,9 @@ func (p *poolMarket) lotClearing(lot int) *clearing {
 	return c
 }
 
+// wasAuctioned says that an auction set the pay of a build's builder. A drawn or leased builder has made no bid.
+func wasAuctioned(b loggedBuild) bool { return b.Priced() && !b.Build.Posted && len(b.Build.Bids) > 0 }
+
 // auctionClearing returns the auction of a build whose builder was paid.
 func auctionClearing(b loggedBuild) *clearing {
 	c := &clearing{Title: "The last auction", Build: b.Build.ID[:], Units: 1, Reserve: b.Build.Terms.Reserve}

@@ -63,6 +63,9 @@ func TestPagesOfALongHistory(t *testing.T) {
 			t.Errorf("%s does not say %q:\n%s", c.path, c.says, page)
 		}
 	}
+	if strings.Contains(h.read("/pool/lottery", http.StatusOK), "The last auction") {
+		t.Error("the page of a lottery shows an auction without bids")
+	}
 	reader := h.cookie
 	h.cookie = ""
 	if !strings.Contains(h.read("/build/"+oldest, http.StatusOK), "gavel status "+oldest[:12]+" --web") {

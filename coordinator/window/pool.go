@@ -173,7 +173,7 @@ func (w *Window) poolPage(v *visit) (*view, error) {
 	if last := p.Market.Epoch.Last; last != nil && len(last.Lots) > 0 {
 		lots := partOf(v, last.Lots, 1)
 		data["Clearing"], data["Lots"] = p.lotClearing(lots.First-1), lots
-	} else if i := slices.IndexFunc(recent, func(b loggedBuild) bool { return b.Priced() && !b.Build.Posted }); i >= 0 {
+	} else if i := slices.IndexFunc(recent, wasAuctioned); i >= 0 {
 		data["Clearing"] = auctionClearing(recent[i])
 	}
 	return &view{Template: "pool", Title: "Pool " + name, Tab: "Market", Data: data}, nil
