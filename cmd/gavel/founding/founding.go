@@ -276,6 +276,7 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 		if s.HasTreasurer { // the stake is money, so the farm's owner says how much
 			c.Stake = 0
 		}
+		c.PromiseSpeed = !s.HasTreasurer // a broken promise costs pay, so with real money the farm's owner decides
 		if stake, ok := s.Stake[i]; ok {
 			c.Stake = stake
 		}

@@ -119,6 +119,17 @@ func TestWorkerConfig(t *testing.T) {
 	}
 }
 
+// No worker of gavel up promised its finish, so speed never decided a score auction.
+func TestWorkersPromiseSpeedUnlessCreditsAreMoney(t *testing.T) {
+	for _, c := range []struct{ private, treasurer, want bool }{{false, false, true}, {false, true, false}, {true, false, false}} {
+		s := settings()
+		s.Private, s.HasTreasurer = c.private, c.treasurer
+		if got := WorkerConfig("/d", s, 1).PromiseSpeed; got != c.want {
+			t.Errorf("%+v: promise_speed is %v", c, got)
+		}
+	}
+}
+
 func TestSandboxesTakeTurns(t *testing.T) {
 	s := settings()
 	s.Sandbox, s.Runtime = "native,docker,oci", "sh" // a program that is there
