@@ -246,3 +246,19 @@ func TestNoLogIsNamedIfNothingRan(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitmentsAreShownAfterTheVerdict(t *testing.T) {
+	view, record := sale{bids: []bidder{{worker: "a", price: 1}}}.played(t)
+	view.Id = make([]byte, 32)
+	for _, name := range []string{"a", "b"} {
+		view.Attempts = append(view.Attempts, &gavelv1.Attempt{Worker: name, State: build.AttemptOpened.String(), Commitment: []byte(name), Result: []byte{7}})
+	}
+	const want = "2 results match their commitments. No machine could copy another's result. Worker Committed to Revealed a 61 07 b 62 07 "
+	if got := spoken(rendered(t, "build", "main", pageOf(view, record))); !strings.Contains(got, want) {
+		t.Errorf("%q is not in %s", want, got)
+	}
+	view.Verdict = ""
+	if got := rendered(t, "build", "main", pageOf(view, record)); strings.Contains(got, `id="commitments"`) {
+		t.Errorf("before the verdict: %s", spoken(got))
+	}
+}

@@ -103,6 +103,9 @@ func (p *buildPage) ErrorBelow() bool {
 	return p.Overview.Outcome == overview.Failed && (p.Rows.Count > 0 || p.Log != nil && p.Log.Cause() == nil)
 }
 
+// Commitments returns what each worker committed to and revealed.
+func (p *buildPage) Commitments() overview.Commitments { return overview.CommitmentsOf(p.Build) }
+
 // Settled reports whether all payments are made.
 func (p *buildPage) Settled() bool { return p.State == build.Settled.String() }
 
