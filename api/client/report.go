@@ -143,6 +143,10 @@ type Report struct {
 	Unsaved   bool     `json:"-"` // the attestations were not saved, because this user may not write to their directory
 	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
 	Doing     string   `json:"-"` // what an unfinished build is doing now, and for how long
+
+	MaxPrice    int64                `json:"-"` // the most that the builder could be paid
+	Chance      uint32               `json:"-"` // if above 1, the builder is drawn among so many of the best bids
+	Commitments overview.Commitments `json:"-"` // set after the verdict
 }
 
 // Fine is an amount of stake that a worker lost.
@@ -227,7 +231,7 @@ func NewReport(b *gavelv1.Build) *Report {
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
 		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut, Finish: finishOf(b),
-		Passes: b.Passes, Ceiling: b.Ceiling,
+		Passes: b.Passes, Ceiling: b.Ceiling, MaxPrice: b.MaximumPrice, Chance: b.GetScoring().GetChance(), Commitments: overview.CommitmentsOf(b),
 	}
 	for _, t := range b.Transfers {
 		if t.Purpose == "silence" || t.Purpose == "default" || t.Purpose == "forfeit" {

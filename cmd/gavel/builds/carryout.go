@@ -91,6 +91,11 @@ func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *cl
 	if whereabouts != "" && !f.JSON {
 		term.Say("outputs: %s", whereabouts)
 	}
+	if !f.JSON && (page{report}).auctioned() {
+		if link, err := console.Link(ctx, farm, console.BuildPage(report.Build)); err == nil { // the result stands without a link
+			term.Say("the auction's page: %s", link)
+		}
+	}
 	return nil
 }
 

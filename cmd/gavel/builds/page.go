@@ -33,7 +33,11 @@ func (r page) print(term *cli.Terminal, asJSON bool) error {
 // end prints the last lines of a build whose output a terminal has shown. whereabouts, unless empty, follows the outputs.
 func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm, whereabouts string) {
 	r.writeWarnings(term)
+	r.writeScores(term)
 	e := console.EndingOf(r.Report)
+	if r.auctioned() {
+		e.Auction, e.Bids = r.award(), "gavel status "+client.ShortID(r.Build)
+	}
 	e.Fetch = cmp.Or(whereabouts, e.Fetch)
 	e.Link, _ = console.Link(ctx, f, console.BuildPage(r.Build)) // the result stands without a link
 	e.Print(term)
@@ -111,11 +115,15 @@ func (r page) write(term *cli.Terminal) error {
 	if r.Passes > 0 {
 		term.Print("  %s", declined(r.Passes))
 	}
+	if r.auctioned() {
+		term.Print("  %s", r.award())
+	}
 	if r.PriorityCharge > 0 {
 		term.Print("  moving up in the queue cost %s", escrow.Credits(r.PriorityCharge))
 	}
 	r.writeSeats(term, "built again by", r.Validators)
 	r.writeSeats(term, "panel", r.Panel)
+	r.writeCommitments(term)
 	r.writeGuessable(term)
 	r.writeWarm(term)
 	r.writeNarrowed(term)
@@ -268,6 +276,25 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 	}
 }
 
+// writeCommitments lists what each worker committed to and revealed, if the results of several workers were compared.
+func (r page) writeCommitments(term *cli.Terminal) {
+	finding := r.Commitments.Finding()
+	if finding == "" {
+		return
+	}
+	for _, c := range r.Commitments {
+		revealed := fmt.Sprintf("the result %.6x", c.Result)
+		switch {
+		case c.Mismatched:
+			revealed = "something else"
+		case len(c.Result) == 0:
+			revealed = "a run that hit a limit"
+		}
+		term.Print("  %s committed to %s, and revealed %s", c.Worker, fmt.Sprintf("%.6x", c.Hash), revealed)
+	}
+	term.Print("  %s", finding)
+}
+
 // outvoted says that the builder was fined for another result than the delivered one.
 func (r page) outvoted() bool {
 	return slices.ContainsFunc(r.Fined, func(f client.Fine) bool { return f.Worker == r.Winner && !f.LackedBytes })
@@ -284,21 +311,6 @@ func (r page) wages() string {
 		return ", which is leased"
 	}
 	return fmt.Sprintf(", which asked for %s and was paid %s", escrow.Credits(*r.Price), escrow.Credits(*r.Payment))
-}
-
-// remark describes special bids.
-func (r page) remark(b *client.Bid) string {
-	switch {
-	case b.Defaulted:
-		return ", won and did not deliver"
-	case b.Skipped && r.Ceiling > 0 && b.Price > r.Ceiling:
-		return fmt.Sprintf(", passed over: above the ceiling of %s", escrow.Credits(r.Ceiling))
-	case b.Skipped:
-		return ", passed over: no free slot or too little stake"
-	case b.Finished:
-		return ", for a result that it already had"
-	}
-	return ""
 }
 
 // writeVaried says what the validators found when they varied the environment.
@@ -416,26 +428,4 @@ func (r page) writeBill(term *cli.Terminal) {
 		}
 	}
 	term.Print("    total     %s credits", escrow.Credits(total))
-}
-
-// promise says when a bid promised to finish, if that counts.
-func promise(b *client.Bid) string {
-	if b.Score == nil {
-		return ""
-	}
-	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
-}
-
-// writeWorth explains a payment that follows from the finish or the ceiling, or is below 0.
-func (r page) writeWorth(term *cli.Terminal) {
-	if f := r.Finish; f != nil && r.Reference != nil {
-		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
-			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
-	}
-	if r.Payment != nil && r.Ceiling > 0 && *r.Payment == r.Ceiling {
-		term.Print("  few workers were free, so it was paid the ceiling, %s", escrow.Credits(r.Ceiling))
-	}
-	if r.Payment != nil && *r.Payment < 0 {
-		term.Print("  the price is below 0: %s paid the requester %s out of its stake", r.Winner, escrow.Credits(-*r.Payment))
-	}
 }

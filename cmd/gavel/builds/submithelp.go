@@ -16,9 +16,10 @@ names each output that it does not write. Without --output the build is a test,
 and the exit status is the result.
 
 A terminal shows what COMMAND prints, and then at most six lines: outcome,
-trust, time and cost, outputs, link, and the error. With -v it shows each step on
-the farm and the whole report instead. In a pipe, standard output gets the
-report, and standard error gets what COMMAND prints.
+trust, time and cost, the auction's winner and price, outputs, link, and the
+error. gavel status lists all bids. With -v a terminal shows each step on the
+farm and the whole report instead. In a pipe, standard output gets the report,
+and standard error gets what COMMAND prints.
 
 More examples:
 
@@ -89,10 +90,11 @@ can write to.
     tools of the machine that builds (--image host).
 
 Who builds, and what you pay:
-  - Workers bid for the build. The winner builds it and is paid --max-price at
-    most.
+  - Workers bid for the build. The lowest bid wins, and is paid the second
+    price: the lowest bid of another operator, and --max-price at most.
   - With --worth-per-minute a worker that promises to be faster wins although it
     asks for more. It is paid by the time that it really took, down to nothing.
+    A terminal then shows the bids with their promised times and scores.
   - As many machines as --validators says, drawn at random from other operators,
     build it again. With --verify 5% this happens to 5 % of the builds, chosen
     by lot, and the others stay unverified. --verify never is for tests, and

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"gavel/cmd/gavel/cli"
@@ -24,6 +25,8 @@ type Ending struct {
 	// Fetch says how to get the outputs, or where they are. It follows Outputs if there is room.
 	Fetch string
 	Link  string
+	// Auction says who won and what it is paid, and Bids says how to list all bids. Each is shown only if a row is left for it.
+	Auction, Bids string
 	// Error is the last line. If the rows that are left are too few, it stands above the ending, and Gist is last.
 	Error, Gist string
 }
@@ -57,6 +60,7 @@ func (e Ending) lines(term *cli.Terminal, columns int) (above []string) {
 	}
 	add(cli.Dim, "trust", broken(e.Trust, room, 1)...)
 	add(cli.Dim, "time", broken(e.Time, room, 1)...)
+	afterTime := len(rows)
 	if both := e.Outputs + "; " + e.Fetch; e.Fetch != "" && cli.ShownWidth(cli.Visible(both)) <= room {
 		e.Outputs = both
 	}
@@ -74,7 +78,10 @@ func (e Ending) lines(term *cli.Terminal, columns int) (above []string) {
 	if len(rows) < endingRows || len(above) > 0 {
 		above = append(above, "")
 	}
-	return append(above, rows...)
+	needed := len(rows)
+	add(cli.Dim, "auction", broken(e.Auction, room, 1)...)
+	add(cli.Dim, "bids", broken(e.Bids, room, 1)...)
+	return slices.Concat(above, rows[:afterTime], rows[needed:min(len(rows), endingRows)], rows[afterTime:needed])
 }
 
 // broken breaks a stranger's text between words into at most so many rows. It marks where it has left words out.

@@ -90,3 +90,21 @@ func TestOnlyWebAddressesAreLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestAuctionTakesOnlySpareRows(t *testing.T) {
+	for _, c := range []struct{ outputs, failure, want string }{
+		{"", "", "passed trust time auction bids link"},
+		{"app", "", "passed trust time auction outputs link"},
+		{"", "it broke", "passed trust time auction link error"},
+		{"app", "it broke", "passed trust time outputs link error"},
+	} {
+		e := Ending{Outcome: overview.Passed, What: "w", Trust: "t", Time: "t", Auction: "a", Bids: "b", Link: "l", Outputs: c.outputs, Error: c.failure}
+		var labels []string
+		for line := range strings.Lines(strings.TrimSpace(shown(e))) {
+			labels = append(labels, strings.Fields(line)[0])
+		}
+		if got := strings.Join(labels, " "); got != c.want {
+			t.Errorf("got the rows %q, want %q", got, c.want)
+		}
+	}
+}

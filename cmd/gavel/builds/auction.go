@@ -1,0 +1,131 @@
+package builds
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/table"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// auctioned reports whether an auction chose the builder, and its payment is final. A reused result had no auction this time.
+func (r page) auctioned() bool {
+	won := slices.ContainsFunc(r.Bids, func(b client.Bid) bool { return b.Worker == r.Winner })
+	hasAuctions := r.Lane == build.LaneSpot.String() || r.Lane == build.LaneLease.String()
+	return won && hasAuctions && r.Payment != nil && r.State == build.Settled.String() && !r.Reused
+}
+
+// award says in one row who won the auction, with which bid, and what it is paid.
+func (r page) award() string {
+	how := "won with a bid of"
+	switch {
+	case slices.ContainsFunc(r.Bids, func(b client.Bid) bool { return b.Defaulted }):
+		how = "took over with a bid of"
+	case r.drawn():
+		how = "was drawn with a bid of"
+	case r.Finish != nil:
+		how = "won by its score with a bid of"
+	}
+	return fmt.Sprintf("%s %s %s, and %s", r.Winner, how, escrow.Credits(*r.Price), r.pay())
+}
+
+// drawn reports whether the builder was drawn among the best bids. One bid stays out of the draw, and sets the price.
+func (r page) drawn() bool { return r.Chance > 1 && len(r.Bids) > 2 }
+
+// pay says what the winner is paid. It names a rule only if the payment equals that rule's amount.
+func (r page) pay() string {
+	paid, rule := *r.Payment, ""
+	switch {
+	case paid < 0:
+		return fmt.Sprintf("pays %s", escrow.Credits(-paid))
+	case paid == 0:
+		return "is paid nothing"
+	case paid == r.Ceiling:
+		rule = "the ceiling, "
+	case r.Finish != nil, paid != r.MaxPrice-*r.Reference:
+	case paid == r.MaxPrice:
+		rule = "the maximum price, "
+	case r.drawn():
+		rule = "the next price, "
+	default:
+		rule = "the second price, "
+	}
+	return fmt.Sprintf("is paid %s%s", rule, escrow.Credits(paid))
+}
+
+// maxScoreRows is how many bids of a score auction stand above a build's ending. gavel status lists all.
+const maxScoreRows = 10
+
+// writeScores shows the winning bid of a score auction and the best others, and how the payment follows from them.
+func (r page) writeScores(term *cli.Terminal) {
+	if !r.auctioned() || r.Finish == nil {
+		return
+	}
+	bids := slices.DeleteFunc(slices.Clone(r.Bids), func(b client.Bid) bool { return b.Score == nil })
+	lost := func(b client.Bid) int {
+		if b.Worker == r.Winner {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(bids, func(a, b client.Bid) int { return cmp.Or(lost(a)-lost(b), cmp.Compare(*b.Score, *a.Score)) })
+	t := table.New("worker", "bid", "finish", "score", "")
+	for _, b := range bids[:min(len(bids), maxScoreRows)] {
+		note := r.remark(&b)
+		if b.Worker == r.Winner {
+			note = "won" + note
+		}
+		t.Row(b.Worker, escrow.Credits(b.Price), console.Took(b.FinishMillis), escrow.Credits(*b.Score), strings.TrimPrefix(note, ", "))
+	}
+	term.Print("")
+	_ = t.Print(term) // as with term.Print, a terminal that fails does not change the result
+	if len(bids) > maxScoreRows {
+		term.Print("and %d more", len(bids)-maxScoreRows)
+	}
+	term.Print("")
+	term.Print("%s finished in %s, which is worth %s", r.Winner, console.Took(r.Finish.Millis), escrow.Credits(r.Finish.Worth))
+	term.Print("that worth less the next score, %s, is %s", escrow.Credits(*r.Reference), escrow.Credits(r.Finish.Worth-*r.Reference))
+}
+
+// remark describes special bids.
+func (r page) remark(b *client.Bid) string {
+	switch {
+	case b.Defaulted:
+		return ", won and did not deliver"
+	case b.Skipped && r.Ceiling > 0 && b.Price > r.Ceiling:
+		return fmt.Sprintf(", passed over: above the ceiling of %s", escrow.Credits(r.Ceiling))
+	case b.Skipped:
+		return ", passed over: no free slot or too little stake"
+	case b.Finished:
+		return ", for a result that it already had"
+	}
+	return ""
+}
+
+// promise says when a bid promised to finish, if that counts.
+func promise(b *client.Bid) string {
+	if b.Score == nil {
+		return ""
+	}
+	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
+}
+
+// writeWorth explains a payment that follows from the finish or the ceiling, or is below 0.
+func (r page) writeWorth(term *cli.Terminal) {
+	if f := r.Finish; f != nil && r.Reference != nil {
+		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
+			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
+	}
+	if r.Payment != nil && r.Ceiling > 0 && *r.Payment == r.Ceiling {
+		term.Print("  few workers were free, so it was paid the ceiling, %s", escrow.Credits(r.Ceiling))
+	}
+	if r.Payment != nil && *r.Payment < 0 {
+		term.Print("  the price is below 0: %s paid the requester %s out of its stake", r.Winner, escrow.Credits(-*r.Payment))
+	}
+}
