@@ -35,6 +35,11 @@ func (a *auditor) slotsOf(ctx context.Context, items []raftfsm.Item) ([]slot, er
 	if err := a.load(ctx, slices.DeleteFunc(slices.Clone(builds), func(c *certifiedBuild) bool { return c == nil })); err != nil {
 		return nil, err
 	}
+	for _, c := range builds {
+		if c != nil && c.replayed {
+			a.report.reveals.add(&c.transcript.Build)
+		}
+	}
 	slots, errs := make([][]slot, len(items)), make([]error, len(items))
 	inParallel(len(items), func(i int) {
 		if builds[i] != nil {

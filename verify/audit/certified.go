@@ -25,6 +25,7 @@ type certifiedBuild struct {
 	item       *raftfsm.CertifiedItem
 	transcript *build.Transcript
 	raw        []byte // the encoded transcript, from the replay
+	replayed   bool   // false if the build settled before the audited month, so that raw comes from a file
 	name       string
 	key        []byte // the cluster's public key at the time when the build was certified
 	files      struct{ transcript, manifest, summary file }
@@ -51,6 +52,7 @@ type file struct {
 // newCertified returns the certifiedBuild for item. The build no longer waits for a certificate, so it leaves a.waiting and a.transcripts.
 func (a *auditor) newCertified(item *raftfsm.CertifiedItem) *certifiedBuild {
 	c := &certifiedBuild{a: a, item: item, raw: a.transcripts[item.Transcript], name: fmt.Sprintf("build %x", item.Build[:8]), key: a.clusterKey()}
+	c.replayed = c.raw != nil
 	delete(a.transcripts, item.Transcript)
 	a.waiting = slices.DeleteFunc(a.waiting, func(w raftfsm.TranscriptOf) bool { return w.Digest == item.Transcript })
 	return c

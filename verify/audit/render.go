@@ -41,6 +41,9 @@ func (r *Report) String() string {
 	say("replayed: %s, %s, %s", epochs(r.Epochs), countedAs(r.Entries, "entry", "entries"), counted(r.Commands, "command"))
 	say("recomputed: %s, %s, %s", counted(r.Auctions, "auction"), counted(r.Draws, "draw"), counted(r.Transfers, "transfer"))
 	say("builds: %d with a result, %d without", r.Builds, r.Undelivered)
+	if text := r.commitments(); text != "" {
+		say("%s", text)
+	}
 	if r.Books != nil {
 		say("money: %v", r.Books)
 	}

@@ -71,6 +71,9 @@ type Report struct {
 	Stopped   string   `json:"stopped,omitempty"`
 	Warnings  []string `json:"warnings"`
 	NotProven []string `json:"not_proven"`
+
+	// reveals covers only the builds that this run replayed, because the saved state of an audit has no such counter.
+	reveals reveals
 }
 
 // Recovery describes a disaster recovery, in which the admin let one coordinator continue without the others. Entry, Builds and
