@@ -38,7 +38,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	list.addUnconfirmed(found.NotReproducible)
 	list.addUploads(found.Uploads)
 	list.addUnconfirmed(found.NotRebuilt)
-	list.show(term)
+	list.show(term, !f.ofRun)
 	showUnfollowed(term, found)
 	showTrusted(term, found.Shipped)
 	if n := len(found.Unexplained); n > 0 {
@@ -144,7 +144,7 @@ func showTests(term *cli.Terminal, found *client.Confirmed) {
 		term.Print("flaky: %s has runs that differ, so its status is not confirmed%s", cli.Visible(name), early)
 	}
 	if len(found.Flaky) > maxShown {
-		term.Print("and %d more: --json lists them", len(found.Flaky)-maxShown)
+		term.Print("and %d more flaky tests", len(found.Flaky)-maxShown)
 	}
 	if found.TestsOnce > 0 {
 		term.Print("%s ran once as requested, so no status of these is confirmed", words.Count(found.TestsOnce, "test action"))
@@ -178,6 +178,7 @@ type causes struct {
 type spoiledInput struct {
 	path, why string
 	results   int
+	outputs   []string // of those results
 }
 
 func (c *causes) addKind() { c.kinds = append(c.kinds, nil) }
@@ -190,7 +191,7 @@ func (c *causes) add(line string, outputs []string) {
 	}
 }
 
-func (c *causes) count(input, why string) {
+func (c *causes) count(input, why string, outputs []string) {
 	at, known := c.places[input]
 	if !known {
 		at = len(c.inputs)
@@ -198,6 +199,7 @@ func (c *causes) count(input, why string) {
 		c.inputs = append(c.inputs, spoiledInput{path: input, why: why})
 	}
 	c.inputs[at].results++
+	c.inputs[at].outputs = append(c.inputs[at].outputs, outputs...)
 }
 
 func (c *causes) addFallen(list []client.Fallen) {
@@ -207,7 +209,7 @@ func (c *causes) addFallen(list []client.Fallen) {
 		case x.Upload != nil:
 			c.add(withdrawnLine(x), x.Outputs)
 		case x.With != "":
-			c.count(x.With, "it did not hold")
+			c.count(x.With, "it did not hold", x.Outputs)
 		default:
 			c.add(line(x.Build, x.Action, x.Target, x.Outputs, whyFallen(x)), x.Outputs)
 		}
@@ -218,7 +220,7 @@ func (c *causes) addUnconfirmed(list []client.Unconfirmed) {
 	c.addKind()
 	for _, x := range list {
 		if x.With != "" {
-			c.count(x.With, x.Why)
+			c.count(x.With, x.Why, x.Outputs)
 		} else {
 			c.add(line(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why)), x.Outputs)
 		}
@@ -237,12 +239,15 @@ func (c *causes) addUploads(list []client.UsedUpload) {
 	}
 }
 
-func (c *causes) show(term *cli.Terminal) {
+// show prints the causes. hasJSON says that the command has the flag --json, which gavel bazel lacks.
+func (c *causes) show(term *cli.Terminal, hasJSON bool) {
 	var earlier []string // causes that are not among the checked results
+	var heirOutputs []string
 	heirs := 0
 	for _, in := range c.inputs {
 		if c.outputs[in.path] {
 			heirs += in.results
+			heirOutputs = append(heirOutputs, in.outputs...)
 		} else {
 			earlier = append(earlier, fmt.Sprintf("the input %s of %s: %s", cli.Visible(in.path), words.Count(in.results, "result"), cli.Visible(in.why)))
 		}
@@ -251,12 +256,18 @@ func (c *causes) show(term *cli.Terminal) {
 		for _, text := range lines[:min(len(lines), maxShown)] {
 			term.Print("%s", text)
 		}
-		if len(lines) > maxShown {
-			term.Print("and %d more: --json lists them", len(lines)-maxShown)
+		switch more := len(lines) - maxShown; {
+		case more > 0 && hasJSON:
+			term.Print("and %d more: --json lists them", more)
+		case more > 0:
+			term.Print("and %d more: the gate names them when these are repaired", more)
 		}
 	}
-	if heirs > 0 {
-		term.Print("built from these: %s, which --json lists", words.Count(heirs, "result"))
+	switch {
+	case len(heirOutputs) > 0:
+		term.Print("built from these: %s, with %s", words.Count(heirs, "result"), words.Paths(heirOutputs))
+	case heirs > 0:
+		term.Print("built from these: %s", words.Count(heirs, "result"))
 	}
 }
 

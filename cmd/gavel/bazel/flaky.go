@@ -86,7 +86,7 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 		_ = t.Print(term) // as for every line, a terminal's errors are ignored
 	}
 	if len(found) > 0 {
-		term.Say("gavel diff BUILD%s shows the differences", flags)
+		term.Say("gavel diff %s%s shows the differences. These are past builds, so they stay in the list after a repair", client.ShortID(found[0].Build), flags)
 	}
 }
 

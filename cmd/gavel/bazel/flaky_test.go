@@ -21,3 +21,17 @@ func TestFlakyNamesATestAndNotItsVerdict(t *testing.T) {
 		t.Errorf("got\n%s", &out)
 	}
 }
+
+// gavel bazel sent a reader to --json, which it lacks, for the name of the file that she wanted to publish.
+func TestARedGateNamesWhatWasBuiltFromACause(t *testing.T) {
+	list := causes{outputs: map[string]bool{}, places: map[string]int{}}
+	list.addUnconfirmed([]client.Unconfirmed{
+		{Target: "//:info", Outputs: []string{"info.txt"}, Why: "its result differs from build to build"},
+		{Target: "//:app", Outputs: []string{"app"}, With: "info.txt"},
+	})
+	var out strings.Builder
+	list.show(&cli.Terminal{Out: &out, Err: &out}, false)
+	if got := out.String(); !strings.Contains(got, "built from these: 1 result, with app\n") || strings.Contains(got, "--json") {
+		t.Errorf("got\n%s", got)
+	}
+}
