@@ -13,6 +13,5 @@ terminal() {
 # published MACHINE N: the farm has published so many builds in its log. A person needs longer than that to read the page.
 published() { await "the log has $2 builds" as_user on "$1" "gavel audit --fresh --json | jq -e '.builds == $2'"; }
 
-
 # pool_says MACHINE POOL TEXT: the pool's report has the text. The farm needs less time for that than a person needs for the next command.
 pool_says() { await "pool $2 says ${*:3}" as_user on "$1" "gavel pool show $2 | grep -F '${*:3}'"; }
