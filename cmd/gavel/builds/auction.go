@@ -21,6 +21,20 @@ func (r page) auctioned() bool {
 	return won && hasAuctions && r.Payment != nil && r.State == build.Settled.String() && !r.Reused
 }
 
+// auctionRows returns the rows of a build's ending about its auction: the outcome, and the command that lists the bids.
+func (r page) auctionRows() (outcome, bids string) {
+	switch {
+	case r.auctioned():
+		return r.award(), "gavel status " + client.ShortID(r.Build)
+	case r.State == build.Pricing.String() && !r.Reused:
+		return fmt.Sprintf("`%s` shows the outcome", outcomeCommand(r.Pool)), ""
+	}
+	return "", ""
+}
+
+// outcomeCommand returns the command that waits for the end of a batch pool's epoch, and shows its prices.
+func outcomeCommand(pool string) string { return "gavel pool show " + pool + " --wait" }
+
 // award says in one row who won the auction, with which bid, and what it is paid.
 func (r page) award() string {
 	how := "won with a bid of"

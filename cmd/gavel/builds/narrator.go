@@ -73,7 +73,7 @@ func (n *narrator) newEvents(b *gavelv1.Build) []string {
 		}
 	}
 	if b.State == build.Pricing.String() {
-		n.once("pricing", "the price is fixed when epoch %d of pool %s ends", b.Epoch, b.Pool)
+		n.once("pricing", "the price is fixed when epoch %d of pool %s ends: `%s` shows the outcome", b.Epoch, b.Pool, outcomeCommand(b.Pool))
 	}
 	if b.State == build.Settled.String() {
 		n.payments(b)

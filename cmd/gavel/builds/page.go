@@ -35,9 +35,7 @@ func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm, where
 	r.writeWarnings(term)
 	r.writeScores(term)
 	e := console.EndingOf(r.Report)
-	if r.auctioned() {
-		e.Auction, e.Bids = r.award(), "gavel status "+client.ShortID(r.Build)
-	}
+	e.Auction, e.Bids = r.auctionRows()
 	e.Fetch = cmp.Or(whereabouts, e.Fetch)
 	e.Link, _ = console.Link(ctx, f, console.BuildPage(r.Build)) // the result stands without a link
 	e.Print(term)
@@ -103,7 +101,7 @@ func (r page) write(term *cli.Terminal) error {
 		term.Print("  the builder was not drawn: its direct answers are its run")
 	}
 	if r.State == build.Pricing.String() {
-		term.Print("  its price is fixed when epoch %d of pool %s ends", r.Epoch, r.Pool)
+		term.Print("  its price is fixed when epoch %d of pool %s ends: `%s` shows the outcome", r.Epoch, r.Pool, outcomeCommand(r.Pool))
 	}
 	for _, x := range r.Bids {
 		if r.Lane == build.LaneRate.String() {

@@ -243,6 +243,22 @@ func TestNoOutcomeWithoutASettledAuction(t *testing.T) {
 	}
 }
 
+// gavel submit said that a batch pool fixes the price later, and not how to see that price.
+func TestAnOpenPriceNamesTheCommandThatShowsIt(t *testing.T) {
+	const want = "`gavel pool show burst --wait` shows the outcome"
+	b := &gavelv1.Build{Id: samples.ID(1), State: build.Pricing.String(), Verdict: "agreed", Lane: "batch", Pool: "burst", Epoch: 3, Winner: "a"}
+	if got := reportText(t, b); !strings.Contains(got, "when epoch 3 of pool burst ends: "+want+"\n") {
+		t.Errorf("the report is\n%s", got)
+	}
+	if got, _ := (page{client.NewReport(b)}).auctionRows(); got != want {
+		t.Errorf("the ending has %q", got)
+	}
+	b.State = build.Settled.String()
+	if got, _ := (page{client.NewReport(b)}).auctionRows(); got != "" {
+		t.Errorf("after the epoch the ending has %q", got)
+	}
+}
+
 func TestScoresAreListedBestFirst(t *testing.T) {
 	b := sold()
 	var out bytes.Buffer

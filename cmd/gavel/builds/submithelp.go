@@ -106,8 +106,9 @@ Who builds, and what you pay:
   - --budget is the most that you pay for everything. It is taken from your
     account first, and you get back what is left.
   - In a batch pool the price is fixed when the epoch ends, which can be after
-    you have the result. In a lottery pool the builder earns a fixed fee, and
-    you need a ticket (gavel ticket buy).
+    you have the result. gavel pool show POOL --wait shows the outcome.
+  - In a lottery pool the builder earns a fixed fee, and you need a ticket
+    (gavel ticket buy).
   - In a rate pool (--pool rate) you pay builder and validators for their time.
     The farm expects the time of your earlier builds of COMMAND, or that of
     --expect-time. A build that runs several times as long is stopped and paid,

@@ -25,7 +25,8 @@ type Ending struct {
 	// Fetch says how to get the outputs, or where they are. It follows Outputs if there is room.
 	Fetch string
 	Link  string
-	// Auction says who won and what it is paid, and Bids says how to list all bids. Each is shown only if a row is left for it.
+	// Auction says who won and what it is paid, or which command will show that. Bids says how to list all bids.
+	// Each is shown only if a row is left for it.
 	Auction, Bids string
 	// Error is the last line. If the rows that are left are too few, it stands above the ending, and Gist is last.
 	Error, Gist string
