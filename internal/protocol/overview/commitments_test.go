@@ -32,3 +32,18 @@ func TestCommitmentsCountOnlyRevealedResults(t *testing.T) {
 		}
 	}
 }
+
+// A report said that a worker had only the digest, and in the next line that no machine could copy a result.
+func TestNoCopyIsRuledOutWhereOneWasPossible(t *testing.T) {
+	b := &gavelv1.Build{Verdict: "agreed", Attempts: []*gavelv1.Attempt{
+		{Worker: "a", State: "opened", Commitment: []byte{1}},
+		{Worker: "b", State: "opened", Commitment: []byte{2}, LackedBytes: true},
+	}}
+	if got, want := CommitmentsOf(b).Finding(), "2 results match their commitments, but not every worker had the files of its result"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	b.Attempts[1].LackedBytes, b.Contest = false, &gavelv1.Contest{}
+	if got := CommitmentsOf(b).Finding(); got != "" {
+		t.Errorf("a challenge has the finding %q", got)
+	}
+}
