@@ -7,7 +7,12 @@ import (
 )
 
 // reveals counts the results that the replay has compared with their commitments.
-type reveals struct{ matched, mismatched uint64 }
+type reveals struct {
+	matched, mismatched uint64
+	// copyable says that a commitment did not rule out a copy: a worker had a digest without its files, or a challenge
+	// repeated a build whose result was public.
+	copyable bool
+}
 
 // add counts the runs of a build. Its record must come from the replay, whose state machine has hashed each revealed result again.
 func (n *reveals) add(b *build.Build) {
@@ -15,6 +20,7 @@ func (n *reveals) add(b *build.Build) {
 		switch b.Attempts[i].State {
 		case build.AttemptOpened, build.AttemptLimited:
 			n.matched++
+			n.copyable = n.copyable || b.Attempts[i].LackedBytes || b.Contest != nil
 		case build.AttemptMismatched:
 			n.mismatched++
 		}
@@ -37,5 +43,9 @@ func (r *Report) commitments() string {
 	if n.mismatched > 0 {
 		return fmt.Sprintf("%s; the farm rejected %d that did not match", text, n.mismatched)
 	}
-	return text + ", and each matches its commitment. No machine could copy another's result"
+	text += ", and each matches its commitment"
+	if n.copyable {
+		return text
+	}
+	return text + ". No machine could copy another's result"
 }

@@ -26,7 +26,8 @@ func TestAuditCountsTheCommitmentsOfTheLog(t *testing.T) {
 		}
 	}
 	r := audited(t, s, Options{})
-	if want.matched == 0 || r.reveals != want || !strings.Contains(r.String(), "\ncommitments: "+counted(want.matched+want.mismatched, "revealed result")) {
+	if want.matched == 0 || r.reveals.matched != want.matched || r.reveals.mismatched != want.mismatched ||
+		!strings.Contains(r.String(), "\ncommitments: "+counted(want.matched+want.mismatched, "revealed result")) {
 		t.Errorf("counted %+v, want %+v:\n%s", r.reveals, want, r)
 	}
 }
@@ -37,16 +38,30 @@ func TestReportSaysNoMoreOfCommitmentsThanWasChecked(t *testing.T) {
 		report Report
 		want   string
 	}{
-		{Report{reveals: reveals{6, 0}}, "commitments: 6 revealed results checked" + noCopy},
-		{Report{reveals: reveals{5, 1}}, "commitments: 6 revealed results checked; the farm rejected 1 that did not match"},
-		{Report{reveals: reveals{3, 0}, Resumed: 9}, "commitments: 3 revealed results checked since the earlier audit" + noCopy},
+		{Report{reveals: reveals{matched: 6}}, "commitments: 6 revealed results checked" + noCopy},
+		{Report{reveals: reveals{matched: 5, mismatched: 1}}, "commitments: 6 revealed results checked; the farm rejected 1 that did not match"},
+		{Report{reveals: reveals{matched: 3}, Resumed: 9}, "commitments: 3 revealed results checked since the earlier audit" + noCopy},
 		{Report{Resumed: 9, Builds: 2}, "commitments: no new result to check; an earlier audit has checked the others"},
 		{Report{Resumed: 9}, ""},
 		{Report{}, ""},
-		{Report{reveals: reveals{6, 0}, Deviations: []Deviation{{}}}, ""},
+		{Report{reveals: reveals{matched: 6}, Deviations: []Deviation{{}}}, ""},
 	} {
 		if got := c.report.commitments(); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+// The audit said that no machine could copy a result, although the farm had fined a worker for a digest without files.
+func TestAuditRulesOutNoCopyThatWasPossible(t *testing.T) {
+	for name, b := range map[string]*build.Build{
+		"a digest without files": {Attempts: []build.Attempt{{State: build.AttemptOpened, LackedBytes: true}, {State: build.AttemptOpened}}},
+		"a challenge":            {Contest: new(build.Contest), Attempts: []build.Attempt{{State: build.AttemptOpened}, {State: build.AttemptOpened}}},
+	} {
+		var r Report
+		r.reveals.add(b)
+		if got, want := r.commitments(), "commitments: 2 revealed results checked, and each matches its commitment"; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

@@ -50,8 +50,8 @@ It starts from what was requested and signed, and computes every command, bid,
 reveal, score, award, draw, verdict, stake, fee, transfer and balance. It checks
 every file beside the log too, and with --dir every byte.
 
-Each worker commits to a hash of its result before any result is revealed. The
-audit checks each revealed result against that commitment, and counts them.
+Each worker first commits to a hash of its result, and reveals the result later.
+The audit checks each revealed result against that commitment, and counts them.
 
 It counts only what it has replayed. The newest leaves wait a few seconds for
 their epoch's entries, or until their sealed bids are opened. The report counts
