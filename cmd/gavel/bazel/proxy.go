@@ -60,12 +60,6 @@ order is over. gavel bazel needs no proxy, and also checks what Bazel has built.
   gavel proxy --farm farm --total 50 &
   bazel build --remote_executor=grpc://127.0.0.1:8980 //...
 
-  --early         give Bazel results before their verdicts
-  --verify 5%     build only this share again
-  --tests once    run each test on one worker only
-  --total 50      the most credits that all actions may cost
-  --only-me       serve only you and root
-
 Each action is submitted with your key, under one order: the flags below say in
 which pool, how often it is built again, and what it may cost. What the actions
 cost together never exceeds --total. Without --for the order is renewed.

@@ -27,6 +27,7 @@ var everydayFlags = map[string][]string{
 	"explain":     {"json"},
 	"bazel":       {"validators", "early", "accept", "farm"},
 	"confirm":     {"invocation", "strict", "validators"},
+	"proxy":       {"early", "verify", "tests", "total", "only-me"},
 	"worker":      {"config", "slots", "rate"},
 	"audit":       {"cluster", "fresh"},
 	"pool create": {"lane", "pricing", "reserve", "period", "ticket", "own"},

@@ -161,7 +161,7 @@ func (r *LeaseReport) write(term *cli.Terminal, v *PoolView) {
 func (x *reservationReport) write(term *cli.Terminal, now int64) {
 	ends := poolwords.When(now, x.Until)
 	if x.Running {
-		term.Print("  %s serves only %s. The lease ends %s", x.Worker, x.Holder, ends)
+		term.Print("  %s builds only for %s, but validates for everybody. The lease ends %s", x.Worker, x.Holder, ends)
 	} else {
 		term.Print("  %s will serve only %s. The lease begins %s, and ends %s", x.Worker, x.Holder, poolwords.When(now, x.From), ends)
 	}
