@@ -258,7 +258,7 @@ func TestAnOutputFailsUnderTheNameOfAnother(t *testing.T) {
 func TestAMistakenRequestGetsTheNextStep(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"v1/bin/app": "the app", "v1/" + ProofName: "gavel-proof\n\x02", "plain/" + ProofName: "gavel-proof\n\x01"})
-	for file, words := range map[string]string{".": "is not the folder of a release", "v1/bin/app": "name its directory with --source"} {
+	for file, words := range map[string]string{".": "is not the folder of a release", "v1/bin/app": "needs a clone of its project"} {
 		r := Request{Tag: "v1", Source: dir}
 		r.File = filepath.Join(dir, file)
 		if _, err := r.Check(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
