@@ -9,6 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/internal/base/plural"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -87,7 +88,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 		if before == 0 {
 			return nil // the build is about to begin
 		}
-		return []string{fmt.Sprintf("%s of pool %s can take it, but %s ahead of it in the queue", words.Count(free, "free worker"), b.Pool, areOr(before, "build"))}
+		return []string{fmt.Sprintf("%s of pool %s can take it, but %s ahead of it in the queue", words.Count(free, "free worker"), b.Pool, plural.Of(before, "build is", "builds are"))}
 	}
 	out := []string{"no worker of pool " + b.Pool + " can take it now"}
 	for _, why := range hindrances {
@@ -173,11 +174,4 @@ func someOf(names []string) string {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedWorkers], ", "), more)
 	}
 	return strings.Join(names, ", ")
-}
-
-func areOr(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing + " is"
-	}
-	return words.Count(n, thing) + " are"
 }

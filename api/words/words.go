@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"gavel/internal/base/plural"
 	"gavel/verify/diff"
 )
 
@@ -43,10 +44,7 @@ func First(list []string) string {
 
 // Count returns a number of things with the singular or plural of the word: "1 bid", "2 bids".
 func Count[N ~int | ~int64 | ~uint8 | ~uint32 | ~uint64](n N, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
+	return plural.Count(n, thing)
 }
 
 // PeriodRange names the periods of a lease: "period 4", "periods 1 to 4".

@@ -2,8 +2,9 @@ package assurance
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
+
+	"gavel/internal/base/plural"
 )
 
 // Voucher is a worker that says it got a result.
@@ -92,7 +93,7 @@ func Weakest(a, b *Count) *Count {
 // String returns a phrase such as "3 machines of 1 operator", so that all reports use the same words. It never says "independent",
 // because a worker chooses its machine's name.
 func (c Count) String() string {
-	text := counted(c.Machines, "machine") + " of " + counted(c.Operators, "operator")
+	text := plural.Count(c.Machines, "machine") + " of " + plural.Count(c.Operators, "operator")
 	if c.Machines == 0 {
 		text = "no machine"
 	}
@@ -102,23 +103,16 @@ func (c Count) String() string {
 	case c.Hosts == 1:
 		remarks = append(remarks, "all on one host")
 	default:
-		remarks = append(remarks, "on "+counted(c.Hosts, "host"))
+		remarks = append(remarks, "on "+plural.Count(c.Hosts, "host"))
 	}
 	if c.Warm > 0 {
-		remarks = append(remarks, "not counting "+counted(c.Warm, "warm run"))
+		remarks = append(remarks, "not counting "+plural.Count(c.Warm, "warm run"))
 	}
 	if c.Revoked > 0 {
-		remarks = append(remarks, "not counting "+counted(c.Revoked, "revoked key"))
+		remarks = append(remarks, "not counting "+plural.Count(c.Revoked, "revoked key"))
 	}
 	if remarks == nil {
 		return text
 	}
 	return text + " (" + strings.Join(remarks, "; ") + ")"
-}
-
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -42,8 +42,8 @@ var rooms = []room{
 // cheats is the one kit that the product imports: gavel demo shows what a farm does about such workers.
 const cheats = "gavel/internal/testkit/cheat"
 
-// pureLeaves hold the rules. Each imports only those before it, and pureStandard.
-var pureLeaves = []string{"raftfsm/wire", "raftfsm/escrow", "raftfsm/draw", "raftfsm/auction", "internal/assurance", "raftfsm/build"}
+// pureLeaves hold the rules, and the plurals that their texts need. Each imports only those before it, and pureStandard.
+var pureLeaves = []string{"raftfsm/wire", "raftfsm/escrow", "raftfsm/draw", "raftfsm/auction", "internal/base/plural", "internal/assurance", "raftfsm/build"}
 
 // barred are imports that the floors would allow. A pattern that ends in a slash includes the packages below it.
 var barred = []struct {

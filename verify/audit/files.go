@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -155,7 +156,7 @@ func (a *auditor) reportStrayFiles(ctx context.Context) error {
 		}
 	}
 	if unchecked > 0 {
-		a.report.warn("the copy has %s that no checked leaf names. Such files are not checked until the replay reaches the end of the log", counted(unchecked, "file"))
+		a.report.warn("the copy has %s that no checked leaf names. Such files are not checked until the replay reaches the end of the log", plural.Count(unchecked, "file"))
 	}
 	return nil
 }

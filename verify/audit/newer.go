@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -229,12 +230,12 @@ func (n *Newer) count(x *evidence.Leaf, ofCluster bool) {
 
 // String says what the leaves are, and how far they were checked.
 func (n *Newer) String() string {
-	text := fmt.Sprintf("%s, among them %s with a result and %d without", leafCount(n.Leaves), counted(n.Builds, "build"), n.Undelivered)
+	text := fmt.Sprintf("%s, among them %s with a result and %d without", leafCount(n.Leaves), plural.Count(n.Builds, "build"), n.Undelivered)
 	if n.Withdrawn > 0 {
-		text += ", and " + counted(n.Withdrawn, "withdrawal")
+		text += ", and " + plural.Count(n.Withdrawn, "withdrawal")
 	}
 	if n.Unread > 0 {
-		text += fmt.Sprintf("; the files of %s were not checked", counted(n.Unread, "build"))
+		text += fmt.Sprintf("; the files of %s were not checked", plural.Count(n.Unread, "build"))
 	}
 	return text
 }

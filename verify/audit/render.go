@@ -27,7 +27,7 @@ func (r *Report) String() string {
 		say("checkpoint of %s, root %s, cosigned by %s", leafCount(r.Leaves), r.Root, orNobody(r.Cosigners))
 		for _, v := range r.Recoveries {
 			say("recovery %s in leaf %d: the farm kept its history up to entry %d (%s, %s), and may have lost the rest. Reason: %q",
-				v.ID, v.Leaf, v.Entry, counted(v.Builds, "build"), time.UnixMilli(v.KeptMillis).UTC().Format(time.RFC3339), v.Reason)
+				v.ID, v.Leaf, v.Entry, plural.Count(v.Builds, "build"), time.UnixMilli(v.KeptMillis).UTC().Format(time.RFC3339), v.Reason)
 		}
 		if r.Rosters > 0 && len(r.Recoveries) > 0 {
 			say("roster %d of the coordinators is in force; the admin signed each recovery, and a majority of the previous roster signed every other change", r.Rosters)
@@ -38,8 +38,8 @@ func (r *Report) String() string {
 	if r.Resumed > 0 {
 		say("%s", r.Part())
 	}
-	say("replayed: %s, %s, %s", epochs(r.Epochs), countedAs(r.Entries, "entry", "entries"), counted(r.Commands, "command"))
-	say("recomputed: %s, %s, %s", counted(r.Auctions, "auction"), counted(r.Draws, "draw"), counted(r.Transfers, "transfer"))
+	say("replayed: %s, %s, %s", epochs(r.Epochs), plural.Of(r.Entries, "entry", "entries"), plural.Count(r.Commands, "command"))
+	say("recomputed: %s, %s, %s", plural.Count(r.Auctions, "auction"), plural.Count(r.Draws, "draw"), plural.Count(r.Transfers, "transfer"))
 	say("builds: %d with a result, %d without", r.Builds, r.Undelivered)
 	if text := r.commitments(); text != "" {
 		say("%s", text)
@@ -48,7 +48,7 @@ func (r *Report) String() string {
 		say("money: %v", r.Books)
 	}
 	if r.Withdrawn > 0 {
-		say("withdrawn later: the results of %s", counted(r.Withdrawn, "build"))
+		say("withdrawn later: the results of %s", plural.Count(r.Withdrawn, "build"))
 	}
 	for _, o := range r.Outvoted {
 		say("outvoted: worker %s gave direct answers that were contradicted in %d of the builds, most recently in build %.12s", o.Worker, o.Builds, o.Last)
@@ -66,7 +66,7 @@ func (r *Report) String() string {
 		if r.Unpublished > 0 {
 			waiting = epochs(r.Unpublished)
 		}
-		say("no violation found in the published entries; the entries of %s are not published yet, so audit again for the %s", waiting, countedAs(r.Newer.Leaves, "newer leaf", "newer leaves"))
+		say("no violation found in the published entries; the entries of %s are not published yet, so audit again for the %s", waiting, plural.Of(r.Newer.Leaves, "newer leaf", "newer leaves"))
 	case r.Clean():
 		say("no violation found")
 	default:
@@ -90,18 +90,9 @@ func (r *Report) Part() string {
 	return fmt.Sprintf("%s checked by an earlier audit; this audit replayed the next %d. The totals include both audits", plural.Of(r.Resumed, "leaf was", "leaves were"), r.Leaves-r.Resumed-r.Newer.Leaves)
 }
 
-func epochs(n uint64) string { return counted(n, "epoch") }
+func epochs(n uint64) string { return plural.Count(n, "epoch") }
 
-func leafCount(n uint64) string { return countedAs(n, "leaf", "leaves") }
-
-func counted(n uint64, noun string) string { return countedAs(n, noun, noun+"s") }
-
-func countedAs(n uint64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
+func leafCount(n uint64) string { return plural.Of(n, "leaf", "leaves") }
 
 func orNobody(names []string) string {
 	if len(names) == 0 {
@@ -138,7 +129,7 @@ func (b *Bar) Show(p Progress) {
 		return
 	}
 	b.last, b.any = time.Now(), true
-	done := fmt.Sprintf("%d of %s, %s, %s", p.Leaves, leafCount(p.Size), counted(p.Builds, "build"), counted(p.Deviations, "violation"))
+	done := fmt.Sprintf("%d of %s, %s, %s", p.Leaves, leafCount(p.Size), plural.Count(p.Builds, "build"), plural.Count(p.Deviations, "violation"))
 	if !b.live {
 		fmt.Fprintf(b.out, "audited %s\n", done)
 		return

@@ -3,6 +3,7 @@ package audit
 import (
 	"fmt"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -39,7 +40,7 @@ func (r *Report) commitments() string {
 	case n == reveals{}:
 		return "commitments: no new result to check; an earlier audit has checked the others"
 	}
-	text := fmt.Sprintf("commitments: %s checked%s", counted(n.matched+n.mismatched, "revealed result"), scope)
+	text := fmt.Sprintf("commitments: %s checked%s", plural.Count(n.matched+n.mismatched, "revealed result"), scope)
 	if n.mismatched > 0 {
 		return fmt.Sprintf("%s; the farm rejected %d that did not match", text, n.mismatched)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -27,7 +28,7 @@ func TestAuditCountsTheCommitmentsOfTheLog(t *testing.T) {
 	}
 	r := audited(t, s, Options{})
 	if want.matched == 0 || r.reveals.matched != want.matched || r.reveals.mismatched != want.mismatched ||
-		!strings.Contains(r.String(), "\ncommitments: "+counted(want.matched+want.mismatched, "revealed result")) {
+		!strings.Contains(r.String(), "\ncommitments: "+plural.Count(want.matched+want.mismatched, "revealed result")) {
 		t.Errorf("counted %+v, want %+v:\n%s", r.reveals, want, r)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"gavel/internal/base/hostos"
+	"gavel/internal/base/plural"
 )
 
 // ErrNoDiffoscope says that diffoscope was requested, but is not installed.
@@ -38,7 +39,7 @@ func (w *treeWalk) askDiffoscope(ctx context.Context) error {
 	}
 	which := Quote(w.files[0].sides[0].Path)
 	if n := len(w.files) - 1; n > 0 {
-		which += " and " + counted(n, "more file", "more files")
+		which += " and " + plural.Of(n, "more file", "more files")
 	}
 	if missing != nil {
 		w.report.Notes = append(w.report.Notes, "gavel does not read the format of "+which+". diffoscope may: install it and try again")

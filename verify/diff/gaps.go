@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"gavel/internal/base/plural"
 )
 
 // meter limits the bytes read, so that a reader does not keep a huge directory in memory. If left
@@ -121,7 +123,7 @@ func compareHidden(m *member, kind string, x, y *hidden) *Difference {
 		return nil
 	}
 	first, last := places[0].at, places[len(places)-1].at
-	f := Finding{Cause: Unknown, Where: fmt.Sprintf("byte %d of the file", first), Note: counted(len(places), "byte changed", "bytes changed")}
+	f := Finding{Cause: Unknown, Where: fmt.Sprintf("byte %d of the file", first), Note: plural.Of(len(places), "byte changed", "bytes changed")}
 	for _, p := range places[:min(len(places), 16)] {
 		f.A += fmt.Sprintf("%02x", p.x)
 		f.B += fmt.Sprintf("%02x", p.y)

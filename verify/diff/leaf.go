@@ -6,6 +6,8 @@ import (
 	"path"
 	"strings"
 	"unicode/utf8"
+
+	"gavel/internal/base/plural"
 )
 
 // leaf explains two blobs by their bytes: by lines if both are text, otherwise by the strings and
@@ -153,7 +155,7 @@ func (s *session) binary(d *Difference, fs *findings, a, b Blob, spans *spans) e
 		fs.add(s.unknownBytes(x, y, spans, start))
 	default:
 		fs.add(Finding{Cause: Unknown, Where: fmt.Sprintf("from byte %d on", first),
-			Note: fmt.Sprintf("%s, %s in all, without a known cause", counted(places, "more place", "more places"), counted(int(total), "byte", "bytes"))})
+			Note: fmt.Sprintf("%s, %s in all, without a known cause", plural.Of(places, "more place", "more places"), plural.Of(int(total), "byte", "bytes"))})
 	}
 	return nil
 }

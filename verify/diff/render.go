@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"unicode"
+
+	"gavel/internal/base/plural"
 )
 
 // JSON writes the report as one JSON object and a newline.
@@ -28,7 +30,7 @@ func (r *Report) Text(w io.Writer) error {
 		d.text(out, "  ")
 	}
 	if r.Omitted > 0 {
-		fmt.Fprintf(out, "  and %s not explained here\n", counted(r.Omitted, "more path that differs", "more paths that differ"))
+		fmt.Fprintf(out, "  and %s not explained here\n", plural.Of(r.Omitted, "more path that differs", "more paths that differ"))
 	}
 	for _, path := range r.Unreadable {
 		fmt.Fprintf(out, "  %s: not compared, because you may not read it\n", Quote(path))
@@ -57,7 +59,7 @@ func (r *Report) summary() string {
 	if len(r.Differences) == 0 {
 		return "nothing differs in what could be read"
 	}
-	text := counted(len(r.Differences)+r.Omitted, "path differs", "paths differ")
+	text := plural.Of(len(r.Differences)+r.Omitted, "path differs", "paths differ")
 	switch {
 	case len(known) > 0 && unknown:
 		return text + ": " + strings.Join(known, ", ") + ", and unknown causes"
@@ -80,7 +82,7 @@ func (d *Difference) text(out io.Writer, indent string) {
 		m.text(out, indent)
 	}
 	if d.Omitted > 0 {
-		fmt.Fprintf(out, "%sand %s not explained here\n", indent, counted(d.Omitted, "more part that differs", "more parts that differ"))
+		fmt.Fprintf(out, "%sand %s not explained here\n", indent, plural.Of(d.Omitted, "more part that differs", "more parts that differ"))
 	}
 }
 
@@ -106,13 +108,6 @@ func (d *Difference) title() string {
 		text += ", " + d.Range.String()
 	}
 	return text
-}
-
-func counted(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 // harmless replaces characters that could control a terminal in another program's output.

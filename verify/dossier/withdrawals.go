@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/failure"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
@@ -66,9 +67,9 @@ func (q *inquiry) standing() {
 		case ok:
 			q.report.claimed("the result was withdrawn later, on %s (leaf %d of the log)", date(w.WallMillis/1000), leaf)
 		case !dated:
-			q.report.proven("no withdrawal is known in the first %d leaves of the log: %s signed the status list", q.status.Size, coordinators(len(when.Cosigners)))
+			q.report.proven("no withdrawal is known in the first %d leaves of the log: %s signed the status list", q.status.Size, plural.Count(len(when.Cosigners), "coordinator"))
 		default:
-			q.report.proven("no withdrawal is known as of %s: %s signed the status list of %d leaves", date(until), coordinators(len(when.Cosigners)), q.status.Size)
+			q.report.proven("no withdrawal is known as of %s: %s signed the status list of %d leaves", date(until), plural.Count(len(when.Cosigners), "coordinator"), q.status.Size)
 		}
 	}
 	q.revocations(stands)
@@ -122,11 +123,4 @@ func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
 			}
 		}
 	}
-}
-
-func coordinators(n int) string {
-	if n == 1 {
-		return "1 coordinator"
-	}
-	return fmt.Sprintf("%d coordinators", n)
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
 )
 
@@ -37,7 +38,7 @@ func Explain(a, b string, differences []Difference, first *ByteDifference) strin
 	}
 	text := fmt.Sprintf("The results of %s and %s differ (%s / %s): %s.", a, b, a, b, strings.Join(sentences, "; "))
 	if hidden > 0 {
-		text += fmt.Sprintf(" %s.", counted(uint64(hidden), "more path differs", "more paths differ"))
+		text += fmt.Sprintf(" %s.", plural.Of(uint64(hidden), "more path differs", "more paths differ"))
 	}
 	return text
 }
@@ -65,13 +66,6 @@ func byteName(b int) string {
 		return "end of file"
 	}
 	return fmt.Sprintf("0x%02x", b)
-}
-
-func counted(n uint64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.FormatUint(n, 10) + " " + many
 }
 
 // printable quotes text that could control a terminal, because anybody may have chosen the paths.
@@ -105,5 +99,5 @@ func modeName(executable bool) string {
 
 // contentName describes a file's content by its size and the first digits of its digest.
 func contentName(o *build.Output) string {
-	return fmt.Sprintf("%s, sha256 %s…", counted(o.Size, "byte", "bytes"), hex.EncodeToString(o.Digest[:6]))
+	return fmt.Sprintf("%s, sha256 %s…", plural.Of(o.Size, "byte", "bytes"), hex.EncodeToString(o.Digest[:6]))
 }

@@ -9,3 +9,11 @@ func TestOnlyOneIsSingular(t *testing.T) {
 		}
 	}
 }
+
+func TestCountAddsAnS(t *testing.T) {
+	for n, want := range map[int]string{0: "0 bids", 1: "1 bid", 2: "2 bids"} {
+		if got := Count(n, "bid"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
@@ -97,10 +98,10 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	if !b.Verified() {
 		return
 	}
-	b.Proven = append(b.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", from, count(len(b.Below.Steps), "step")))
+	b.Proven = append(b.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", from, plural.Count(len(b.Below.Steps), "step")))
 	b.CountSteps(*b.Below.Count)
 	if n := len(b.Below.ToolInputs); n > 0 {
-		b.NotProven = append(b.NotProven, fmt.Sprintf("the contents of %s of the build tool, trusted by path, such as %s", count(n, "input"), shown(b.Below.ToolInputs[0].Path)))
+		b.NotProven = append(b.NotProven, fmt.Sprintf("the contents of %s of the build tool, trusted by path, such as %s", plural.Count(n, "input"), shown(b.Below.ToolInputs[0].Path)))
 	}
 	if r := b.Below; r.Lacks != "" && (b.Assurance.Lacks == "" || len(r.Steps) > 1) {
 		b.Weaken(r.doubt, r.Lacks)

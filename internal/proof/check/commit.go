@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gavel/cas/tree/ignore"
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/typed"
@@ -103,7 +104,7 @@ func (q *inquiry) refuseGit(files []*input) {
 		why = "The build had tags, commits or staged changes that the clone lacks. If your clone is not complete, run git fetch --tags, with --unshallow if it is shallow"
 	}
 	q.report.fail("the inputs include files in .git that do not match the clone: %s, such as %s of step %s. %s",
-		count(len(files), "input"), quoted(first.path), first.by.name(), why)
+		plural.Count(len(files), "input"), quoted(first.path), first.by.name(), why)
 }
 
 // checkCommit checks that the proof, its steps and the checkout all name the same commit.
@@ -153,7 +154,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 		r.otherHistory = r.otherHistory || t.git.otherHistory
 		if lacking := c.lacking(t); len(lacking) > 0 {
 			r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
-				s.name(), count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
+				s.name(), plural.Count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
 		}
 	}
 	slices.Sort(r.GitLacks)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -154,7 +155,7 @@ func (r *Report) MadeBy(id build.ID) {
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
-			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), plain(strings.Join(s.Dissenters, " and ")), count(s.Confirmations+1, "worker")))
+			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), plain(strings.Join(s.Dissenters, " and ")), plural.Count(s.Confirmations+1, "worker")))
 		}
 	}
 }

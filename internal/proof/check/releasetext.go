@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"gavel/internal/base/plural"
 )
 
 // OfTag returns the name of a file or folder together with the tag and the commit, for the first line of a release report.
@@ -20,7 +22,7 @@ func (r *Report) OfTag(name string) string {
 	switch {
 	case r.Partial():
 		here := slices.DeleteFunc(slices.Clone(x.Files), func(p string) bool { return slices.Contains(x.Folder.Missing, p) })
-		return fmt.Sprintf("%s has %d of the %s of %s, and none of them is changed", name, len(here), count(len(x.Files), "file"), tag)
+		return fmt.Sprintf("%s has %d of the %s of %s, and none of them is changed", name, len(here), plural.Count(len(x.Files), "file"), tag)
 	case !r.Verified():
 		return name + " as a release of " + tag
 	case x.Workflow != "":
@@ -105,7 +107,7 @@ func (r *Report) trustedInputs() []string {
 	if paths == nil {
 		return nil
 	}
-	line := "only the CI job vouches for " + count(len(paths), "generated input") + ": "
+	line := "only the CI job vouches for " + plural.Count(len(paths), "generated input") + ": "
 	if more := len(paths) - maxNamedInputs; more > 0 {
 		return []string{fmt.Sprintf("%s%s, and %d more that -v lists", line, strings.Join(paths[:maxNamedInputs], ", "), more)}
 	}
@@ -120,13 +122,13 @@ func (r *Report) recipe() string {
 	}
 	text := fmt.Sprintf("the output %s of the recipe in the commit's %s", shown(x.Output), x.File)
 	if x.Files != nil {
-		text = fmt.Sprintf("%s of the recipe in the commit's %s, with their names and their list of sums", count(len(x.Files), "file"), x.File)
+		text = fmt.Sprintf("%s of the recipe in the commit's %s, with their names and their list of sums", plural.Count(len(x.Files), "file"), x.File)
 	}
 	if n := len(x.LeftOut); n > 0 {
-		text += fmt.Sprintf("; %s of the commit left out, such as %s", count(n, "path"), shown(x.LeftOut[0]))
+		text += fmt.Sprintf("; %s of the commit left out, such as %s", plural.Count(n, "path"), shown(x.LeftOut[0]))
 	}
 	if n := len(x.LFS); n > 0 {
-		text += fmt.Sprintf("; %s from Git LFS", count(n, "file"))
+		text += fmt.Sprintf("; %s from Git LFS", plural.Count(n, "file"))
 	}
 	if n := len(x.Farms); n > 1 {
 		text += fmt.Sprintf("; %d farms built the same bytes", n)

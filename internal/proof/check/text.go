@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/plural"
 	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
@@ -64,9 +65,9 @@ func (r *Report) countSources() string {
 			ofGit++
 		}
 	}
-	text := count(len(r.Sources)-ofGit, "source file")
+	text := plural.Count(len(r.Sources)-ofGit, "source file")
 	if ofGit > 0 {
-		text += " and " + count(ofGit, "file") + " of .git"
+		text += " and " + plural.Count(ofGit, "file") + " of .git"
 	}
 	return text
 }
@@ -87,7 +88,7 @@ func (r *Report) origin() string {
 		parts = append(parts, sources+", not compared with a commit")
 	}
 	if n := len(r.LeftOut); n > 0 {
-		parts = append(parts, fmt.Sprintf("%s of the commit left out, such as %s", count(n, "file"), shown(r.LeftOut[0])))
+		parts = append(parts, fmt.Sprintf("%s of the commit left out, such as %s", plural.Count(n, "file"), shown(r.LeftOut[0])))
 	}
 	switch {
 	case len(r.GitLacks) > 0:
@@ -98,24 +99,24 @@ func (r *Report) origin() string {
 		parts = append(parts, "a .git that matches your clone")
 	}
 	if n := len(r.Packages); n > 0 {
-		parts = append(parts, count(n, "package"))
+		parts = append(parts, plural.Count(n, "package"))
 	}
 	if len(r.Images) == 1 {
 		parts = append(parts, fmt.Sprintf("image %.19s", r.Images[0]))
 	} else if len(r.Images) > 1 {
-		parts = append(parts, count(len(r.Images), "image"))
+		parts = append(parts, plural.Count(len(r.Images), "image"))
 	}
 	if r.OwnTools {
 		parts = append(parts, "the workers' own tools")
 	}
 	if n := len(r.ToolInputs); n > 0 {
-		parts = append(parts, count(n, "input")+" of the build tool, trusted by path, such as "+shown(r.ToolInputs[0].Path))
+		parts = append(parts, plural.Count(n, "input")+" of the build tool, trusted by path, such as "+shown(r.ToolInputs[0].Path))
 	}
 	if n := len(r.Pinned); n > 0 {
-		parts = append(parts, count(n, "input")+" that your policy pins")
+		parts = append(parts, plural.Count(n, "input")+" that your policy pins")
 	}
 	if n := len(r.Unexplained); n > 0 {
-		parts = append(parts, count(n, "input")+" UNEXPLAINED")
+		parts = append(parts, plural.Count(n, "input")+" UNEXPLAINED")
 	}
 	if r.Job != nil {
 		parts = append(parts, r.Job.said(r.Commit))
@@ -198,7 +199,7 @@ func (s *Step) briefCommand() string {
 	if line := s.command(); len(line) <= maxBriefCommandBytes {
 		return line
 	}
-	return fmt.Sprintf("too long for this line (%s and %s); -v shows it", count(len(s.Arguments), "word"), count(len(s.Environment), "variable"))
+	return fmt.Sprintf("too long for this line (%s and %s); -v shows it", plural.Count(len(s.Arguments), "word"), plural.Count(len(s.Environment), "variable"))
 }
 
 // word quotes an argument if it is empty or contains a space or a quote. It never shortens the argument.
@@ -234,7 +235,7 @@ func (s *Step) among() string {
 
 func (r *Report) logged() string {
 	l := r.Log
-	line := fmt.Sprintf("has %s, signed by %s", count(l.Builds, "build"), count(l.Cosigners, "coordinator"))
+	line := fmt.Sprintf("has %s, signed by %s", plural.Count(l.Builds, "build"), plural.Count(l.Cosigners, "coordinator"))
 	if l.Witnesses > 0 {
 		line += fmt.Sprintf(" and %d of your witnesses", l.Witnesses)
 	}
@@ -298,7 +299,7 @@ func (r *Report) String() string {
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {
-		checked = "confirmed by " + count(s.Confirmations, "other worker") + s.among()
+		checked = "confirmed by " + plural.Count(s.Confirmations, "other worker") + s.among()
 	}
 	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), checked)
 	if s.NoInputs {
@@ -317,13 +318,6 @@ func section[T any](b *strings.Builder, title string, items []T, line func(T) st
 	for _, item := range items {
 		b.WriteString("  - " + plain(line(item)) + "\n")
 	}
-}
-
-func count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
 }
 
 // few joins the first three items, and says how many more there are.
