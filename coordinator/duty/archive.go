@@ -11,6 +11,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -69,7 +70,7 @@ func (a *Archive) Put(builds []*build.Build) error {
 		order.FillPercent = 0.9 // builds settle nearly in their order
 		for _, b := range builds {
 			if b.State != build.Settled {
-				return fmt.Errorf("build %s is %v, but only settled builds can be archived", short(b.ID), b.State)
+				return fmt.Errorf("build %s is %v, but only settled builds can be archived", shortid.Of(b.ID), b.State)
 			}
 			if old, err := a.get(tx, b.ID); err == nil && old.Version >= b.Version || versions[b.ID] > b.Version {
 				continue
@@ -102,14 +103,14 @@ func (a *Archive) Get(id ID) (b *build.Build, err error) {
 func (a *Archive) get(tx *bbolt.Tx, id ID) (*build.Build, error) {
 	raw, err := a.blocks.record(tx, id)
 	if raw == nil && err == nil {
-		return nil, fmt.Errorf("%w: %s", ErrNotArchived, short(id))
+		return nil, fmt.Errorf("%w: %s", ErrNotArchived, shortid.Of(id))
 	}
 	b := new(build.Build)
 	if err == nil {
 		err = wire.Decode(raw, b)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading build %s from the archive: %w", short(id), err)
+		return nil, fmt.Errorf("reading build %s from the archive: %w", shortid.Of(id), err)
 	}
 	return b, nil
 }
@@ -138,7 +139,7 @@ func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error
 		for k, id := c.Seek(key(from)); k != nil && enoughBytes > 0; k, id = c.Next() {
 			raw, err := a.blocks.record(tx, ID(id))
 			if err != nil {
-				return fmt.Errorf("reading build %s from the archive: %w", short(ID(id)), err)
+				return fmt.Errorf("reading build %s from the archive: %w", shortid.Of(ID(id)), err)
 			}
 			out, enoughBytes = append(out, bytes.Clone(raw)), enoughBytes-len(raw)
 		}

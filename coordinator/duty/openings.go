@@ -10,6 +10,7 @@ import (
 
 	"gavel/api/seal"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -118,13 +119,13 @@ func (d *Duties) open(ctx context.Context, o lodgement) {
 	case err == nil:
 		d.insist(ctx, build.TypeOpening, &build.OpeningOf{Build: o.Build, Lease: o.Lease, Opening: *opening})
 	case errors.Is(err, errNoMatch):
-		d.log.Warn("asking the others about a bad opening", "build", short(o.Build), "lease", short(o.Lease), "error", err)
+		d.log.Warn("asking the others about a bad opening", "build", shortid.Of(o.Build), "lease", shortid.Of(o.Lease), "error", err)
 		vouches, err := d.collect(ctx, o.members, build.TypeMismatch, o.Build, o.Lease, o.Commitment, d.VouchMismatch)
 		if err == nil {
 			d.insist(ctx, build.TypeMismatch, &build.Vouched{Build: o.Build, Lease: o.Lease, Digest: o.Commitment, Vouches: vouches})
 		}
 	default:
-		d.log.Error("cannot open what was lodged", "build", short(o.Build), "error", err)
+		d.log.Error("cannot open what was lodged", "build", shortid.Of(o.Build), "error", err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -119,7 +120,7 @@ func (d *Duties) TakePartial(from ID, demand raftfsm.Demand, p beacon.Partial) e
 			return nil
 		}
 	}
-	return fmt.Errorf("%s sent a partial signature as member %d, but does not have that member number in any signing group known to this coordinator", short(from), p.Index)
+	return fmt.Errorf("%s sent a partial signature as member %d, but does not have that member number in any signing group known to this coordinator", shortid.Of(from), p.Index)
 }
 
 // keyedDemand is a demand with the group key that must sign it. If a market's demand is still open
@@ -238,7 +239,7 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []bui
 			if err == nil {
 				return sig, nil
 			}
-			d.log.Warn("partial signatures do not combine", "build", short(demand.Build), "purpose", demand.Purpose, "error", err)
+			d.log.Warn("partial signatures do not combine", "build", shortid.Of(demand.Build), "purpose", demand.Purpose, "error", err)
 		}
 		select {
 		case <-arrived:

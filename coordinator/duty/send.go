@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -61,9 +62,6 @@ func (d *Duties) insist(ctx context.Context, t build.Type, payload wire.Record) 
 // act carries out the act of a drawn auctioneer. It does not wait for its turn, because no
 // other coordinator may do it.
 func (d *Duties) act(ctx context.Context, a build.Auctioneer) {
-	d.log.Info("acting as auctioneer", "build", short(a.Build), "act", a.Act.String())
+	d.log.Info("acting as auctioneer", "build", shortid.Of(a.Build), "act", a.Act.String())
 	d.insist(ctx, build.TypeAuctioneer, &a)
 }
-
-// short returns an id as it appears in the log.
-func short(id ID) string { return fmt.Sprintf("%x", id[:6]) }

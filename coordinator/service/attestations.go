@@ -13,6 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/publish"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -93,7 +94,7 @@ func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build
 		}
 		if err != nil {
 			// One author's invalid signature must not hide the others' statements.
-			s.Log.Warn("attestation left out", "build", shortID(b.ID), "worker", shortID(attempt.Worker), "error", err)
+			s.Log.Warn("attestation left out", "build", shortid.Of(b.ID), "worker", shortid.Of(attempt.Worker), "error", err)
 			continue
 		}
 		out.Attestations = append(out.Attestations, shown)

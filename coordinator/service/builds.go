@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -168,7 +169,7 @@ func (s *Server) askArchive(ctx context.Context, p Peer, id build.ID) *build.Bui
 	}
 	var b build.Build
 	if err := wire.Decode(answer.Record, &b); err != nil || b.ID != id {
-		s.Log.Warn("archived build does not decode", "peer", p.Name, "build", shortID(id))
+		s.Log.Warn("archived build does not decode", "peer", p.Name, "build", shortid.Of(id))
 		return nil
 	}
 	return &b

@@ -3,6 +3,7 @@ package service
 import (
 	"slices"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -35,7 +36,7 @@ func (s *Server) departedOf(b *build.Build) departed {
 		err = wire.Decode(logged.Transcript, &t)
 	}
 	if err != nil {
-		s.Log.Warn("the log does not tell who the workers of a build were", "build", shortID(b.ID), "error", err)
+		s.Log.Warn("the log does not tell who the workers of a build were", "build", shortid.Of(b.ID), "error", err)
 		return nil
 	}
 	out := departed{}
@@ -71,7 +72,7 @@ func (d withDeparted) Name(id build.ID) string {
 	}
 	name := d.directory.Name(id)
 	if name == "escrow" && id != d.of.Requester && slices.Contains(d.of.Named(), id) {
-		return "worker-" + shortID(id)
+		return "worker-" + shortid.Of(id)
 	}
 	return name
 }

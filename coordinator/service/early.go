@@ -12,6 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/base/shortid"
 	"gavel/internal/protocol/annex"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -201,7 +202,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
 			defer cancel()
 			if _, err := p.Node.Early(ctx, &gavelv1.EarlyRequest{Build: in.Build, Lease: in.Lease, Opening: in.Opening}); err != nil {
-				s.Log.Debug("a coordinator does not know of a result before its verdict", "peer", p.Name, "build", shortID(b.ID), "why", err)
+				s.Log.Debug("a coordinator does not know of a result before its verdict", "peer", p.Name, "build", shortid.Of(b.ID), "why", err)
 			}
 		}()
 	}

@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"slices"
 	"sync"
 
@@ -19,9 +18,6 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
-
-// shortID returns an id as it appears in the log.
-func shortID(id build.ID) string { return hex.EncodeToString(id[:6]) }
 
 // Info returns the facts about the farm that a client needs before it can sign commands.
 func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.InfoResponse, error) {

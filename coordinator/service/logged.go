@@ -5,6 +5,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 )
 
@@ -18,7 +19,7 @@ func (s *Server) PublicAttestations(id build.ID) (*gavelv1.AttestationsResponse,
 		err = s.showLogged(out, logged)
 	}
 	if err != nil {
-		s.Log.Warn("the log cannot be read", "build", shortID(id), "error", err)
+		s.Log.Warn("the log cannot be read", "build", shortid.Of(id), "error", err)
 		return nil, status.Error(codes.Unavailable, "the log cannot be read at the moment")
 	}
 	return out, nil

@@ -20,6 +20,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/coordinator/mirror"
+	"gavel/internal/base/shortid"
 	"gavel/internal/store/lastuse"
 	"gavel/raftfsm/build"
 )
@@ -62,7 +63,7 @@ func (f *follower) fetch(ctx context.Context, running bool) {
 	for i := range f.build.Attempts {
 		if a := &f.build.Attempts[i]; a.Round == build.RoundFirst && a.Seat == 0 {
 			if err := f.server.Logs.fetch(ctx, f.build.ID, a.Lease(f.build.ID)); err != nil {
-				f.server.Log.Debug("a log may be longer at other coordinators", "build", shortID(f.build.ID), "why", err)
+				f.server.Log.Debug("a log may be longer at other coordinators", "build", shortid.Of(f.build.ID), "why", err)
 			}
 		}
 	}

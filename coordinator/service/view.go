@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/shortid"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -47,7 +48,7 @@ type withJobs struct {
 func (d withJobs) Name(id build.ID) string {
 	name := d.directory.Name(id)
 	if id == d.requester && name == "escrow" {
-		return "ci-" + shortID(id)
+		return "ci-" + shortid.Of(id)
 	}
 	return name
 }

@@ -1,4 +1,4 @@
-// Package shortid matches the first digits of an id, as people type them, with whole ids. It never chooses
+// Package shortid abbreviates ids for people, and matches the digits that they type with whole ids. It never chooses
 // between two ids that both match. An id that a user trusts, such as a cluster's, must not be short.
 package shortid
 
@@ -13,11 +13,19 @@ import (
 const (
 	// MinDigits is the shortest id. With fewer digits, ids of one farm would often begin alike.
 	MinDigits = 8
+	// shownDigits is the length of an id in messages and logs.
+	shownDigits = 12
 	// wholeDigits is the length of an id.
 	wholeDigits = 64
 	// shownCandidates keeps an error on one screen.
 	shownCandidates = 8
 )
+
+// Of returns the first hex digits of an id, as messages and logs show it. Every command accepts that form.
+func Of(id [32]byte) string { return OfHex(hex.EncodeToString(id[:])) }
+
+// OfHex is Of for an id that is written in hex.
+func OfHex(id string) string { return id[:min(len(id), shownDigits)] }
 
 // Valid reports whether a word is an id, or enough of its first digits.
 func Valid(word string) bool {

@@ -36,3 +36,13 @@ func TestAmbiguous(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAShownIDCanBeTyped(t *testing.T) {
+	got := Of([32]byte{0x01, 0x23, 0x45, 0x67, 0x89, 0xab, 0xcd})
+	if got != "0123456789ab" || !Valid(got) {
+		t.Errorf("got %q, want the first 12 digits", got)
+	}
+	if got := OfHex("abc"); got != "abc" {
+		t.Errorf("a shorter text became %q", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -112,7 +113,7 @@ func (r *roll) planDrop(e *edit, operator string, p party) error {
 		return fmt.Errorf("there is no operator %s", operator)
 	}
 	id, err := r.find(p)
-	if at := slices.IndexFunc(list.Members, func(m build.Member) bool { return shortID(r.accountOf(m.Account)) == p.Name }); at >= 0 {
+	if at := slices.IndexFunc(list.Members, func(m build.Member) bool { return shortid.Of(r.accountOf(m.Account)) == p.Name }); at >= 0 {
 		id, err = r.accountOf(list.Members[at].Account), nil
 	}
 	if err != nil {

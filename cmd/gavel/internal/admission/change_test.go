@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -92,13 +93,13 @@ func TestAChangeGivesAList(t *testing.T) {
 
 		"the last key":              {before: "ann", drop: "ann"},
 		"all keys of an account":    {before: "ann ben ben-2", drop: "ben-2.pub", want: "ann"},
-		"a key without its file":    {before: "ann new", drop: shortID(key("new")), want: "ann"},
+		"a key without its file":    {before: "ann new", drop: shortid.Of(key("new")), want: "ann"},
 		"a revoked worker":          {before: "stolen=m-stolen", drop: "stolen"},
 		"a worker that never ran":   {before: "joined=m", drop: "joined"},
 		"a registered worker":       {before: "rack=m-rack", drop: "rack.pub", refusal: "gavel worker remove rack"},
 		"a worker of the genesis":   {before: "first=m-first", drop: "first", refusal: "gavel keys revoke first"},
 		"an account of another":     {before: "ann", drop: "bea", refusal: "belongs to operator beta"},
-		"a key that is not listed":  {before: "ann new", drop: "eve", refusal: shortID(key("new"))},
+		"a key that is not listed":  {before: "ann new", drop: "eve", refusal: shortid.Of(key("new"))},
 		"both at once":              {before: "ann", add: "eve", drop: "ann", want: "eve"},
 		"one account in both":       {before: "ann", add: "ann", drop: "ann.pub", refusal: "both --add and --drop"},
 		"a new list keeps workers":  {before: "ann new w=m-w rack=m-rack joined=m", replace: true, add: "eve.pub", want: "eve rack=m-rack joined=m"},

@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/shortid"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -73,7 +74,7 @@ func (h *holdings) tiesOf(id build.ID, name string) ties {
 		switch {
 		case token.Owner != name || token.State != tokens.Valid:
 		case token.Name == "":
-			t.tokens = append(t.tokens, shortID(token.Order))
+			t.tokens = append(t.tokens, shortid.Of(token.Order))
 		default:
 			t.tokens = append(t.tokens, token.Name)
 		}
@@ -143,7 +144,7 @@ func (h *holdings) droppedLines(operator string, dropped []build.ID, r *roll, le
 	for _, id := range slices.SortedFunc(slices.Values(dropped), byName) {
 		a := r.accounts[id]
 		if a == nil {
-			lines = append(lines, fmt.Sprintf("dropped the key %s (%s) from %s. It has no account", shortID(id), keys.Fingerprint(id), operator))
+			lines = append(lines, fmt.Sprintf("dropped the key %s (%s) from %s. It has no account", shortid.Of(id), keys.Fingerprint(id), operator))
 			continue
 		}
 		t := h.tiesOf(id, a.Name)

@@ -6,13 +6,13 @@ package admission
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"fmt"
 	"slices"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -120,7 +120,7 @@ func (r *roll) without(list *build.Admit, account build.ID) *build.Admit {
 }
 
 // name returns an account's name, or the short id of a key that has no account.
-func (r *roll) name(id build.ID) string { return cmp.Or(r.accounts[id].GetName(), shortID(id)) }
+func (r *roll) name(id build.ID) string { return cmp.Or(r.accounts[id].GetName(), shortid.Of(id)) }
 
 // names returns the sorted names of a list's entries.
 func (r *roll) names(members []build.Member) (names []string) {
@@ -130,8 +130,6 @@ func (r *roll) names(members []build.Member) (names []string) {
 	slices.Sort(names)
 	return names
 }
-
-func shortID(id build.ID) string { return hex.EncodeToString(id[:6]) }
 
 func idOf(raw []byte) (id build.ID) {
 	copy(id[:], raw)

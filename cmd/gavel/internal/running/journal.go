@@ -2,7 +2,6 @@ package running
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/runnotes"
+	"gavel/internal/base/shortid"
 	"gavel/internal/release/jobfile"
 	"gavel/raftfsm/build"
 )
@@ -100,7 +100,7 @@ func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavel
 		case b == nil:
 		case t.note == nil && note.Digest == digest && usable(b):
 			t.note, id, found = note, note.Build, true
-			r.term.Say("%s: following build %s of a stopped run", t.Name, shortID(id))
+			r.term.Say("%s: following build %s of a stopped run", t.Name, shortid.Of(id))
 		default:
 			j.cancel(ctx, t, note, b)
 		}
@@ -159,13 +159,11 @@ func (j journal) cancel(ctx context.Context, of *task, note *runnotes.Note, b *g
 	_, err := j.task.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: note.Build})
 	if err == nil {
 		note.Remove()
-		j.run.term.Say("%s: cancelled build %s of a stopped run, because this run replaces it", of.Name, shortID(note.Build))
+		j.run.term.Say("%s: cancelled build %s of a stopped run, because this run replaces it", of.Name, shortid.Of(note.Build))
 		return
 	}
 	note.Leave()
 	if _, refused := errors.AsType[*api.RefusedError](err); refused { // the submission that follows reports other errors
-		j.run.term.Say("%s: build %s of a stopped run goes on: %v", of.Name, shortID(note.Build), refusal.Plain(err))
+		j.run.term.Say("%s: build %s of a stopped run goes on: %v", of.Name, shortid.Of(note.Build), refusal.Plain(err))
 	}
 }
-
-func shortID(id [32]byte) string { return client.ShortID(hex.EncodeToString(id[:])) }
