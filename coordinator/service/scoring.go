@@ -26,5 +26,5 @@ func scoreOf(b *build.Build, bid *build.Bid) *int64 {
 	if len(b.Terms.Value.Steps) <= 1 {
 		return nil
 	}
-	return new(int64(b.Terms.Value.At(uint64(b.CountedFinish(bid))) - max(bid.Price, -b.Terms.Reserve)))
+	return new(int64(b.Score(bid)))
 }

@@ -65,6 +65,12 @@ func (v ValueFunction) At(finishMillis uint64) escrow.Credits {
 	return v.Steps[later-1].Value
 }
 
+// Score returns the score by which a bid is ranked: the value of its finish time, less its price. The result is
+// not Valid if it is out of range.
+func (v ValueFunction) Score(finishMillis uint64, price escrow.Credits) escrow.Credits {
+	return v.At(finishMillis) - price
+}
+
 // Code encodes or decodes the steps. It refuses a function that is invalid for every reserve price.
 func (v *ValueFunction) Code(c *wire.Coder) {
 	wire.List(c, &v.Steps, MaxSteps, func(c *wire.Coder, s *Step) {

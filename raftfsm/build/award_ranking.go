@@ -39,6 +39,11 @@ func (b *Build) chance(e *Env) int {
 	return max(1, int(e.Pool.Settings.Chance))
 }
 
+// Score returns the score with which a revealed bid competes in the auction.
+func (b *Build) Score(bid *Bid) escrow.Credits {
+	return b.Terms.Value.Score(uint64(b.CountedFinish(bid)), b.counted(bid))
+}
+
 // tied says that two opened bids have the same score. A tie behind the winner counts too, because the winner may default.
 func (b *Build) tied() bool {
 	scores := map[escrow.Credits]bool{}
@@ -47,7 +52,7 @@ func (b *Build) tied() bool {
 		if !bid.Revealed {
 			continue
 		}
-		score := b.Terms.Value.At(uint64(b.CountedFinish(bid))) - b.counted(bid)
+		score := b.Score(bid)
 		if scores[score] {
 			return true
 		}
