@@ -83,7 +83,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	if !f.ok {
 		return false, true
 	}
-	domain, ok := f.has(worker)
+	domain, ok := domainAmong(f.Eligible, worker)
 	if !ok {
 		return false, false
 	}
@@ -158,7 +158,7 @@ func (b *Build) awardNamed(e *Env) {
 		return
 	}
 	f, out := b.field(e, b.stakeAt(e))
-	domain, eligible := f.has(worker)
+	domain, eligible := domainAmong(f.Eligible, worker)
 	if out.Code != Done || !eligible {
 		return
 	}

@@ -37,20 +37,19 @@ func (b *Build) Bid(e *Env, worker *Worker, m *PlaceBid) Outcome {
 	if b.hasPassed(worker.ID) {
 		return Refuse(CodeExists, "this worker has passed")
 	}
-	domain, ok := b.eligible(worker.ID)
+	domain, ok := domainAmong(b.Eligible, worker.ID)
 	if !ok {
 		return Refuse(CodeNotAllowed, "this worker was not eligible when bidding opened")
 	}
-	if b.Rules.Has(RuleLeasedValidateForAll) && !worker.Serves(b.Requester) {
+	barred := b.barOf(e, worker)
+	if barred == barredByLease {
 		return Refuse(CodeNotAllowed, "this worker is leased, and builds only for the lease holder")
 	}
 	if !b.MayBid(worker.ID) {
 		return Refuse(CodeNotAllowed, "this worker may not bid: only the %d workers that were drawn for this build may", len(b.Invitation.Workers))
 	}
-	for i := range e.Coordinators {
-		if e.Coordinators[i].ID == b.Auctioneer && e.Coordinators[i].Operator == worker.Operator {
-			return Refuse(CodeNotAllowed, "the auctioneer's operator may not bid")
-		}
+	if barred == barredAsAuctioneer {
+		return Refuse(CodeNotAllowed, "the auctioneer's operator may not bid")
 	}
 	bond, out := b.bidBond(e, worker)
 	if out.Code != Done {

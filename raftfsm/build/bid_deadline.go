@@ -59,11 +59,10 @@ func (b *Build) answered(worker ID) bool {
 // unanswered returns how many invited workers can still bid or pass. barred are those that have not answered and may not bid:
 // workers of the auctioneer's operator, and those that are leased to another account.
 func (b *Build) unanswered(e *Env) (awaited int, barred []ID) {
-	operator := b.auctioneersOperator(e)
 	for _, id := range b.Bidders() {
 		switch w := e.Peek(id); {
 		case b.hasBid(id), b.hasPassed(id):
-		case w == nil, w.Operator != operator && w.Serves(b.Requester):
+		case w == nil, b.barOf(e, w) == notBarred:
 			awaited++
 		default:
 			barred = append(barred, id)
@@ -137,9 +136,9 @@ func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 
 // answers looks at the invited workers. One that has passed or become busy does not count, because it cannot win.
 func (b *Build) answers(e *Env) answers {
-	all, barred := answers{}, b.auctioneersOperator(e)
+	all := answers{}
 	for _, id := range b.Bidders() {
-		if w := e.Peek(id); b.free(e, id, b.Stake) && w.Operator != barred && !b.hasPassed(id) {
+		if w := e.Peek(id); b.free(e, id, b.Stake) && b.barOf(e, w) == notBarred && !b.hasPassed(id) {
 			all.add(w.DomainIn(e.Pool), b.hasBid(id))
 		}
 	}

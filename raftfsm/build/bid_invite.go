@@ -50,12 +50,11 @@ func (b *Build) invite(e *Env) {
 	if !b.Rules.Has(RuleInvitedBidders) || len(b.Eligible) <= MaxInvited {
 		return
 	}
-	own := b.auctioneersOperator(e)
 	proof, _ := b.Draw(PurposeAuctioneer)
 	var idle, busy, barred []ID
 	for _, id := range bidOrder(proof.Signature, b.Eligible) {
 		switch w := e.Peek(id); {
-		case w != nil && (w.Operator == own || b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester)):
+		case w != nil && b.barOf(e, w) != notBarred:
 			barred = append(barred, id)
 		case w != nil && w.Idle():
 			idle = append(idle, id)
@@ -71,16 +70,6 @@ func (b *Build) invite(e *Env) {
 	}
 }
 
-// auctioneersOperator is the operator whose workers may not bid.
-func (b *Build) auctioneersOperator(e *Env) string {
-	for i := range e.Coordinators {
-		if e.Coordinators[i].ID == b.Auctioneer {
-			return e.Coordinators[i].Operator
-		}
-	}
-	return ""
-}
-
 // bidOrder draws workers: one of each domain, then another one of each that has more, and so on.
 func bidOrder(signature [48]byte, eligible []Candidate) []ID {
 	var order []ID
@@ -93,35 +82,4 @@ func bidOrder(signature [48]byte, eligible []Candidate) []ID {
 		left = slices.DeleteFunc(slices.Clone(left), func(c Candidate) bool { return taken[c.Worker] })
 	}
 	return order[:min(drawnToBid, len(order))]
-}
-
-// MayBid says whether a worker may bid for the build. It is true for all eligible ones if they are
-// few.
-func (b *Build) MayBid(worker ID) bool {
-	if b.Invitation != nil {
-		return slices.Contains(b.Invitation.Workers, worker)
-	}
-	_, ok := b.eligible(worker)
-	return ok
-}
-
-func (b *Build) eligible(worker ID) (domain string, ok bool) {
-	for i := range b.Eligible {
-		if b.Eligible[i].Worker == worker {
-			return b.Eligible[i].Domain, true
-		}
-	}
-	return "", false
-}
-
-// Bidders lists the workers that may bid for the build.
-func (b *Build) Bidders() []ID {
-	if b.Invitation != nil {
-		return b.Invitation.Workers
-	}
-	out := make([]ID, len(b.Eligible))
-	for i := range b.Eligible {
-		out[i] = b.Eligible[i].Worker
-	}
-	return out
 }

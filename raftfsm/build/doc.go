@@ -18,7 +18,8 @@
 //	  submit_standingorder.go   a coordinator submits for an account
 //	bid: workers offer to build it
 //	  bid.go                    bids are sealed, and then revealed
-//	  bid_invite.go             which workers may bid
+//	  bid_allowed.go            which workers may bid
+//	  bid_invite.go             the draw of the bidders, if too many workers are eligible
 //	  bid_deadline.go           when the bidding ends
 //	  bid_bonds.go              what a bid costs if it is not revealed
 //	  bid_auctioneer.go         the coordinator that runs the auction

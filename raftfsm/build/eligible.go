@@ -59,16 +59,6 @@ func (b *Build) fix(f *Field) {
 	b.Odds = f.Odds
 }
 
-// has says whether a worker is eligible, and returns its domain.
-func (f *Field) has(worker ID) (domain string, ok bool) {
-	for i := range f.Eligible {
-		if f.Eligible[i].Worker == worker {
-			return f.Eligible[i].Domain, true
-		}
-	}
-	return "", false
-}
-
 // Field computes which workers are eligible for terms. They are present, offer the
 // platform, give the profile, accept the validator's fee and have the stake S. The requester's own
 // operator and workers leased to others are left out. S depends on the number of

@@ -213,7 +213,7 @@ func (e *Env) ableOf(b *Build, mine []*Worker) []*Worker {
 	}
 	var able []*Worker
 	for _, w := range mine {
-		if _, ok := f.has(w.ID); ok {
+		if _, ok := domainAmong(f.Eligible, w.ID); ok {
 			able = append(able, w)
 		}
 	}

@@ -247,7 +247,7 @@ func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 		if !e.takesWork(w) || !e.fits(w, &b.Terms, b.Operator) || e.suspended(w.ID) || taken[w.DomainIn(e.Pool)] || b.tried(w.ID) || b.changedMachine(e, w) {
 			return true
 		}
-		_, eligible := b.eligible(w.ID)
+		_, eligible := domainAmong(b.Eligible, w.ID)
 		return eligible
 	})).Eligible
 }
@@ -267,7 +267,7 @@ func (b *Build) nameNewcomer(e *Env, round Round) bool {
 
 // Involves says that a build has a worker on record, or may still draw it.
 func (b *Build) Involves(worker ID) bool {
-	_, eligible := b.eligible(worker)
+	_, eligible := domainAmong(b.Eligible, worker)
 	return eligible || b.Allotted == worker || b.Terms.Builder == worker || slices.Contains(b.Named(), worker)
 }
 
