@@ -87,7 +87,15 @@ var encoded = []struct{ by, name string }{
 
 // renamed says where a type of encoded is today, if it has another name there. A type that
 // moved and kept its name, but for its first letter's case, is found without a line here.
-var renamed = map[string]string{"cmd/gavel.buildReport": "api/client.Report", "lab.Mechanism": "lab.Measured"}
+var renamed = map[string]string{
+	"cmd/gavel.buildReport":                "api/client.Report",
+	"cmd/gavel/internal/releasing.Answer":  "cmd/gavel/internal/rebuilding.Answer",
+	"cmd/gavel/internal/releasing.Rebuilt": "cmd/gavel/internal/rebuilding.Rebuilt",
+	"cmd/gavel/internal/running.Result":    "cmd/gavel/internal/runrelease.Result",
+	"cmd/gavel/internal/running.listedJob": "cmd/gavel/internal/runrelease.listedJob",
+	"cmd/gavel/internal/storing.Report":    "cmd/gavel/internal/store.Report",
+	"lab.Mechanism":                        "lab.Measured",
+}
 
 // Programs that read what a command prints as JSON find every key that they know, with the
 // same kind of value; and the files that people wrote for gavel have only keys that it knows.

@@ -22,12 +22,12 @@ import (
 	"gavel/cmd/gavel/ci"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
+	"gavel/cmd/gavel/internal/diffrelease"
 	"gavel/cmd/gavel/internal/disaster"
 	"gavel/cmd/gavel/internal/explaining"
 	"gavel/cmd/gavel/internal/farmflag"
-	"gavel/cmd/gavel/internal/running"
-	"gavel/cmd/gavel/internal/storing"
-	"gavel/cmd/gavel/internal/tracing"
+	"gavel/cmd/gavel/internal/runrelease"
+	"gavel/cmd/gavel/internal/store"
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
@@ -114,16 +114,16 @@ type group struct {
 type bySystem struct {
 	up, down, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command
 
-	build tracing.Builder
+	build diffrelease.Builder
 }
 
 // groups are all commands but version, as gavel help all lists them. Each group is a package.
 func groups() []group {
 	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), running.Command(), running.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), explaining.Command(), tracing.Extend(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), runrelease.Command(), runrelease.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), explaining.Command(), diffrelease.Extend(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), storing.Command(), disaster.BackupCommand(), disaster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), store.Command(), disaster.BackupCommand(), disaster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

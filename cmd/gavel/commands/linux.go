@@ -8,7 +8,7 @@ import (
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/doctor"
-	"gavel/cmd/gavel/internal/stopping"
+	"gavel/cmd/gavel/internal/down"
 	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
@@ -32,7 +32,7 @@ func MaybeInit() {
 
 func linuxCommands() bySystem {
 	return bySystem{
-		up: local.UpCommand(), down: stopping.Command(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
+		up: local.UpCommand(), down: down.Command(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
 		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
 		build: proof.BuildRemaining,
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/releasing"
-	"gavel/cmd/gavel/internal/running"
+	"gavel/cmd/gavel/internal/rebuilding"
+	"gavel/cmd/gavel/internal/runrelease"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/release/accounting"
 	"gavel/internal/release/recipe"
@@ -51,10 +51,10 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		return cli.Refused(fmt.Errorf("nothing was built, because the release is NOT verified: %s", checked.Report.Failures[0]))
 	}
 	if b == nil {
-		return running.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
+		return runrelease.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
 	}
 	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
-	result, err := releasing.Rebuild(ctx, checked, file, o, f.image)
+	result, err := rebuilding.Rebuild(ctx, checked, file, o, f.image)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}
@@ -72,8 +72,8 @@ func rebuildPublished(ctx context.Context, c *cobra.Command, f *rebuildFlags, pa
 		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	q := releasing.Question{Paths: paths, Clone: f.release.Source, Tag: f.release.Tag, JobFile: f.jobFile, ImageSource: f.image}
-	answer, err := releasing.Compare(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
+	q := rebuilding.Question{Paths: paths, Clone: f.release.Source, Tag: f.release.Tag, JobFile: f.jobFile, ImageSource: f.image}
+	answer, err := rebuilding.Compare(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the files differ
 	}
@@ -87,6 +87,6 @@ func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledge
 		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	q := releasing.Question{JobFile: jobFile, ImageSource: imageSource}
-	return releasing.BuildRemaining(ctx, term, l, q, rebuild.Options{Runner: b.runner, Dir: b.dir, Log: b.log})
+	q := rebuilding.Question{JobFile: jobFile, ImageSource: imageSource}
+	return rebuilding.BuildRemaining(ctx, term, l, q, rebuild.Options{Runner: b.runner, Dir: b.dir, Log: b.log})
 }

@@ -1,0 +1,118 @@
+// Package diffrelease has the form of gavel diff that traces the files of a published package to a commit. It compares with the commit on
+// every system, and builds only if members remain. It gives nothing of a published file to a job.
+package diffrelease
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/cilog"
+	"gavel/internal/release/accounting"
+)
+
+// Builder runs the jobs that could make the remaining members, and offers their outputs to the ledger. jobFile and imageSource may be empty.
+type Builder func(ctx context.Context, term *cli.Terminal, l *accounting.Ledger, jobFile, imageSource string) error
+
+// NoSandbox is the Builder of the systems that cannot build.
+func NoSandbox(context.Context, *cli.Terminal, *accounting.Ledger, string, string) error {
+	return errors.New("gavel builds only on Linux")
+}
+
+type flags struct{ source, release, jobFile, image string }
+
+// Extend adds the form with --release to gavel diff, which must have --json and --html.
+func Extend(diff *cobra.Command, build Builder) *cobra.Command {
+	var f flags
+	diff.Flags().StringVar(&f.release, "release", "", "say where each file in the packages comes from, given this `TAG` or commit (default with --source: the tag of HEAD)")
+	diff.Flags().StringVar(&f.source, "source", "", "the `CLONE` that has the release (default with --release: the working directory)")
+	diff.Flags().StringVar(&f.jobFile, "file", "", "with --release: build the jobs of this `FILE`, and not those of the commit")
+	diff.Flags().StringVar(&f.image, "image", "", "with --release: take the jobs' image from `SOURCE`, as for gavel image add")
+	chosen := func() bool { return diff.Flags().Changed("release") || diff.Flags().Changed("source") }
+	otherArgs, otherRun := diff.Args, diff.RunE
+	diff.Args = func(c *cobra.Command, args []string) error {
+		switch {
+		case chosen() && len(args) == 0:
+			return cli.Usage("the published files are missing: gavel diff FILE… --release TAG")
+		case chosen():
+			return nil
+		case c.Flags().Changed("file") || c.Flags().Changed("image"):
+			return cli.Usage("--file and --image need --release TAG")
+		}
+		return otherArgs(c, args)
+	}
+	trace := cli.Action(func(ctx context.Context, c *cobra.Command, paths []string) error {
+		return f.trace(ctx, c, paths, build)
+	})
+	diff.RunE = func(c *cobra.Command, args []string) error {
+		if chosen() {
+			return trace(c, args)
+		}
+		return otherRun(c, args)
+	}
+	return diff
+}
+
+func (f *flags) trace(ctx context.Context, c *cobra.Command, paths []string, build Builder) error {
+	unused := []string{"farm", "key", "diffoscope"}
+	if i := slices.IndexFunc(unused, c.Flags().Changed); i >= 0 {
+		return cli.Usage("--%s has no effect with --release: leave it out", unused[i])
+	}
+	if _, err := os.Stat(f.jobFile); f.jobFile != "" && err != nil {
+		return cli.Refused(fmt.Errorf("--file: %w", err))
+	}
+	term := cli.NewTerminal(c)
+	report, err := f.account(ctx, term, paths, build)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err == nil {
+		err = show(c, term, report)
+	}
+	switch {
+	case err != nil:
+		return cli.Refused(err) // exit status 1 would say that the files contradict the commit
+	case report.Result == accounting.Accounted:
+		return nil
+	case report.Result == accounting.Contradicts:
+		return &cli.Exit{Code: client.ExitFailed}
+	}
+	return &cli.Exit{Code: client.ExitUsage}
+}
+
+func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string, build Builder) (*accounting.Report, error) {
+	l, err := accounting.Open(ctx, cmp.Or(f.source, "."), f.release, paths)
+	if err != nil {
+		return nil, err
+	}
+	defer l.Close()
+	if slices.ContainsFunc(l.Accounts, (*accounting.Account).Remains) {
+		if err := build(ctx, term, l, f.jobFile, f.image); err != nil {
+			l.Build.Obstacle = err.Error()
+		}
+	}
+	return l.Report()
+}
+
+func show(c *cobra.Command, term *cli.Terminal, report *accounting.Report) error {
+	if name := c.Flag("html").Value.String(); name != "" {
+		page, err := os.Create(name)
+		if err == nil {
+			err = errors.Join(report.HTML(page), page.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("writing the page: %w", err)
+		}
+	}
+	if c.Flag("json").Value.String() == "true" {
+		return term.JSON(report)
+	}
+	return cilog.Render(term.Out, report.Text)
+}

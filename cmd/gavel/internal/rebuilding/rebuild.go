@@ -1,0 +1,123 @@
+//go:build linux
+
+package rebuilding
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+
+	"gavel/api/client"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/verifying"
+	"gavel/sandbox"
+	"gavel/verify/diff"
+	"gavel/worker/rebuild"
+)
+
+// Rebuilt is what gavel rebuild --release prints as JSON.
+type Rebuilt struct {
+	Tag    string `json:"tag"`
+	Commit string `json:"commit"`
+	// Equal says that every job ended with 0 and made the same files, links, directories and modes.
+	Equal       bool            `json:"equal"`
+	Jobs        []string        `json:"jobs"`    // that ran; the first one that differs is the last
+	Outputs     []client.Output `json:"outputs"` // the files of the released jobs that are equal
+	Differences []string        `json:"differences"`
+	// OwnTools says that a job has no image, so it ran with this machine's tools.
+	OwnTools bool `json:"own_tools"`
+	// Diff explains the files that differ, as gavel diff does. It is nil if none could be compared.
+	Diff *diff.Report `json:"diff,omitempty"`
+	// NotAtHand are the outputs that differ, and whose released content is neither in the folder nor the reader's file.
+	NotAtHand []string `json:"not_at_hand,omitempty"`
+}
+
+// rebuilder builds the jobs of a verified release.
+type rebuilder struct {
+	*verifying.Checked
+	builder
+	file string // that the reader named
+}
+
+// Rebuild runs the jobs of a verified release on this machine, each with the outputs that it got here. imageSource, unless
+// empty, is tried before the folder and the registries. o.OutputDir, unless empty, gets the outputs. file is the one
+// that was checked.
+func Rebuild(ctx context.Context, c *verifying.Checked, file string, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
+	if err := c.Commit.Use(c.Proof.Release.Recipe); err != nil { // a further proof may have had another
+		return nil, err
+	}
+	b := &rebuilder{c, builder{Options: o, commit: c.Commit, source: imageSource, folder: c.Folder}, file}
+	defer func() { err = errors.Join(err, b.close()) }()
+	if err := b.open(); err != nil {
+		return nil, err
+	}
+	out := &Rebuilt{Tag: c.Commit.Tag, Commit: c.Commit.ID, Outputs: []client.Output{}, Differences: []string{}}
+	for _, j := range c.Commit.All {
+		if err := b.run(ctx, j, out); err != nil || len(out.Differences) > 0 {
+			return out, err
+		}
+	}
+	out.Equal = true
+	return out, nil
+}
+
+func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error {
+	built, dir, err := b.build(ctx, j, sandbox.Profile(verifying.ProfileOf(b.Proof, j)))
+	if err != nil {
+		return err
+	}
+	out.Jobs, out.OwnTools = append(out.Jobs, j.Name), out.OwnTools || built.Root == sandbox.HostRoot
+	out.Differences = append(out.Differences, verifying.DifferingJob(b.Proof, j, built.Manifest)...)
+	if len(out.Differences) > 0 && built.OtherProfile != "" {
+		out.Differences = append(out.Differences, "job "+j.Name+": "+built.OtherProfile)
+	}
+	switch {
+	case len(j.Outputs()) == 0:
+		return nil
+	case len(out.Differences) > 0:
+		if err := out.explain(ctx, b.sides(j, built.Manifest, dir)); err != nil {
+			b.Progress("the causes are unknown: " + err.Error()) // the difference stands without them
+		}
+		return b.keep(j, dir)
+	case !slices.Contains(b.Commit.Jobs, j):
+		return nil
+	}
+	for _, m := range b.results[j] {
+		if m.Type == tree.File {
+			out.Outputs = append(out.Outputs, client.Output{Path: path.Join(j.Dir, m.Path), Digest: m.Digest.OCI(), Size: uint64(m.Digest.Size)})
+		}
+	}
+	return b.keep(j, dir)
+}
+
+// Show prints the result, and returns an error unless it is equal. log is the end of what the jobs printed.
+func (r *Rebuilt) Show(term *cli.Terminal, log *client.Tail, asJSON bool) (err error) {
+	switch {
+	case asJSON:
+		err = term.JSON(r)
+	case r.Equal:
+		term.Print("%s  %s, commit %.12s: this machine built the same bytes", term.Paint(cli.Green, "equal"), r.Tag, r.Commit)
+		for _, o := range r.Outputs {
+			term.Print("  %s  %s", o.Path, o.Digest)
+		}
+	default:
+		term.Print("%s  %s, commit %.12s: this machine got another result", term.Paint(cli.Red, "differs"), r.Tag, r.Commit)
+		for _, difference := range r.Differences {
+			term.Print("  %s", difference)
+		}
+		r.showCauses(term)
+		for _, line := range log.Lines(client.ShownLogLines) {
+			term.Say("  | %s", line)
+		}
+	}
+	if r.OwnTools && !asJSON {
+		term.Print("  a job has no image, so it ran with this machine's own tools, which may be others than the farm's")
+	}
+	if err == nil && !r.Equal {
+		return &cli.Exit{Code: client.ExitFailed}
+	}
+	return err
+}

@@ -1,0 +1,174 @@
+package runrelease
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"html"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/api/secure"
+	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/placing"
+	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/checkout"
+	"gavel/internal/base/durable"
+	"gavel/internal/proof/check"
+	"gavel/verify/dossier"
+)
+
+// prove saves a task's attestations as attestations/JOB, and the proof of each file that it made as PATH.proof.
+func (r *run) prove(ctx context.Context, t *task) error {
+	if t.report.Unsaved {
+		return fmt.Errorf("the attestations of %s are not saved, because you may not write to their directory", t.Name)
+	}
+	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
+	err := os.RemoveAll(to) // a cached build has been saved before
+	if err == nil {
+		err = os.CopyFS(to, os.DirFS(r.farm.Dir.Attestations(t.report.Build)))
+	}
+	if err != nil {
+		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
+	}
+	id, err := hex.DecodeString(t.report.Build)
+	if err != nil {
+		return err
+	}
+	proved, left := provedFiles(t.outputs, t.Outputs())
+	if left > 0 {
+		r.term.Say("%s: its directories have %s, and more than %d get no proofs. gavel release writes one proof for all", t.Name, words.Count(left, "file"), maxProofsInDirs)
+	}
+	for _, m := range proved {
+		g, err := proving.Gather(ctx, t.farm, check.Request{Request: dossier.Request{File: m.Local}, Build: [32]byte(id)}, false)
+		if err == nil && g.Proof == nil {
+			err = errors.New(g.Report.Failures[0])
+		}
+		to := filepath.Join(r.proofs, filepath.FromSlash(t.Dir), filepath.FromSlash(m.Path)+".proof")
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(to), 0o777)
+		}
+		if err == nil {
+			_, err = proving.Write(to, g.Proof, durable.Ordinary)
+		}
+		if err != nil {
+			return fmt.Errorf("saving the proof of %s: %w", m.Path, err)
+		}
+	}
+	return nil
+}
+
+// maxProofsInDirs limits the proofs of files in a job's directories, because each takes a moment and repeats the evidence.
+const maxProofsInDirs = 200
+
+// provedFiles returns the outputs that get a proof, and how many are left without one.
+func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, left int) {
+	var inDirs []upload.Made
+	for _, m := range made {
+		switch {
+		case m.Type != tree.File:
+		case slices.Contains(declared, m.Path):
+			proved = append(proved, m)
+		case m.Digest.Size > 0: // an empty file has no bytes to explain
+			inDirs = append(inDirs, m)
+		}
+	}
+	if len(inDirs) > maxProofsInDirs {
+		return proved, len(inDirs)
+	}
+	return append(proved, inDirs...), 0
+}
+
+// unlikeCommit says how the files of the jobs differ from the commit that is checked out, or returns "".
+func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
+	seen := map[string]bool{}
+	for _, t := range tasks {
+		if seen[t.order.Dir] {
+			continue
+		}
+		seen[t.order.Dir] = true
+		if !checkout.InWorkTree(t.order.Dir) {
+			return t.order.Dir + " is in no git repository"
+		}
+		lines, err := t.changedFiles(ctx)
+		if err != nil {
+			return err.Error()
+		}
+		if len(lines) > 0 {
+			return "these files are not as in the commit: " + words.Paths(lines)
+		}
+	}
+	return ""
+}
+
+// summarise adds the run to the summary's file.
+func (r *run) summarise(ctx context.Context) error {
+	var pages string
+	if info, err := r.farm.Info(ctx); err == nil { // otherwise the summary has no links
+		pages = secure.Pages(info.LogUrl)
+	}
+	f, err := os.OpenFile(r.summary, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
+	if err == nil {
+		_, err = f.WriteString(r.markdown(pages))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("writing the summary: %w", err)
+	}
+	return nil
+}
+
+// markdown returns the summary. pages is the address of the farm's pages, or "".
+func (r *run) markdown(pages string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "### %s\n\n| job | result | time | | build |\n| --- | --- | --- | --- | --- |\n", inert(r.total()))
+	for _, t := range r.tasks {
+		var link string
+		if t.report != nil {
+			link = client.ShortID(t.report.Build)
+			if u, err := url.Parse(pages); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
+				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.report.Build)
+			}
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", inert(t.Name), t.state, t.lasted(), inert(t.about(false)), link)
+	}
+	for _, u := range r.unwritten() {
+		fmt.Fprintf(&b, "\n%s\n", inert(placing.Describe(u)))
+	}
+	for _, t := range r.troubled() {
+		fmt.Fprintf(&b, "\n**%s**: %s\n\n", inert(t.Name), inert(t.why()))
+		if t.report != nil {
+			log := t.report.LogError
+			if log == nil {
+				log = t.report.LogEnd
+			}
+			for _, line := range log {
+				fmt.Fprintf(&b, "    %s\n", cli.Visible(line)) // no text ends an indented block
+			}
+		}
+	}
+	return b.String() + "\n"
+}
+
+// inert returns text that Markdown shows as it is, in one line.
+func inert(text string) string {
+	var b strings.Builder
+	for _, c := range strings.Join(strings.Fields(cli.Visible(text)), " ") {
+		if strings.ContainsRune("\\`*_[]<>|&~#$!@", c) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(c)
+	}
+	return unlinked.Replace(b.String())
+}
+
+// unlinked keeps GitHub and GitLab from making a link of an address.
+var unlinked = strings.NewReplacer("://", `\://`, "www.", `www\.`)

@@ -1,0 +1,68 @@
+package runrelease
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/release/verifying"
+	"gavel/raftfsm/build"
+)
+
+// varyClock has the validators of a release's task vary the clock if the commit says so, and else warns.
+func (r *run) varyClock(t *task) error {
+	c, o := r.release.commit, t.order
+	const longestMillis = build.MaxTimeoutMillis / build.VariedBuilds
+	switch {
+	case c.VaryClock && o.Action.TimeoutMillis > longestMillis:
+		return cli.Refused(c.Locate(t.Wrong("has a timeout above %s, so validators cannot vary its clock: lower the timeout, or remove vary-clock from [release]", words.LastingMillis(longestMillis))))
+	case c.VaryClock:
+		t.clock, o.Vary = o.Vary == 0, o.Vary|build.VaryClock
+	case o.Vary&build.VaryClock == 0 && r.release.first == nil:
+		r.note(t, "warning: %s. To find that out, add vary-clock = true to [release]", verifying.Clock{}.Doubt())
+	}
+	return nil
+}
+
+// clockOf counts what the validators of a build found about the clock.
+func clockOf(report *client.Report) verifying.Clock {
+	name := build.VaryClock.String()
+	c := verifying.Clock{Asked: slices.Contains(report.Varied, name)}
+	for _, s := range report.Varying() {
+		if slices.Contains(s.DependsOn, name) {
+			c.Dependent++
+		} else if s.Finding == build.FindSame.String() && slices.Contains(s.Tried, name) {
+			c.Same++
+		}
+	}
+	return c
+}
+
+// exitStatus returns the status of a task's report. A job's own vary fails on any finding, as gavel submit does. The
+// table [release] needs two validators for that.
+func (t *task) exitStatus(warn bool) int {
+	report := *t.report
+	if t.clock && !clockOf(t.report).Dated() {
+		report.Varied = nil
+	}
+	return report.ExitStatus(warn)
+}
+
+// explainClock says what to do about a release's task whose result depends on the clock, or may do so.
+func (r *run) explainClock(t *task) {
+	switch c := clockOf(t.report); {
+	case r.release == nil || !c.Asked:
+	case c.Dated():
+		t.report.Reason = fmt.Sprintf("%s. %d validators got another result 13 months ahead, so nobody could rebuild this release later. "+
+			"Let the build take its dates from $SOURCE_DATE_EPOCH, which is the commit's time", strings.TrimRight(t.report.Reason, ". "), c.Dependent)
+	case t.code != client.ExitDone || c.Doubt() == "":
+	case c.Dependent > 0:
+		r.note(t, "warning: in job %s, %s. Let the build take its dates from $SOURCE_DATE_EPOCH", t.Name, c.Doubt())
+	default:
+		r.note(t, "warning: in job %s, %s. Their sandbox may be unable to change the clock, or the job fails or hangs when it is traced. `gavel status %s%s` shows what each found",
+			t.Name, c.Doubt(), client.ShortID(t.report.Build), r.farm.Again())
+	}
+}

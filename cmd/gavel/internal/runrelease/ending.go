@@ -1,0 +1,137 @@
+package runrelease
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/release/jobfile"
+)
+
+// failureRows is what a terminal has left above an ending.
+const failureRows = rows - 7
+
+// stream returns the place of a task's output, or nil if it is not shown.
+func (r *run) stream(t *task) *console.Stream {
+	if r.voice.Logged(r.term) {
+		return &console.Stream{Term: r.term, Prefix: t.Name + ": ", Title: "output of job " + t.Name, OnlyNew: true}
+	}
+	if !r.brief {
+		return nil
+	}
+	s := &console.Stream{Term: r.term, OnlyNew: true}
+	if len(r.tasks) > 1 {
+		s.Prefix = fmt.Sprint(r.term.Paint(cli.Dim, fmt.Sprintf("%-*s |", nameWidth(r.tasks), t.Name)), " ")
+	}
+	return s
+}
+
+// page returns the path of the page that says most about the run.
+func (r *run) page() string {
+	telling := r.troubled()
+	if len(r.tasks) == 1 {
+		telling = r.tasks
+	}
+	switch {
+	case len(telling) == 1 && telling[0].report != nil:
+		return console.BuildPage(telling[0].report.Build)
+	case r.noted != "":
+		return "/bazel/" + r.noted
+	}
+	return "/builds"
+}
+
+// end prints the last lines on a terminal. problem is what went wrong after the jobs had ended.
+func (r *run) end(ctx context.Context, problem error) {
+	e := r.ending(problem)
+	if ctx.Err() == nil && slices.ContainsFunc(r.tasks, func(t *task) bool { return t.report != nil }) {
+		e.Link, _ = console.Link(ctx, r.farm, r.page()) // the result stands without a link
+	}
+	// The output of a single job that has just run stands right above.
+	if len(r.tasks) > 1 || r.tasks[0].cached() {
+		r.showFailures(failureRows - r.unwrittenRows())
+		if len(r.troubled()) > 0 && problem == nil {
+			e.Error = e.Gist // the whole reason stands above
+		}
+	}
+	r.showUnwritten()
+	e.Print(r.term)
+}
+
+// ending returns the last lines without the link.
+func (r *run) ending(problem error) console.Ending {
+	var reports []*client.Report
+	var outputs []string
+	count := map[string]int{}
+	for _, t := range r.tasks {
+		count[t.state]++
+		if t.report != nil {
+			reports = append(reports, t.report)
+		}
+		if t.cached() {
+			count["cached"]++
+		}
+		for _, p := range t.Outputs() {
+			if t.state == passed && problem == nil && r.release == nil { // a release names its folder
+				outputs = append(outputs, path.Join(t.Dir, p))
+			}
+		}
+	}
+	e := console.Ending{Outcome: overview.Passed, What: words.Count(len(r.tasks), "job"), Trust: console.Trust(reports...)}
+	e.Time = r.lasted()
+	if count["cached"] > 0 {
+		e.Time += ", " + words.Count(count["cached"], "job") + " from the cache"
+	}
+	e.Time += console.Cost(reports...)
+	if len(outputs) > 0 {
+		e.Outputs = words.Paths(outputs)
+	}
+	if troubled := r.troubled(); len(troubled) > 0 {
+		var names []string
+		for _, t := range troubled {
+			names = append(names, t.Name)
+		}
+		e.Outcome, e.What = overview.Failed, fmt.Sprintf("%d of %s: %s", len(names), e.What, words.Paths(names))
+		e.Error, e.Gist = troubled[0].failure()
+	}
+	if count[skipped] > 0 {
+		e.What += fmt.Sprintf("; %d skipped", count[skipped])
+	}
+	if r.interrupted() {
+		e.Outcome, e.What = overview.Ended, fmt.Sprintf("interrupted; %d of %s passed", count[passed], words.Count(len(r.tasks), "job"))
+		e.Gist = "interrupted. Its builds go on for the next run, or until gavel cancel --stopped"
+		e.Error = cmp.Or(e.Error, e.Gist)
+	}
+	if problem != nil {
+		e.Outcome, e.Error, e.Gist = overview.Failed, strings.TrimSpace(e.Error+"\n"+problem.Error()), problem.Error()
+	}
+	return e
+}
+
+// failure says why a task did not succeed: in full, and in one sentence.
+func (t *task) failure() (whole, gist string) {
+	if t.err == nil {
+		whole, gist = console.Failure(t.report)
+	} else {
+		whole = t.err.Error()
+		gist, _, _ = strings.Cut(whole, ". ")
+	}
+	return t.Name + ": " + jobfile.SpellFields(whole), t.Name + ": " + jobfile.SpellFields(gist)
+}
+
+func (r *run) lasted() string {
+	return words.Lasting(max(time.Second, time.Since(r.began).Round(time.Second)))
+}
+
+func (r *run) interrupted() bool {
+	return slices.ContainsFunc(r.tasks, func(t *task) bool { return t.code == client.ExitInterrupted })
+}

@@ -1,0 +1,155 @@
+package runrelease
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client/upload"
+	"gavel/api/refusal"
+	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/internal/placing"
+	"gavel/internal/base/checkout"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/fetch"
+	"gavel/internal/release/recipe"
+	"gavel/internal/release/verifying"
+	"gavel/verify/attest"
+	"gavel/verify/keys"
+)
+
+// signRelease returns the Sigstore bundle of a proof's release and the key that signed it, by their names in the folder.
+func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]byte, error) {
+	var steps []lineage.Step
+	for _, id := range verifying.ReleasedBuilds(r.release.commit, p) {
+		steps = append(steps, lineage.Step{Build: id, Row: lineage.Alone})
+	}
+	bundle, err := fetch.Release(ctx, r.farm.Client, steps)
+	if err == nil && bundle == nil {
+		r.term.Say("warning: the folder gets no %s for cosign, because the coordinator is too old to sign one", verifying.BundleName)
+		return nil, nil
+	}
+	var key []byte
+	if err == nil {
+		key, err = verifying.CheckBundle(r.release.commit, p, bundle)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("nothing was written, because the farm gave no sound Sigstore bundle: %w", refusal.Plain(err))
+	}
+	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: keys.PEM(key)}, nil
+}
+
+// avoidNewFiles moves the release into a new subdirectory if it would replace a file. The folder was empty when the
+// command began, so somebody has made that file since. The error says where the release goes.
+func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
+	names := append([]string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}, verifying.IgnoreNames...)
+	for _, p := range layout {
+		top, _, _ := strings.Cut(p.Path, "/")
+		names = append(names, top)
+	}
+	slices.Sort(names)
+	taken := slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		_, err := os.Lstat(filepath.Join(rel.folder, name))
+		return err != nil
+	})
+	if len(taken) == 0 {
+		return nil
+	}
+	wanted := rel.folder
+	rel.folder = filepath.Join(wanted, "release-"+strings.ToLower(rand.Text()[:8]))
+	return fmt.Errorf("not written: %s in %s (created while gavel ran, and kept). The whole release is in %s", words.Paths(taken), wanted, rel.folder)
+}
+
+// writeFolder writes all but the proof, and returns the files that the proof must list.
+func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed map[string][]byte) (attached []lineage.Attached, _ error) {
+	root, err := os.OpenRoot(r.release.folder)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	var errs []error
+	for _, name := range verifying.IgnoreNames {
+		if checkout.InWorkTree(r.release.folder) {
+			errs = append(errs, root.WriteFile(name, []byte(verifying.IgnoreAll), 0o666))
+		}
+	}
+	for _, p := range layout {
+		errs = append(errs, placing.Put(root, p.Made))
+	}
+	r.nameLinks()
+	r.nameRenamed(layout)
+	names, err := r.writeInputs(ctx)
+	errs = append(errs, err, root.WriteFile(verifying.SumsName, verifying.Sums(layout), 0o666))
+	for name, content := range signed {
+		names, errs = append(names, name), append(errs, root.WriteFile(name, content, 0o666))
+	}
+	for _, name := range names {
+		sum, err := digestIn(root, name)
+		attached, errs = append(attached, lineage.Attached{Name: name, SHA256: sum}), append(errs, err)
+	}
+	return attached, errors.Join(errs...)
+}
+
+func digestIn(root *os.Root, name string) (lineage.Sum, error) {
+	if name == verifying.InputsName {
+		return verifying.SumOfInputs(filepath.Join(root.Name(), name))
+	}
+	f, err := root.Open(name)
+	if err != nil {
+		return lineage.Sum{}, err
+	}
+	defer f.Close()
+	return attest.DigestOf(f)
+}
+
+// nameRenamed says which outputs have lost a part of their name in a flat folder.
+func (r *run) nameRenamed(layout []verifying.Placed) {
+	var renamed []string
+	for _, p := range layout {
+		if stem, _, _ := strings.Cut(path.Base(p.Output), "."); r.release.commit.Flat && (stem == "" || !strings.Contains(p.Path, stem)) {
+			renamed = append(renamed, p.Output+" is "+p.Path)
+		}
+	}
+	if len(renamed) > 0 {
+		r.term.Say("in the flat folder, %s", words.Paths(renamed))
+	}
+}
+
+// warnOfEqualNames warns before the jobs run if their declared outputs cannot lie side by side. Only the results show
+// whether an output is a directory, whose own name does not matter.
+func (r *run) warnOfEqualNames() {
+	c, declared := r.release.commit, recipe.Results{}
+	for _, j := range c.Jobs {
+		declared[j] = nil
+		for _, p := range j.Outputs() {
+			if path.Ext(p) != "" {
+				declared[j] = append(declared[j], upload.Made{Entry: tree.Entry{Path: p, Type: tree.File}})
+			}
+		}
+	}
+	if _, err := verifying.Layout(c, declared); err != nil {
+		r.term.Say("warning: unless they are directories, %v", err)
+	}
+}
+
+// nameLinks says which outputs a flat folder lacks.
+func (r *run) nameLinks() {
+	var links []string
+	for _, t := range r.released() {
+		for _, m := range t.outputs {
+			if m.Type == tree.Symlink && r.release.commit.Flat {
+				links = append(links, path.Join(t.Dir, m.Path))
+			}
+		}
+	}
+	if len(links) > 0 {
+		r.term.Say("warning: a flat folder has only files, so these links are left out: %s. To publish them, let the job pack them into an archive", words.Paths(links))
+	}
+}

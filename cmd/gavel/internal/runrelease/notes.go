@@ -1,0 +1,111 @@
+package runrelease
+
+import (
+	"context"
+	"encoding/hex"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/checkout"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/reapi/buildevents"
+	"gavel/internal/release/jobfile"
+)
+
+const (
+	// notesTimeout bounds the wait for a farm that does not answer. The run's result does not depend on the notes.
+	notesTimeout = 3 * time.Second
+	// notesPerCall is below the limit of coordinators.
+	notesPerCall = 500
+)
+
+// tellNames tells the farm which job each build was, so that the window finds a build by its job's name. An action has
+// no name, because a name would change its digest.
+func (r *run) tellNames(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), notesTimeout)
+	defer cancel()
+	id := r.id
+	all := notesOf(id, r.tasks, time.Since(r.began))
+	if i := slices.IndexFunc(all, func(n *gavelv1.InvocationNote) bool { return n.Kind == gavelv1.InvocationNote_KIND_STATE }); i >= 0 && r.interrupted() {
+		all[i].Detail = buildevents.Cancelled
+	}
+	var commit string // a project need not have one
+	if r.release != nil {
+		commit = r.release.commit.ID
+	} else if c, _ := checkout.Open(ctx, jobfile.Top(r.file)); c != nil {
+		commit = c.Commit
+	}
+	if commit != "" && all != nil {
+		all = append(all, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMIT, Invocation: id, Detail: commit})
+	}
+	if project := projectName(r.top); project != "" && all != nil {
+		all = append(all, &gavelv1.InvocationNote{Invocation: id, Mnemonic: overview.ProjectMnemonic, Output: project})
+	}
+	var batch uint64
+	for notes := range slices.Chunk(all, notesPerCall) {
+		batch++
+		if _, err := gavelv1.NewInvocationsClient(r.farm.CASConn()).Note(ctx, &gavelv1.InvocationNotes{Batch: batch, Notes: notes}); err != nil {
+			return // the farm is away, or of an earlier release
+		}
+		r.noted = id
+	}
+}
+
+// projectName returns the name of a project's top directory, without the path to it. It is empty if top is.
+func projectName(top string) string {
+	abs, err := filepath.Abs(top)
+	if top == "" || err != nil {
+		return ""
+	}
+	return strings.ToValidUTF8(filepath.Base(abs), "\uFFFD") // a note with other bytes cannot be sent
+}
+
+// buildOf returns the farm's record of a build, or nil. Its action lets gavel explain compare a job with its earlier run.
+func buildOf(ctx context.Context, farm *client.Farm, r *client.Report) *gavelv1.Build {
+	ctx, cancel := context.WithTimeout(ctx, notesTimeout)
+	defer cancel()
+	id, _ := hex.DecodeString(r.Build)
+	b, _ := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id})
+	return b
+}
+
+// notesOf returns a note for each task that has a build, and one about the whole run. Without builds it returns none.
+func notesOf(id string, tasks []*task, took time.Duration) (notes []*gavelv1.InvocationNote) {
+	end := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_STATE, Invocation: id, Detail: buildevents.Succeeded, RunMillis: took.Milliseconds()}
+	for _, t := range tasks {
+		if t.state != passed {
+			end.Detail = buildevents.Failed
+		}
+		if t.report == nil {
+			continue
+		}
+		n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BUILT, Invocation: id, Target: t.Name, Mnemonic: overview.JobMnemonic}
+		n.Build, _ = hex.DecodeString(t.report.Build) // the farm ignores an id of another length
+		n.Action, n.ActionBytes, n.AnswerMillis = t.build.GetActionDigest(), int64(t.build.GetActionBytes()), t.took.Milliseconds()
+		switch {
+		case t.state == unverified:
+			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed, because its result is not verified"
+		case t.state != passed && t.report.Reused:
+			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, buildevents.CachedFailure
+		case t.state != passed:
+			n.Kind, n.Detail = gavelv1.InvocationNote_KIND_FAILED, "the job failed"
+		case t.report.Reused:
+			n.Kind = gavelv1.InvocationNote_KIND_CACHED
+		}
+		notes = append(notes, n)
+		if o := t.report.Overview; o != nil && len(o.Rejected) > 0 && !t.report.Reused {
+			notes = append(notes, &gavelv1.InvocationNote{
+				Kind: gavelv1.InvocationNote_KIND_CAUGHT, Invocation: id, Target: n.Target, Mnemonic: n.Mnemonic, Build: n.Build,
+				Detail: string(o.Trust) + ": " + strings.Join(o.Rejected, ", "),
+			})
+		}
+	}
+	if notes == nil {
+		return nil
+	}
+	return append(notes, end)
+}

@@ -1,0 +1,125 @@
+package runrelease
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client/upload"
+	"gavel/api/words"
+	"gavel/internal/base/checkout"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/recipe"
+	"gavel/sandbox"
+)
+
+// rehearse makes a run show what a release would do. At a clean tag, the release's jobs get the actions that gavel release
+// would submit. Otherwise the user hears what the commit lacks. The caller must call done after the run.
+func (r *run) rehearse(ctx context.Context) (done func()) {
+	top := jobfile.Top(r.file)
+	if !r.releases || !checkout.InWorkTree(top) {
+		return func() {}
+	}
+	lacking, err := r.uncommitted(ctx)
+	if len(lacking) > 0 {
+		r.term.Say("a release builds only its commit, which lacks these files or their changes: %s", words.Paths(lacking))
+	}
+	if err != nil || len(lacking) > 0 || r.overridden("image") { // the upload reports a checkout that git cannot read
+		return func() {}
+	}
+	c, err := recipe.Open(ctx, top, "")
+	if err != nil { // HEAD has no tag, or several
+		return func() {}
+	}
+	if file, _ := filepath.Abs(r.file); strings.HasSuffix(filepath.ToSlash(file), "/"+c.File) {
+		if err := r.adopt(ctx, c); err != nil && ctx.Err() == nil {
+			r.term.Say("warning: a release of %s would fail: %v", c.Tag, err)
+		}
+	}
+	return c.Close
+}
+
+// adopt gives the tasks the recipes of a commit's jobs: all of them, or none.
+func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
+	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
+	rel := &release{commit: c, images: map[string]sandbox.Image{}}
+	recipes := map[*task]*recipe.Job{}
+	for _, t := range r.tasks {
+		at := slices.IndexFunc(c.All, func(j *jobfile.Job) bool { return j.Name == t.Name })
+		if at < 0 {
+			continue
+		}
+		prepared, _, err := rel.prepare(ctx, r.farm, c.All[at])
+		if err != nil {
+			return err
+		}
+		recipes[t] = prepared
+	}
+	for t, prepared := range recipes {
+		t.Job, t.recipe = prepared.Job, prepared
+		t.order.Warm, t.order.Reports = nil, nil // a release is built cold, and its action has the reports
+	}
+	return nil
+}
+
+// uncommitted returns the paths that the run uploads, and that are not as in the commit.
+func (r *run) uncommitted(ctx context.Context) (all []string, err error) {
+	seen := map[string]bool{}
+	for _, t := range r.tasks {
+		if seen[t.order.Dir] {
+			continue
+		}
+		seen[t.order.Dir] = true
+		changed, unread := t.changedFiles(ctx)
+		asked, unlisted := askedFiles(ctx, t.order.Dir)
+		for _, p := range asked {
+			changed = append(changed, path.Join(t.Dir, p))
+		}
+		all, err = append(all, changed...), errors.Join(err, unread, unlisted)
+	}
+	ofJobs, unread := statusOf(ctx, filepath.Dir(r.file), ":(literal)"+filepath.Base(r.file)) // a job's dir need not have the file
+	all = append(all, ofJobs...)
+	slices.Sort(all)
+	return slices.Compact(all), errors.Join(err, unread)
+}
+
+// changedFiles returns the paths in a task's directory that git calls changed or untracked, but for the results of runs.
+func (t *task) changedFiles(ctx context.Context) ([]string, error) {
+	pathspecs := []string{".", ":(exclude,glob)**/*.proof"}
+	for _, p := range t.order.Products {
+		pathspecs = append(pathspecs, ":(exclude,literal)"+p)
+	}
+	return statusOf(ctx, t.order.Dir, pathspecs...)
+}
+
+func statusOf(ctx context.Context, dir string, pathspecs ...string) ([]string, error) {
+	lines, err := checkout.Status(ctx, dir, append([]string{"--untracked-files=normal", "--"}, pathspecs...)...)
+	for i, line := range lines {
+		lines[i] = line[min(len(line), len("XY ")):]
+	}
+	return lines, err
+}
+
+// askedFiles returns the paths that git does not track, and that a line with ! in the directory's .gavelignore adds to the upload.
+func askedFiles(ctx context.Context, dir string) (asked []string, _ error) {
+	text, _ := jobfile.Content(filepath.Join(dir, upload.IgnoreName)) // most projects have none
+	for line := range strings.Lines(string(text)) {
+		p, adds := strings.CutPrefix(strings.TrimSpace(line), "!")
+		p = strings.Trim(p, "/")
+		if _, err := os.Lstat(filepath.Join(dir, p)); adds && err == nil {
+			asked = append(asked, p)
+		}
+	}
+	if len(asked) == 0 {
+		return nil, nil
+	}
+	c, err := checkout.Open(ctx, dir)
+	return slices.DeleteFunc(asked, func(p string) bool {
+		f, _ := c.Lookup(p)
+		return f.Tracked
+	}), err
+}

@@ -1,0 +1,309 @@
+package runrelease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/internal/placing"
+	"gavel/internal/assurance"
+	"gavel/internal/release/jobfile"
+)
+
+// A run with a few jobs fits a terminal of this size, with its prompts.
+const (
+	columns, rows   = 80, 22
+	leastErrorLines = 8 // an error comes after some lines of context
+	leastLogRows    = 5 // of a failed job, however many there are
+)
+
+// Result is what gavel run --json prints.
+type Result struct {
+	ExitStatus int         `json:"exit_status"`
+	Jobs       []JobResult `json:"jobs"`
+	// Release is set if gavel release has written its folder, or gavel rebuild --farm has found equal results.
+	Release *ReleaseResult `json:"release,omitempty"`
+}
+
+// JobResult is the end of one job.
+type JobResult struct {
+	Name   string         `json:"name"`
+	State  string         `json:"state"` // ok, failed, unverified, error or skipped
+	Cached bool           `json:"cached"`
+	Millis int64          `json:"millis"`
+	Error  string         `json:"error,omitempty"`
+	Report *client.Report `json:"report,omitempty"` // as gavel submit --json prints it
+	// NotWritten lists the job's outputs and reports that gavel run did not write into the project.
+	NotWritten []client.Unwritten `json:"not_written,omitempty"`
+}
+
+func nameWidth(tasks []*task) (width int) {
+	for _, t := range tasks {
+		width = max(width, len(t.Name))
+	}
+	return min(width, 30)
+}
+
+func (t *task) cached() bool { return t.report != nil && t.report.Reused }
+
+// lasted says how long a task took.
+func (t *task) lasted() string {
+	switch {
+	case t.cached():
+		return "cached"
+	case t.report == nil:
+		return ""
+	}
+	return words.Lasting(max(time.Second, t.took.Round(time.Second)))
+}
+
+// about says in a few words what came of a task. With badge it names the trust as an ending does.
+func (t *task) about(badge bool) string {
+	r := t.report
+	if t.state == skipped {
+		return t.err.Error()
+	}
+	if r == nil {
+		return ""
+	}
+	var parts []string
+	if t.state == passed && len(t.Outputs()) > 0 {
+		parts = append(parts, words.Paths(t.Outputs()))
+	}
+	if r.Failed() {
+		parts = append(parts, client.Failure(r.Status, r.ExitCode))
+	}
+	if r.Tests != nil {
+		parts = append(parts, r.Tests.String())
+	}
+	if r.WarmOnly {
+		parts = append(parts, "only built warm")
+	}
+	same := 0
+	for _, s := range slices.Concat(r.Validators, r.Panel) {
+		if s.Agreed {
+			same++
+		}
+	}
+	switch {
+	case badge && (t.state == passed || len(r.Overview.Rejected) > 0):
+		parts = append(parts, r.Overview.Badge())
+	case t.state != passed:
+	case t.exitStatus(false) != client.ExitDone:
+		parts = append(parts, "NOT verified")
+	case t.proved: // the workers of a release may share a machine, and its last lines count the machines
+		parts = append(parts, "confirmed by "+words.Count(r.Overview.ReproducedBy, "other worker"))
+	case same == 0:
+		parts = append(parts, "not rebuilt")
+	default:
+		parts = append(parts, assurance.ReproducedBy(same))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// show prints the line of a task that has ended.
+func (r *run) show(t *task) {
+	colour, word := cli.Red, strings.ToUpper(t.state)
+	switch t.state {
+	case passed:
+		colour, word = cli.Green, t.state
+	case skipped:
+		colour, word = cli.Yellow, t.state
+	}
+	if t.report != nil && len(t.report.Poisoned) > 0 {
+		r.term.Say("warning: in job %s, %s got different results with and without the warm cache. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.report.Poisoned, ", "))
+	}
+	if t.state == passed && len(t.report.MissingReports) > 0 {
+		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
+	}
+	rest := strings.TrimRight(fmt.Sprintf("%-*s  %6s  %s", nameWidth(r.tasks), t.Name, t.lasted(), t.about(r.brief)), " ")
+	word = fmt.Sprintf("%-7s", word)
+	if r.json {
+		r.term.Say("%s %s", word, rest)
+		return
+	}
+	r.term.Print("%s %s", r.term.Paint(colour, word), rest)
+}
+
+// why returns the reason why a task did not succeed.
+func (t *task) why() string {
+	if t.err != nil {
+		return jobfile.SpellFields(t.err.Error())
+	}
+	why := jobfile.SpellFields(t.report.ReasonBesideLog()) // the log follows
+	if tests := t.report.Tests; tests != nil && len(tests.Failing) > 0 {
+		why += ". These tests failed: " + words.Paths(tests.Failing)
+	}
+	return why
+}
+
+// troubled returns the tasks that ran, or tried to, and did not succeed.
+func (r *run) troubled() (all []*task) {
+	for _, t := range r.tasks {
+		if t.state != passed && t.state != skipped {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// finish puts the results in place, and prints the failures and the last line.
+func (r *run) finish(ctx context.Context) error {
+	problems := []error{r.unproved}
+	result := Result{}
+	for _, t := range r.tasks {
+		if r.release == nil {
+			problems = append(problems, t.place(r.term, r.farm))
+		}
+		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report, NotWritten: t.unwritten}
+		if t.err != nil {
+			j.Error = t.why()
+		}
+		result.Jobs, result.ExitStatus = append(result.Jobs, j), builds.Worst(result.ExitStatus, t.code)
+	}
+	problems = append(problems, placing.ChangedError(r.unwritten()))
+	if r.release != nil && result.ExitStatus == client.ExitDone {
+		problems = append(problems, r.publish(ctx))
+		result.Release = r.release.result
+	}
+	if r.summary != "" {
+		problems = append(problems, r.summarise(ctx))
+	}
+	err := errors.Join(problems...)
+	if err != nil {
+		result.ExitStatus = builds.Worst(result.ExitStatus, client.ExitFailed)
+	}
+	r.voice.Show(ctx, r.farm, r.page())
+	switch {
+	case r.json:
+		err = errors.Join(err, r.term.JSON(result))
+	case r.brief:
+		r.end(ctx, err)
+		err = nil // the ending has it
+	default:
+		r.showFailures(rows - len(r.tasks) - 2 - r.unwrittenRows())
+		if len(r.troubled()) > 0 {
+			r.term.Print("")
+		}
+		r.showUnwritten()
+		r.term.Print("%s", r.total())
+	}
+	if result.Release != nil && !r.json {
+		r.showRelease()
+	}
+	if at := slices.IndexFunc(r.tasks, func(t *task) bool { return t.code == client.ExitUsage }); at >= 0 && r.voice.Quiet {
+		err = errors.Join(err, fmt.Errorf("%s: %s", r.tasks[at].Name, r.tasks[at].why()))
+	}
+	if result.ExitStatus == client.ExitDone {
+		return err
+	}
+	return &cli.Exit{Code: result.ExitStatus, Err: err}
+}
+
+// unwritten returns the results that the run has not written into the project.
+func (r *run) unwritten() (all []client.Unwritten) {
+	for _, t := range r.tasks {
+		all = append(all, t.unwritten...)
+	}
+	return all
+}
+
+func (r *run) showUnwritten() {
+	for _, line := range placing.Lines(r.unwritten()) {
+		r.term.Print("%s", line)
+	}
+}
+
+// unwrittenRows returns how many rows showUnwritten takes.
+func (r *run) unwrittenRows() (rows int) {
+	for _, line := range placing.Lines(r.unwritten()) {
+		rows += rowsOf(line)
+	}
+	return rows
+}
+
+func rowsOf(line string) int { return 1 + max(0, len(line)-1)/(columns-2) }
+
+// showFailures shows why jobs failed. Their logs share what is left of so many rows.
+func (r *run) showFailures(rows int) {
+	troubled := r.troubled()
+	seen := map[string]bool{}
+	for _, t := range troubled {
+		if t.report == nil && seen[t.why()] {
+			continue // all jobs of a project are often refused for one reason
+		}
+		seen[t.why()] = true
+		heads := []string{t.Name + ": " + t.why()}
+		var log []string
+		if t.report != nil {
+			log = t.report.LogEnd
+			hint := fmt.Sprintf("`gavel logs %s%s` shows its whole log", client.ShortID(t.report.Build), r.farm.Again())
+			if t.cached() {
+				hint += "; --no-cache runs it again"
+			}
+			heads = append(heads, hint)
+		}
+		left := rows/len(troubled) - 1
+		for _, line := range heads {
+			left -= rowsOf(line)
+		}
+		from := len(log)
+		for left = max(left, leastLogRows); from > 0 && (left >= rowsOf(log[from-1]) || from == len(log)); from-- {
+			left -= rowsOf(log[from-1])
+		}
+		log = log[from:]
+		if t.report != nil && t.report.LogError != nil {
+			log = t.report.LogError
+			log = log[:min(len(log), max(leastErrorLines, rows/len(troubled)-1-len(heads)))]
+		}
+		r.term.Print("\n%s", heads[0])
+		for _, line := range log {
+			if cli.IsTerminal(r.term.Out) {
+				line = console.Plain(line)
+			}
+			r.term.Print("  %s", line)
+		}
+		for _, line := range heads[1:] {
+			r.term.Print("%s", line)
+		}
+	}
+}
+
+// total returns the last line.
+func (r *run) total() string {
+	count := map[string]int{}
+	for _, t := range r.tasks {
+		count[t.state]++
+		if t.cached() {
+			count["cached"]++
+		}
+	}
+	took := r.lasted()
+	var unwritten []string
+	for _, u := range r.unwritten() {
+		unwritten = append(unwritten, u.Paths...)
+	}
+	if count[passed] == len(r.tasks) && len(unwritten) > 0 {
+		return fmt.Sprintf("Failed to write %s. %s passed in %s", words.Paths(unwritten), words.Count(len(r.tasks), "job"), took)
+	}
+	if count[passed] == len(r.tasks) {
+		return fmt.Sprintf("Passed: %s in %s, %d from the cache", words.Count(len(r.tasks), "job"), took, count["cached"])
+	}
+	var names []string
+	for _, t := range r.troubled() {
+		names = append(names, t.Name)
+	}
+	head := "Failed: " + words.Paths(names)
+	if r.interrupted() {
+		head = "Interrupted"
+	}
+	return fmt.Sprintf("%s. %d of %s passed, %d skipped, in %s", head, count[passed], words.Count(len(r.tasks), "job"), count[skipped], took)
+}

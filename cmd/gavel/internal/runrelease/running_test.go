@@ -1,0 +1,188 @@
+package runrelease
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"gavel/api/client"
+	"gavel/api/client/upload"
+	"gavel/api/refusal"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/placing"
+	"gavel/internal/release/jobfile"
+	"gavel/internal/release/ordering"
+	"gavel/internal/release/verifying"
+	"gavel/internal/testkit/files"
+)
+
+func TestEveryFieldIsAFlagOfSubmit(t *testing.T) {
+	_, set := builds.NewSubmitFlags()
+	for _, flag := range append(jobfile.Flags(), overridable...) {
+		if set.Lookup(flag) == nil {
+			t.Errorf("submit has no --%s", flag)
+		}
+	}
+}
+
+// planned writes a job file, and returns the tasks of gavel run with these flags.
+func planned(t *testing.T, text string, flags ordering.Options) (*settings, []*task, error) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{jobfile.Name: text})
+	s := &settings{overrides: flags}
+	tasks, err := s.plan(nil)
+	return s, tasks, err
+}
+
+func TestARefusedValueNamesItsField(t *testing.T) {
+	for line, want := range map[string]string{
+		"memory = 'lots'": `line 3: "jobs.a.memory" is wrong: "lots": `, "dir = 'no'": `line 3: "jobs.a.dir" is wrong: no is not a directory`,
+		"warm = [\n'~/good',\n'bad',\n'~/fine']": `line 5: "jobs.a.warm"`, "lock = ['go.sum',\n'none']": `line 4: "jobs.a.lock"`,
+		"disk = '1GiB'\nmemory = '1KiB'\npids = 7": `line 4: "jobs.a.memory"`, "validators = 1\nverify = '5%'": `line 4: "jobs.a.verify"`,
+		"outputs = '.'": "", "reports = '.'": "", "image = 'A b'": "", "fetch = 'x'": "", "timeout = '25h'": "", "cpus = 0": "", "disk = 5": "", "pids = 0": "",
+		"validators = -1": "", "verify = '0%'": "", "vary = 'host'": "", "on-unverified = 'x'": "", "max-price = -1": "", "budget = 'x'": "", "expect-time = 0": "",
+	} {
+		field, _, _ := strings.Cut(line, " ")
+		want = cmp.Or(want, `line 3: "jobs.a.`+field+`"`)
+		if _, _, err := planned(t, "[jobs.a]\ncommand = 'x'\n"+line, nil); err == nil || !strings.Contains(err.Error(), want) || cli.StatusOf(err) != client.ExitUsage {
+			t.Errorf("%s: %v, want %s", line, err, want)
+		}
+	}
+}
+
+func TestFlagsReplaceTheOptionsOfAJob(t *testing.T) {
+	const file = "[jobs.a]\ncommand = 'x'\nvalidators = 5\npool = 'p'\non-unverified = 'warn'"
+	_, tasks, err := planned(t, file, ordering.Options{"verify": {"never"}, "pool": {"q"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o := tasks[0].order; !o.Once || o.Validators != client.DefaultValidators || o.Pool != "q" || !o.Cached || !tasks[0].warn {
+		t.Errorf("the order is %+v", o)
+	}
+	if _, _, err := planned(t, file, ordering.Options{"validators": {"x"}}); err == nil || !strings.HasPrefix(err.Error(), `--validators "x"`) {
+		t.Errorf("a wrong flag: %v", err)
+	}
+}
+
+// A refused image was once blamed on an output with the same name, because the refusal quotes that name.
+func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
+	s, tasks, err := planned(t, "[defaults]\npool = 'p'\n[jobs.a]\ncommand = 'x'\noutputs = ['debian']\nimage = 'debian'\nvalidators = 5\nlock = [\n'a',\n'b']", ordering.Options{"pool": {"q"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][3]string{
+		{"image", `no such image: "debian"`, `gavel.toml: line 6: "jobs.a.image" is wrong: no such image: "debian"`},
+		{"validators", `lower --image or --validators`, `gavel.toml: line 7: "jobs.a.validators" is wrong: lower "image" or "validators"`},
+		{"lock", `--lock b: no such file`, `gavel.toml: line 8: "jobs.a.lock" is wrong: b: no such file`},
+		{"pool", `there is no pool "q"`, `there is no pool "q"`},
+		{"budget", `too low`, `too low`},
+		{"", `"debian" and --image`, `"debian" and --image`},
+	} {
+		if got := s.locate(tasks[0].Job, cli.Refused(refusal.OfOption(c[0], errors.New(c[1])))).Error(); got != c[2] {
+			t.Errorf("%s, want %s", got, c[2])
+		}
+	}
+}
+
+func TestTextStaysTextInTheSummary(t *testing.T) {
+	if got := inert("a|<b>\n[c](http://d)"); got != `a\|\<b\> \[c\](http\://d)` {
+		t.Error(got)
+	}
+}
+
+func TestRunTakesWhatInitWrites(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("GAVEL_FARM", "")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	files.Write(t, dir, map[string]string{"Makefile": "app:\n\ttouch app\ntest: app\n\ttrue\n"})
+	write := func() error {
+		c := builds.InitCommand()
+		c.SetArgs([]string{"--write", "--output", "app"})
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		return c.ExecuteContext(t.Context())
+	}
+	if err := write(); err != nil {
+		t.Fatal(err)
+	}
+	tasks, err := new(settings).plan(nil)
+	if err != nil || len(tasks) != 2 || !slices.Equal(tasks[0].order.Action.Outputs, []string{"app"}) || len(tasks[1].Outputs()) > 0 {
+		t.Errorf("%d jobs: %v", len(tasks), err)
+	}
+	if err := write(); err == nil || !strings.Contains(err.Error(), "exists already") {
+		t.Errorf("the second time: %v", err)
+	}
+}
+
+// A release was built three times before gavel found that it could not write the folder.
+func TestAReleasesFolderIsTriedFirst(t *testing.T) {
+	dir := t.TempDir()
+	if err := (&release{folder: filepath.Join(dir, "release", "v1")}).checkWritable(); err != nil {
+		t.Error(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("the check left %v, %v", left, err)
+	}
+	files.Write(t, dir, map[string]string{"file": ""})
+	err := (&settings{}).build(t.Context(), nil, &release{folder: filepath.Join(dir, "file", "v1")})
+	if err == nil || !strings.Contains(err.Error(), "cannot be written, so nothing was built") {
+		t.Errorf("a folder below a file: %v", err)
+	}
+}
+
+func TestAReleaseReplacesNoFileThatWasMadeMeanwhile(t *testing.T) {
+	layout := []verifying.Placed{{Made: upload.Made{Entry: tree.Entry{Path: "app"}}}}
+	for name, moves := range map[string]bool{"NOTES": false, "app": true, verifying.SumsName: true} {
+		dir := t.TempDir()
+		files.Write(t, dir, map[string]string{name: "own"})
+		rel := &release{folder: dir}
+		err := rel.avoidNewFiles(layout)
+		if (rel.folder != dir) != moves || (err != nil) != moves || moves && !strings.Contains(err.Error(), rel.folder) {
+			t.Errorf("beside %s the release goes to %s: %v", name, rel.folder, err)
+		}
+	}
+}
+
+func TestTheCommandThatChecksAReleaseIsQuoted(t *testing.T) {
+	x := &ReleaseResult{Tag: "v1.0.0", Folder: "my release", Files: []string{"app"}}
+	if got, want := x.verifyCommand(), "gavel verify 'my release'"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// gavel rebuild printed the whole path of its proof, which was two words for a user with a space in their home.
+func TestAPathIsPrintedAsOneWord(t *testing.T) {
+	home, err := filepath.EvalSymlinks(t.TempDir())
+	app := filepath.Join(home, "My Home", "app")
+	if err = errors.Join(err, os.MkdirAll(app, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(app)
+	for name, want := range map[string]string{filepath.Join(app, "../v1/a.proof"): "../v1/a.proof", "/a b": "'/a b'", "v1/a.proof": "v1/a.proof"} {
+		if got := toType(name); got != want {
+			t.Errorf("%s is printed as %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestARunThatKeptAFileHasNotPassed(t *testing.T) {
+	r := &run{}
+	for _, p := range []string{"a", "b"} {
+		r.tasks = append(r.tasks, &task{state: passed, unwritten: placing.Left{Changed: []string{p}}.Unwritten("", "fetch")})
+	}
+	if got := r.total(); !strings.HasPrefix(got, "Failed to write a") || !strings.Contains(got, "2 jobs passed") {
+		t.Error(got)
+	}
+	if got := placing.ChangedError(r.unwritten()).Error(); strings.Count(got, "\n  not written: ") != 2 {
+		t.Error(got)
+	}
+}
