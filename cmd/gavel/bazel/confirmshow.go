@@ -9,6 +9,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/verify/dossier"
 )
 
@@ -151,18 +152,6 @@ func showTests(term *cli.Terminal, found *client.Confirmed) {
 	}
 }
 
-// line is a result in a list.
-func line(build string, action int, target string, outputs []string, why string) string {
-	text := cmp.Or(strings.TrimSpace(cli.Visible(target)+"  "+words.First(outputs)), "its outputs") + ": " + why
-	switch {
-	case build == "":
-		return text
-	case action >= 0:
-		return fmt.Sprintf("%s action %d  %s", client.ShortID(build), action, text)
-	}
-	return client.ShortID(build) + "  " + text
-}
-
 // maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
 const maxShown = 20
 
@@ -207,11 +196,11 @@ func (c *causes) addFallen(list []client.Fallen) {
 	for _, x := range list {
 		switch {
 		case x.Upload != nil:
-			c.add(withdrawnLine(x), x.Outputs)
+			c.add(console.WithdrawnLine(x), x.Outputs)
 		case x.With != "":
 			c.count(x.With, "it did not hold", x.Outputs)
 		default:
-			c.add(line(x.Build, x.Action, x.Target, x.Outputs, whyFallen(x)), x.Outputs)
+			c.add(console.ResultLine(x.Build, x.Action, x.Target, x.Outputs, whyFallen(x)), x.Outputs)
 		}
 	}
 }
@@ -222,7 +211,7 @@ func (c *causes) addUnconfirmed(list []client.Unconfirmed) {
 		if x.With != "" {
 			c.count(x.With, x.Why, x.Outputs)
 		} else {
-			c.add(line(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why)), x.Outputs)
+			c.add(console.ResultLine(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why)), x.Outputs)
 		}
 	}
 }
@@ -269,14 +258,6 @@ func (c *causes) show(term *cli.Terminal, hasJSON bool) {
 	case heirs > 0:
 		term.Print("built from these: %s", words.Count(heirs, "result"))
 	}
-}
-
-// withdrawnLine is an upload that a verified build contradicts, in a list.
-func withdrawnLine(x client.Fallen) string {
-	if len(x.Outputs) == 0 {
-		x.Outputs = []string{cmp.Or(strings.Join(x.Command, " "), "action "+x.Upload.Action)}
-	}
-	return line(x.Build, x.Action, x.Target, x.Outputs, "this build contradicts the upload of "+x.Upload.Uploader+", which is withdrawn: "+x.Upload.Why)
 }
 
 func whyFallen(x client.Fallen) string {

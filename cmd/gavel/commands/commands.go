@@ -28,6 +28,7 @@ import (
 	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/internal/runrelease"
 	"gavel/cmd/gavel/internal/store"
+	"gavel/cmd/gavel/internal/team"
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
@@ -124,6 +125,6 @@ func groups() []group {
 		{"Builds:", []*cobra.Command{builds.SubmitCommand(), runrelease.Command(), runrelease.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), explaining.Command(), diffrelease.Extend(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), store.Command(), disaster.BackupCommand(), disaster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), team.Command(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), store.Command(), disaster.BackupCommand(), disaster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

@@ -1,4 +1,6 @@
-package bazel
+// Package team has gavel team, with which the admin chooses the accounts that share cached results and logs.
+// The farm enforces that choice: this package only sends and prints it.
+package team
 
 import (
 	"cmp"
@@ -14,11 +16,12 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/table"
 )
 
-// TeamCommand makes gavel team.
-func TeamCommand() *cobra.Command {
+// Command returns gavel team.
+func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "team",
 		Short: "say which accounts share cached results and logs",
@@ -36,7 +39,7 @@ are a team already.
 			return cli.Usage("the subcommand is missing: gavel team list, set, remove, uploads, logs or withdrawn")
 		}),
 	}
-	c.AddCommand(teamListCommand(), teamSetCommand(), teamRemoveCommand(), teamUploadsCommand(), teamLogsCommand(), teamWithdrawnCommand())
+	c.AddCommand(listCommand(), setCommand(), removeCommand(), uploadsCommand(), logsCommand(), withdrawnCommand())
 	return c
 }
 
@@ -52,7 +55,7 @@ func aboutTeams(c *cobra.Command, jsonUsage string, run func(context.Context, *c
 	})
 }
 
-func teamListCommand() *cobra.Command {
+func listCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "list the teams and their members",
@@ -124,7 +127,7 @@ func sayTeam(ctx context.Context, f *client.Farm, term *cli.Terminal, name strin
 	return err
 }
 
-func teamSetCommand() *cobra.Command {
+func setCommand() *cobra.Command {
 	var t client.Team
 	c := &cobra.Command{
 		Use:   "set TEAM [ACCOUNT...]",
@@ -161,7 +164,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	})
 }
 
-func teamRemoveCommand() *cobra.Command {
+func removeCommand() *cobra.Command {
 	return aboutTeams(&cobra.Command{
 		Use:   "remove TEAM",
 		Short: "remove a team's members and settings",
@@ -187,7 +190,7 @@ func teamSwitch(c *cobra.Command, share func(*client.Farm, context.Context, stri
 	})
 }
 
-func teamUploadsCommand() *cobra.Command {
+func uploadsCommand() *cobra.Command {
 	return teamSwitch(&cobra.Command{
 		Use:   "uploads TEAM shared|own",
 		Short: "choose who gets the results that members upload",
@@ -200,7 +203,7 @@ each member can then put any file into the builds of the others.
 	}, (*client.Farm).ShareUploads)
 }
 
-func teamLogsCommand() *cobra.Command {
+func logsCommand() *cobra.Command {
 	return teamSwitch(&cobra.Command{
 		Use:   "logs TEAM shared|own",
 		Short: "choose who reads the logs of members",
@@ -217,7 +220,7 @@ the pages show the output of earlier Bazel actions too.`,
 	}, (*client.Farm).ShareLogs)
 }
 
-func teamWithdrawnCommand() *cobra.Command {
+func withdrawnCommand() *cobra.Command {
 	var since time.Duration
 	c := &cobra.Command{
 		Use:   "withdrawn",
@@ -242,7 +245,7 @@ any other account sees its own and its team's.
 			return call.Term.JSON(all)
 		}
 		for _, x := range all {
-			call.Term.Print("%s", withdrawnLine(x))
+			call.Term.Print("%s", console.WithdrawnLine(x))
 		}
 		call.Term.Say("%s withdrawn in the last %v", words.Count(len(all), "upload"), since)
 		return nil
