@@ -1,6 +1,3 @@
-// Gavel is a build farm whose machines need not trust each other: start one with "gavel up",
-// submit a build with "gavel submit", and see "gavel --help". Package commands, and the
-// packages that it names, have the commands.
 package main
 
 import (

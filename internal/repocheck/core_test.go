@@ -11,10 +11,18 @@ import (
 // mapEntry is a file, or a pattern of files, in the map of a doc.go.
 var mapEntry = regexp.MustCompile(`[a-z0-9_./*]+\.go\b`)
 
-// The doc.go of each package of the core maps its files. A file that the map lacks has no stage or group,
+// mappedPackages are the core, and the packages whose listing is too long to explain itself.
+var mappedPackages = []string{
+	"raftfsm", "raftfsm/build", "worker",
+	"cmd/gavel/access", "cmd/gavel/bazel", "cmd/gavel/builds", "cmd/gavel/ci", "cmd/gavel/cli", "cmd/gavel/cluster",
+	"cmd/gavel/founding", "cmd/gavel/joining", "cmd/gavel/local", "cmd/gavel/market", "cmd/gavel/operate",
+	"cmd/gavel/proof", "cmd/gavel/study", "cmd/gavel/internal/runrelease",
+}
+
+// The doc.go of each mapped package lists its files. A file that the map lacks has no stage or group,
 // and an entry without a file misleads a reader.
 func TestTheMapsOfTheCoreHaveEveryFile(t *testing.T) {
-	for _, dir := range []string{"raftfsm", "raftfsm/build", "worker"} {
+	for _, dir := range mappedPackages {
 		doc := filepath.Join(dir, "doc.go")
 		mapped := map[string]bool{doc: true}
 		for _, entry := range mapEntry.FindAllString(textOf(t, doc), -1) {

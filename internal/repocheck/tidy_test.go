@@ -23,7 +23,7 @@ import (
 
 const (
 	maxFileLines    = 500 // a longer file holds more than one idea
-	maxCommandFiles = 22  // of a package below cmd, tests too: more are hard to find one's way in
+	maxCommandFiles = 22  // of a package below cmd, with tests and without its map in doc.go: more are hard to find one's way in
 )
 
 // source is one parsed file.
@@ -215,8 +215,9 @@ var unfinished = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
 // inspectForm holds a package to the form that every file keeps.
 func (t *tree) inspectForm(dir string, sources []source) {
-	if under(dir, "cmd") && len(sources) > maxCommandFiles {
-		t.find(dir, fmt.Sprintf("%d files; a package of commands past %d wants a split", len(sources), maxCommandFiles))
+	code := slices.DeleteFunc(slices.Clone(sources), func(s source) bool { return path.Base(s.name) == "doc.go" })
+	if under(dir, "cmd") && len(code) > maxCommandFiles {
+		t.find(dir, fmt.Sprintf("%d files; a package of commands past %d wants a split", len(code), maxCommandFiles))
 	}
 	documented := false
 	for _, s := range sources {

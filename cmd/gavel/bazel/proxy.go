@@ -1,6 +1,3 @@
-// Package bazel has the commands for people whose builds are made of many small actions, as
-// Bazel's are. They let Bazel build on a farm, check what it has built, and list what does not reproduce.
-// It submits nothing itself; internal/reapi does. It keeps nothing between two runs.
 package bazel
 
 import (

@@ -1,7 +1,3 @@
-// Package cli is what all commands of gavel share: how they end, take amounts and flags, and
-// speak to a terminal. It never talks to a farm, but for showing what one tells it. Texts of
-// strangers pass through it on their way to a terminal, and it makes their control characters
-// visible.
 package cli
 
 import (

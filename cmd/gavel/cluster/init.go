@@ -1,8 +1,5 @@
 //go:build linux
 
-// Package cluster has the commands that found a farm of several machines and change its coordinators:
-// gavel cluster init, join, prepare and remove. It starts no node. A coordinator's keys are made on its machine
-// and never leave it.
 package cluster
 
 import (

@@ -1,6 +1,3 @@
-// Package founding makes the directory of a farm on one machine, or of one coordinator of a farm
-// of several: keys, genesis, and what each node is told at its start. It never starts a node. A directory that it did not finish is
-// made anew, and one that holds something else is left alone.
 package founding
 
 import (

@@ -1,5 +1,3 @@
-// Package joining has the commands that invite a machine to a farm and that make it a worker. It
-// starts no node. A worker's key is made on its machine and never leaves it.
 package joining
 
 import (

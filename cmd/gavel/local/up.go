@@ -1,6 +1,3 @@
-// Package local is a farm on one machine: gavel up starts its nodes, each a process of its
-// own, and gavel demo plays a story on one. It owns the processes and ends each that it
-// started. What a farm's directory holds is made by package founding.
 package local
 
 import (

@@ -1,6 +1,3 @@
-// Package market has the commands about credits and about how a farm gives work out: account,
-// pool, lease and ticket. It owns their flags and tables. It never computes a price that
-// counts; the farm does, and raftfsm/auction has the rules.
 package market
 
 import (

@@ -1,6 +1,3 @@
-// Package operate has the commands of those who run a farm: builds, cluster, keys, image, and
-// the nodes themselves, coordinator and worker. It owns their flags and what they print. It never
-// starts a node by itself; package local does that for gavel up.
 package operate
 
 import (

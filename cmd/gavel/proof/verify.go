@@ -1,6 +1,3 @@
-// Package proof has the commands that take nobody's word: verify, prove, audit, statement, rebuild,
-// challenge and witness. It owns their flags and what they print; verify/ and worker/rebuild do the
-// work. A command that checks something ends with an exit status that a script can rely on.
 package proof
 
 import (

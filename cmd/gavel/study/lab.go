@@ -1,6 +1,3 @@
-// Package study has the commands of gavel lab, which compute and simulate markets without a
-// farm. It owns their flags, tables and charts; package lab has the mathematics. It never
-// changes anything but the files that it is told to write.
 package study
 
 import (

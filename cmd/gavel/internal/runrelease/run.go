@@ -1,6 +1,3 @@
-// Package runrelease is gavel run and gavel release: it submits the jobs of gavel.toml in the order of their needs, and puts their outputs in
-// place. It never judges an option: package ordering does, as for gavel submit. Nothing is submitted unless all chosen
-// jobs are valid, and the project's files change only after the last job has ended.
 package runrelease
 
 import (

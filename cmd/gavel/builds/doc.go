@@ -1,0 +1,23 @@
+// Package builds has the commands about builds: submit, quote, init, wait, status, logs, download, cancel and diff. It
+// owns their flags and prints their reports. It decides nothing about a build: gavel/api/client does the work.
+//
+// The files:
+//
+//	submit.go          gavel submit and its flags
+//	submit_help.go     its manual
+//	submit_order.go    its flags become a client.Order
+//	submit_expect.go   --expect: the digests that outputs must have
+//	submit_run.go      the build is submitted and awaited; the exit status and the receipt
+//	submit_follow.go   progress is shown while the build runs
+//	submit_events.go   the sentence for each event of a build
+//	status.go          gavel status
+//	status_page.go     the full report of one build
+//	status_auction.go  the bids, the winner and the price in that report
+//	cancel.go          gavel cancel
+//	diff.go            gavel diff of a build's results
+//	download.go        gavel download
+//	init.go            gavel init
+//	logs.go            gavel logs
+//	quote.go           gavel quote
+//	wait.go            gavel wait
+package builds

@@ -1,0 +1,13 @@
+// Package cluster has the commands that found a farm of several machines and change its coordinators:
+// gavel cluster init, join, prepare and remove. It starts no node. A coordinator's keys are made on its machine
+// and never leave it.
+//
+// The files:
+//
+//	init.go     gavel cluster init
+//	join.go     gavel cluster join
+//	prepare.go  gavel cluster prepare
+//	remove.go   gavel cluster remove
+//	wait.go     waiting until a change of the coordinators is complete
+//	faults.go   the faults and warnings that a cluster's status shows
+package cluster

@@ -1,0 +1,12 @@
+// Package joining has the commands that invite a machine to a farm and that make it a worker. It
+// starts no node. A worker's key is made on its machine and never leaves it.
+//
+// The files:
+//
+//	invite.go           gavel cluster invite
+//	join.go             gavel worker join
+//	join_sandbox.go     the check that this machine can run builds
+//	join_unattended.go  a worker joins at its first start, without a person
+//	locate.go           finding a worker's directory
+//	manage.go           a worker is drained or removed with the admin's key
+package joining

@@ -1,0 +1,26 @@
+// Package proof has the commands that take nobody's word: verify, prove, audit, statement, rebuild,
+// challenge and witness. It owns their flags and what they print; verify/ and worker/rebuild do the
+// work. A command that checks something ends with an exit status that a script can rely on.
+//
+// The files:
+//
+//	audit.go              gavel audit
+//	challenge.go          gavel challenge
+//	prove.go              gavel prove
+//	rebuild.go            gavel rebuild of a build
+//	rebuild_report.go     its report
+//	rebuild_deb.go        gavel rebuild deb
+//	rebuild_toolchain.go  gavel rebuild gotoolchain
+//	rebuild_published.go  the flags and the report that those two share
+//	rebuild_release.go    gavel rebuild --release and --published
+//	recall.go             gavel recall
+//	recall_report.go      its report
+//	statement.go          gavel statement
+//	verify.go             gavel verify: its flags, and the choice of the check
+//	verify_build.go       the check of a build's bundle
+//	verify_file.go        the check of a file against a proof
+//	verify_invoice.go     the check of an invoice
+//	verify_source.go      a provenance is compared with its requester's files, or with a repository
+//	verify_release.go     the check of a release
+//	witness.go            gavel witness
+package proof
