@@ -14,7 +14,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// runs is what all known steps of one action show together. One build may confirm or refute the answer of another.
+// runs collects the results of all known steps of one action, because one build may confirm or refute the answer of
+// another.
 type runs struct {
 	confirmed map[lineage.Sum]*walk.Step // by the SHA-256 of the result's manifest
 	varies    bool                       // a step has the verdict that the action does not reproduce
@@ -32,8 +33,8 @@ func (r *runs) workersWith(digest lineage.Sum) map[build.ID]bool {
 	return workers
 }
 
-// wavers reports whether one worker got two different results.
-func wavers(all []lineage.Run) bool {
+// oneWorkerVaried reports whether one worker got two different results.
+func oneWorkerVaried(all []lineage.Run) bool {
 	return slices.ContainsFunc(all, func(a lineage.Run) bool {
 		return slices.ContainsFunc(all, func(b lineage.Run) bool { return a.Worker == b.Worker && a.Digest != b.Digest })
 	})
@@ -46,7 +47,8 @@ func sumOf(m *build.Manifest) lineage.Sum {
 	return sha256.Sum256(m.Bytes())
 }
 
-// stepOf returns what is known about the step of an answer, or nil.
+// stepOf returns the step behind an answer, from evidence or else as the farm describes it. It returns nil if the step
+// is unknown.
 func (j *judge) stepOf(a *Answer) *walk.Step {
 	if s := j.survey.Step(a.Step); s != nil {
 		return s
@@ -54,7 +56,7 @@ func (j *judge) stepOf(a *Answer) *walk.Step {
 	return a.Said
 }
 
-// runsOf returns the runs of a step's action. A step whose action is not known shares them with no other.
+// runsOf returns the collected runs of a step's action. If the action is unknown, it returns only the step's own runs.
 func (j *judge) runsOf(s *walk.Step) *runs {
 	r := j.runs[s.Action]
 	if r == nil {
@@ -66,35 +68,37 @@ func (j *judge) runsOf(s *walk.Step) *runs {
 	return r
 }
 
-// learn adds a step to the runs of its action.
-func (j *judge) learn(s *walk.Step) {
+// addRuns adds a step to the collected runs of its action.
+func (j *judge) addRuns(s *walk.Step) {
 	r := j.runsOf(s)
 	r.all = append(r.all, s.Runs...)
 	j.noteOutvoted(s)
 	switch lacks := s.Assurance.Meets(assurance.Confirmed()); {
 	case errors.Is(lacks, assurance.ErrNotReproducible):
 		r.varies = true
-	case lacks == nil && s.Result != nil && j.stronger(s, r.confirmed[sumOf(s.Result)]):
+	case lacks == nil && s.Result != nil && j.isBetterWitness(s, r.confirmed[sumOf(s.Result)]):
 		r.confirmed[sumOf(s.Result)] = s
 	}
 }
 
-// stronger reports whether a confirmed step is a better witness of its result than the best one so far, which may be nil.
-func (j *judge) stronger(s, best *walk.Step) bool {
-	return !j.proven(best) || s.Assurance.Count.Machines > best.Assurance.Count.Machines
+// isBetterWitness reports whether the confirmed step s should replace best as the evidence for their result. It should if best
+// is nil or has no evidence, or if more machines vouch for s.
+func (j *judge) isBetterWitness(s, best *walk.Step) bool {
+	return !j.hasEvidence(best) || s.Assurance.Count.Machines > best.Assurance.Count.Machines
 }
 
-// proven reports whether s is known from evidence, and not from the farm's word.
-func (j *judge) proven(s *walk.Step) bool { return s != nil && j.survey.Step(s.Step) == s }
+// hasEvidence reports whether s was read from verified evidence. It is false for a step that the farm has only described.
+func (j *judge) hasEvidence(s *walk.Step) bool { return s != nil && j.survey.Step(s.Step) == s }
 
-// judgeAnswers reports each answer and upload that is not confirmed. twins are further steps that may confirm an answer.
+// judgeAnswers reports each answer and upload that is not confirmed. twins are steps of other builds that may confirm
+// an answer.
 func (j *judge) judgeAnswers(twins []*walk.Step) {
 	for _, s := range twins {
-		j.learn(s)
+		j.addRuns(s)
 	}
 	for i := range j.Answers {
 		if s := j.stepOf(&j.Answers[i]); s != nil {
-			j.learn(s)
+			j.addRuns(s)
 		}
 	}
 	wrong := map[lineage.Sum]string{}
@@ -113,10 +117,10 @@ func (j *judge) judgeAnswers(twins []*walk.Step) {
 	}
 	for _, f := range findings {
 		if f.Kind == Refuted {
-			spoil(wrong, f)
+			markWrongFiles(wrong, f)
 		}
 	}
-	heirs := j.heirsOf(findings, wrong)
+	heirs := j.taintedSteps(findings, wrong)
 	for _, f := range findings {
 		if f.Kind == Refuted {
 			j.add(f)
@@ -133,7 +137,7 @@ func (j *judge) judgeAnswers(twins []*walk.Step) {
 	}
 }
 
-// commandID identifies a command of one run of Bazel, whatever its inputs are.
+// commandID identifies a command within one run of Bazel. It does not depend on the command's inputs.
 type commandID struct {
 	outputs string
 	test    bool
@@ -143,8 +147,9 @@ func commandOf(s *walk.Step) commandID {
 	return commandID{strings.Join(s.Recipe.Outputs, "\x00"), s.Recipe.Test}
 }
 
-// repeatedCommands returns the commands for which a run has an answer without a refuted input. Bazel may have run such a command first
-// with a forgery that it had kept from an earlier run, and again after the repair. The descent finds which answer the files rest on.
+// repeatedCommands returns the commands that have at least one answer without a refuted input in this run of Bazel.
+// Bazel may have run such a command twice: first with a forged input left by an earlier run, and again after the
+// repair. The graph walk decides which of the two answers the files come from.
 func (j *judge) repeatedCommands(findings []Finding, heirs map[*walk.Step]string) map[commandID]bool {
 	if j.Shipment == nil || j.Shipment.run == nil {
 		return nil
@@ -158,7 +163,7 @@ func (j *judge) repeatedCommands(findings []Finding, heirs map[*walk.Step]string
 	return repeated
 }
 
-// varyingSteps returns the steps whose answers are not reproducible, and none of them refuted.
+// varyingSteps returns the steps that have an answer judged as not reproducible, and no answer judged as refuted.
 func varyingSteps(findings []Finding) map[lineage.Step]bool {
 	varying := map[lineage.Step]bool{}
 	for _, f := range findings {
@@ -174,8 +179,9 @@ func varyingSteps(findings []Finding) map[lineage.Step]bool {
 	return varying
 }
 
-// worstBelow returns the worst flaw below a step, or nil. The farm's index calls each outvoted answer refuted, also
-// one that holds the time of day. If its step is among the varying ones, the file is only not reproducible.
+// worstBelow returns the worst flaw among the steps that made a step's inputs, or nil. The farm's index marks every
+// outvoted answer as refuted, even one that differs only by the time of day. If the flawed step is in varying, the flaw
+// is therefore downgraded to "not reproducible".
 func worstBelow(s *walk.Step, varying map[lineage.Step]bool) *walk.Flaw {
 	if s.Below == nil || !s.Below.Refuted || !varying[s.Below.Step] {
 		return s.Below
@@ -207,7 +213,8 @@ func (j *judge) judgeUploads(wrong map[lineage.Sum]string) {
 	}
 }
 
-// judgeAnswer judges the result that the client got, without regard to its inputs. The Kind is 0 if other machines confirm it.
+// judgeAnswer judges the result that the client got, without regard to its inputs. The finding's Kind is 0 if other
+// machines confirm the result.
 func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 	f := Finding{Answer: a, Step: s, Target: a.Target, Outputs: s.Recipe.Outputs, Lacks: s.Assurance.Meets(assurance.Confirmed())}
 	r, told := j.runsOf(s), sumOf(s.Result)
@@ -225,7 +232,7 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 		f.Kind = Refuted
 	case s.Recipe.Test && s.Once && !contradicted:
 		f.Kind = Once
-	case s.Recipe.Test && flaky(a, s, r, told):
+	case s.Recipe.Test && isFlaky(a, s, r, told):
 		f.Kind = Flaky
 	case witness != nil && j.UnlistedDirect && len(r.confirmed) > 1:
 		f.Kind = NotReproducible
@@ -234,7 +241,7 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 		f.Kind = Refuted
 	case r.varies || errors.Is(f.Lacks, assurance.ErrNotReproducible):
 		f.Kind = NotReproducible
-	case f.Outvoted && (a.Early.Held || wavers(s.Runs) && len(r.confirmed) > 1): // as with the time of day, which close runs agree on
+	case f.Outvoted && (a.Early.Held || oneWorkerVaried(s.Runs) && len(r.confirmed) > 1): // as with the time of day, which close runs agree on
 		f.Kind = NotReproducible
 	case contradicted || s.Overtaken || len(r.confirmed) == 1:
 		f.Kind = Refuted
@@ -246,7 +253,7 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 		evidence = s
 	}
 	switch passes := f.Kind == 0 || f.Kind == Flaky || f.Kind == Once; {
-	case passes && !j.proven(evidence):
+	case passes && !j.hasEvidence(evidence):
 		j.incomplete(fmt.Errorf("the farm has no evidence of build %x", s.Build[:6]))
 	case passes && f.Kind != Once:
 		j.countAnswer(&f, witness, told)
@@ -254,10 +261,12 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 	return f
 }
 
-// flaky reports whether the runs of a test differ, and the client was told a status that a flaky test explains. Workers that lie
-// look the same, so a verdict must confirm that status, or the builder and each validator must have got it once, or more machines than are
-// assumed to collude. A failure needs no such witness, because it passes nothing.
-func flaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
+// isFlaky reports whether the runs of a test differ, and flakiness explains the status that the client got.
+//
+// Lying workers look just like a flaky test, so a pass needs one of three kinds of support: a verdict confirms it, or
+// the builder and every validator got it at least once, or more machines got it than are assumed to collude. A failure
+// needs no support, because it lets nothing through.
+func isFlaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
 	digest := build.RowDigest(s.Action, told)
 	if !slices.ContainsFunc(r.all, func(run lineage.Run) bool { return run.Digest != digest }) {
 		return false
@@ -277,8 +286,8 @@ func flaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
 	return witnessed && !a.Early.Slashed
 }
 
-// allDrawnAmong reports whether the builder and all validators of a step are among some workers. Colluders get all these seats no
-// more often than for a forged file.
+// allDrawnAmong reports whether workers contains the builder and all validators of a step. Colluders are as unlikely to
+// fill all these seats for a test as for a forged file.
 func allDrawnAmong(s *walk.Step, workers map[build.ID]bool) bool {
 	drawn := 0
 	for _, run := range s.Runs {
@@ -303,8 +312,9 @@ func fairlyChecked(s *walk.Step) bool {
 	return agreed.Meets(assurance.Confirmed()) == nil
 }
 
-// spoil adds the files of a refuted answer to wrong. It leaves out the files that the verdict has too.
-func spoil(wrong map[lineage.Sum]string, f Finding) {
+// markWrongFiles adds the output files of a refuted answer to wrong, by their digests. It skips files that the accepted result
+// has too.
+func markWrongFiles(wrong map[lineage.Sum]string, f Finding) {
 	var got, right []build.Output
 	if f.Step.Result != nil {
 		got = f.Step.Result.Outputs
@@ -324,9 +334,10 @@ func spoil(wrong map[lineage.Sum]string, f Finding) {
 	}
 }
 
-// heirsOf returns the steps that were built from a wrong file, directly or through other answers, each with that file's path. The farm's
-// index does not know all such files: it lacks uploads, and answers whose builds got no verdict.
-func (j *judge) heirsOf(findings []Finding, wrong map[lineage.Sum]string) map[*walk.Step]string {
+// taintedSteps returns the steps that were built from a wrong file, directly or through other answers. It maps each step to
+// the path of that wrong file. The farm's index cannot replace this search, because it lacks uploads and the answers of
+// builds without a verdict.
+func (j *judge) taintedSteps(findings []Finding, wrong map[lineage.Sum]string) map[*walk.Step]string {
 	heirs := map[*walk.Step]string{}
 	if len(wrong) == 0 {
 		return heirs
@@ -355,8 +366,9 @@ func (j *judge) heirsOf(findings []Finding, wrong map[lineage.Sum]string) map[*w
 	return heirs
 }
 
-// addWithInputs reports an answer that is not refuted itself. A refuted input comes before the answer's own flaw, and that comes before
-// a weak input. wrongInput is the answer's entry of heirsOf, and below its worstBelow.
+// addWithInputs reports an answer that is not refuted itself, taking its inputs into account. It reports the gravest
+// problem: first a refuted input, then the answer's own flaw, then a weakly checked input. wrongInput comes from
+// taintedSteps, and below from worstBelow.
 func (j *judge) addWithInputs(f Finding, wrongInput string, below *walk.Flaw) {
 	ownFlaw := f.Kind == Weak || f.Kind == NotReproducible
 	switch {
@@ -369,7 +381,7 @@ func (j *judge) addWithInputs(f Finding, wrongInput string, below *walk.Flaw) {
 		f.Kind = Refuted
 		f.With = below.Input
 	case below != nil && !ownFlaw && j.Shipment == nil: // the graph finds the steps below by their paths, and knows the accepted ones
-		f.Lacks = below.Assurance.Meets(j.strict())
+		f.Lacks = below.Assurance.Meets(j.requirement())
 		f.Kind = kindOf(f.Lacks)
 		f.With = below.Input
 	case f.Kind == 0:

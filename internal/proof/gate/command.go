@@ -13,37 +13,39 @@ import (
 
 // This file compares a step's arguments and variables with those of the action in Bazel's graph.
 
-// comparison is the result of comparing two commands. The zero value says that they are equal.
+// comparison is the result of comparing a step's command with the command in Bazel's graph. The zero value means that
+// they are equal.
 type comparison struct {
-	// differs, unless empty, says how the step differs. It follows the words "it was built".
+	// differs describes the difference, or is empty. The text completes the sentence "it was built …".
 	differs string
-	// unknown says that the graph lacks a part of the command, so that a difference shows nothing.
+	// unknown is true if the graph lacks a part of the command, so that the two commands cannot be compared in full.
 	unknown bool
 }
 
-// compare compares a step with the graph's action for a node.
-func (d *descent) compare(n *node, s *walk.Step) comparison {
+// compareCommand compares a step's arguments and variables with those of the node's action in Bazel's graph.
+func (g *graphWalk) compareCommand(n *node, s *walk.Step) comparison {
 	switch a := n.action; {
 	case n.past:
 		return comparison{}
-	case d.Shipment.run != nil && d.answered[s.Action]: // Bazel has asked for this very command in this run
+	case g.Shipment.run != nil && g.answered[s.Action]: // Bazel has asked for this very command in this run
 		return comparison{}
 	case a.test():
 		return compareTest(a, s)
 	case a.template():
 		return comparison{unknown: true}
 	}
-	arguments := d.compareArguments(n.action, s)
+	arguments := g.compareArguments(n.action, s)
 	if arguments.differs != "" {
 		return arguments
 	}
-	variables := d.Shipment.compareVariables(n.action, s)
+	variables := g.Shipment.compareVariables(n.action, s)
 	variables.unknown = variables.unknown || arguments.unknown
 	return variables
 }
 
-// compareTest compares the arguments of a test. A run with --test_arg or --test_filter may have tested less than the graph's test does.
-// The graph has no filter, and few of a test's variables.
+// compareTest compares a test step's arguments with those in Bazel's graph, because a run with --test_arg may have
+// tested less. The graph does not record --test_filter, so the comparison of a filtered run is unknown. Other variables
+// are not compared, because the graph has few of them.
 func compareTest(test *action, s *walk.Step) comparison {
 	if len(test.argv) > 0 && !slices.EqualFunc(test.argv, s.Recipe.Argv, sameText) {
 		return comparison{differs: "with other arguments than the graph has"}
@@ -52,15 +54,16 @@ func compareTest(test *action, s *walk.Step) comparison {
 	return comparison{unknown: filtered}
 }
 
-// javaCompilers are the actions from whose arguments Bazel may drop jars when it runs them.
+// javaCompilers are the mnemonics of Java's compile actions. Bazel may drop jars from their arguments when it runs
+// them.
 var javaCompilers = []string{"Javac", "JavacTurbine", "Turbine"}
 
-func (d *descent) compareArguments(a *action, s *walk.Step) comparison {
-	if d.sameArguments(a.argv, s) {
+func (g *graphWalk) compareArguments(a *action, s *walk.Step) comparison {
+	if g.sameArguments(a.argv, s) {
 		return comparison{}
 	}
-	trees := d.Shipment.graph.treesOf(a)
-	if len(trees) > 0 && d.sameArguments(d.expandDirectories(a.argv, trees, s), s) {
+	trees := g.Shipment.graph.treesOf(a)
+	if len(trees) > 0 && g.sameArguments(g.expandDirectories(a.argv, trees, s), s) {
 		return comparison{}
 	}
 	namesTree := func(tree *artifact) bool { // a rule may write the files of a directory in any form
@@ -73,34 +76,35 @@ func (d *descent) compareArguments(a *action, s *walk.Step) comparison {
 }
 
 // expandDirectories replaces each argument that ends in a generated directory with one argument for each file that the step has there.
-func (d *descent) expandDirectories(argv []string, trees []*artifact, s *walk.Step) (expanded []string) {
+func (g *graphWalk) expandDirectories(argv []string, trees []*artifact, s *walk.Step) (expanded []string) {
 	for _, arg := range argv {
 		at := slices.IndexFunc(trees, func(tree *artifact) bool { return strings.HasSuffix(arg, tree.path) })
 		if at < 0 {
 			expanded = append(expanded, arg)
 			continue
 		}
-		dir, _ := d.inputAt(s.Recipe, trees[at].path)
+		dir, _ := g.inputAt(s.Recipe, trees[at].path)
 		if !dir.dir {
 			continue
 		}
-		files, _ := d.survey.Blobs().Inputs(dir.Digest) // descent.directory reports an error
-		for _, f := range contentOf(arg, below(arg, files)...).files {
+		files, _ := g.survey.Blobs().Inputs(dir.Digest) // graphWalk.directory reports an error
+		for _, f := range contentOf(arg, prefixPaths(arg, files)...).files {
 			expanded = append(expanded, f.Path)
 		}
 	}
 	return expanded
 }
 
-// sameArguments reports whether a step's arguments are the graph's, once its parameter files are expanded.
-func (d *descent) sameArguments(graph []string, s *walk.Step) bool {
+// sameArguments reports whether a step's arguments, with its parameter files expanded, equal the arguments in Bazel's
+// graph.
+func (g *graphWalk) sameArguments(graph []string, s *walk.Step) bool {
 	step := s.Recipe.Argv
 	for ; len(step) > 0; step = step[1:] {
 		if len(graph) > 0 && sameText(graph[0], step[0]) {
 			graph = graph[1:]
 			continue
 		}
-		file, found := d.parameterFile(s.Recipe, step[0])
+		file, found := g.parameterFile(s.Recipe, step[0])
 		if !found {
 			return false
 		}
@@ -118,11 +122,11 @@ func (d *descent) sameArguments(graph []string, s *walk.Step) bool {
 // inheritedPaths are the variables that a command inherits unless --incompatible_strict_action_env is set.
 var inheritedPaths = []string{"PATH", "LD_LIBRARY_PATH"}
 
-// ofCompilers are the variables that Bazel 4 gives to C++ actions, whose variables its graph lacks.
-var ofCompilers = []pair{{"PWD", "/proc/self/cwd"}, {"PATH", "/bin:/usr/bin:/usr/local/bin"}}
+// compilerVariables are the environment variables that Bazel 4 gives to C++ actions but omits from its graph.
+var compilerVariables = []pair{{"PWD", "/proc/self/cwd"}, {"PATH", "/bin:/usr/bin:/usr/local/bin"}}
 
-// ofImages are the variables that the farm gives to each command in an image.
-var ofImages = []pair{{"LANG", "C.UTF-8"}, {"LC_ALL", ""}}
+// imageVariables are the environment variables that the farm sets for each command that runs in an image.
+var imageVariables = []pair{{"LANG", "C.UTF-8"}, {"LC_ALL", ""}}
 
 func (s *Shipment) compareVariables(a *action, step *walk.Step) (c comparison) {
 	has := map[string]string{}
@@ -139,15 +143,15 @@ func (s *Shipment) compareVariables(a *action, step *walk.Step) (c comparison) {
 	for _, v := range step.Recipe.Env {
 		listed := slices.ContainsFunc(a.env, func(p pair) bool { return p.Key == v.Name })
 		switch {
-		case listed, s.inherits(v.Name, v.Value), inImage && v.Name == "PATH", unlisted && slices.Contains(ofCompilers, pair{v.Name, v.Value}):
-		case inImage && slices.Contains(ofImages, pair{v.Name, v.Value}):
+		case listed, s.inherits(v.Name, v.Value), inImage && v.Name == "PATH", unlisted && slices.Contains(compilerVariables, pair{v.Name, v.Value}):
+		case inImage && slices.Contains(imageVariables, pair{v.Name, v.Value}):
 		case unlisted, inImage: // the farm adds an image's own variables, and a step does not tell them from Bazel's
 			c.unknown = true
 		default:
 			return comparison{differs: fmt.Sprintf("with the variable %s, which neither the graph nor the environment has", v.Name)}
 		}
 	}
-	if s.run != nil && s.usesShellVariables(has["PATH"]) && !forTools(a) {
+	if s.run != nil && s.usesShellVariables(has["PATH"]) && !buildsTool(a) {
 		for _, name := range s.run.ActionVariables {
 			_, set := has[name]
 			c.unknown = c.unknown || !set // the graph does not say whether the action inherits variables
@@ -156,13 +160,15 @@ func (s *Shipment) compareVariables(a *action, step *walk.Step) (c comparison) {
 	return c
 }
 
-// usesShellVariables reports whether a command with this PATH has the variables of --action_env. Any other command sets its own.
+// usesShellVariables reports whether a command with this PATH uses Bazel's default shell environment, and so gets the
+// variables of --action_env. Any other command sets its own variables.
 func (s *Shipment) usesShellVariables(path string) bool {
-	return path != "" && (s.inherits("PATH", path) || slices.Contains(ofCompilers, pair{"PATH", path}))
+	return path != "" && (s.inherits("PATH", path) || slices.Contains(compilerVariables, pair{"PATH", path}))
 }
 
-// inherits reports whether a command may have got a variable from Bazel's caller. Without a run, only the gate's own environment
-// tells. The gate may then run in another shell than Bazel did, so any search path passes.
+// inherits reports whether a command may have inherited a variable with this value from the shell that started Bazel.
+// If the gate did not run Bazel itself, it can only compare with its own environment. That may be another shell's, so
+// any value of a search path is then accepted.
 func (s *Shipment) inherits(name, value string) bool {
 	if s.run != nil {
 		return slices.ContainsFunc(s.run.Variables[name], func(inRun string) bool { return sameText(inRun, value) })
@@ -171,8 +177,9 @@ func (s *Shipment) inherits(name, value string) bool {
 	return set && sameText(own, value) || slices.Contains(inheritedPaths, name)
 }
 
-// forTools reports whether an action builds a tool of the build, so that --action_env does not apply to it.
-func forTools(a *action) bool {
+// buildsTool reports whether an action builds a tool that the build itself runs. --action_env does not apply to such an
+// action.
+func buildsTool(a *action) bool {
 	configuration := configurationOf(a.outputs[0].path)
 	return configuration == "host" || strings.Contains(configuration, "-exec")
 }

@@ -11,15 +11,16 @@ import (
 
 // This file finds the weakest step that the gate relies on, and the workers that were outvoted on the way.
 
-// strict returns what the reader demands of a step whose files are used.
-func (j *judge) strict() assurance.Order { return assurance.Strict().Counting(j.Validators) }
+// requirement returns the checks that a step must have passed if its output files are used.
+func (j *judge) requirement() assurance.Order { return assurance.Strict().Counting(j.Validators) }
 
-// lowerCount adds a step to the report's count.
+// lowerCount lowers the report's count of vouching machines to c, if c is weaker.
 func (j *judge) lowerCount(c assurance.Count) {
 	j.report.Count = assurance.Weakest(j.report.Count, &c)
 }
 
-// noteOutvoted adds the workers that were outvoted in a step to the report. A forger loses many tries before one passes.
+// noteOutvoted adds the workers that were outvoted in a step to the report. That exposes a forger, who loses many tries
+// before one passes.
 func (j *judge) noteOutvoted(s *walk.Step) {
 	for _, worker := range s.Outvoted {
 		if builds := j.report.Outvoted[worker]; !slices.Contains(builds, s.Build) {
@@ -28,7 +29,8 @@ func (j *judge) noteOutvoted(s *walk.Step) {
 	}
 }
 
-// countFinding lowers the report's count for a cause that only a strict check refuses. No machine vouches for a result without a step.
+// countFinding lowers the report's count of vouching machines for a finding that only a strict check refuses. A result
+// without a step counts as 0 machines.
 func (j *judge) countFinding(f Finding) {
 	switch {
 	case f.With != "", f.Kind == Refuted, f.Kind == Flaky, f.Kind == Once:
@@ -39,10 +41,11 @@ func (j *judge) countFinding(f Finding) {
 	}
 }
 
-// countStep adds a step below a shipped file to the report. A step that falls short is counted with its finding, unless it is accepted.
+// countStep includes a step that contributed to a shipped file in the report's count. It skips a step that fails the
+// requirement: countFinding counts that step, unless its target is accepted.
 func (j *judge) countStep(s *walk.Step) {
 	j.noteOutvoted(s)
-	if s.Assurance.Meets(j.strict()) == nil {
+	if s.Assurance.Meets(j.requirement()) == nil {
 		j.lowerCount(s.Assurance.Count)
 	}
 }
@@ -59,8 +62,9 @@ func (j *judge) countBelow(answered []lineage.Step) {
 	}
 }
 
-// countAnswer applies the reader's demand to an answer that is otherwise confirmed, or is a flaky test's. witness may be nil. A failed
-// command passes nothing, so it needs no count.
+// countAnswer checks that enough machines vouch for an answer that is confirmed or belongs to a flaky test. If they are
+// too few, it marks the finding as Weak. A failed command lets nothing through, so it is not counted. witness may be
+// nil.
 func (j *judge) countAnswer(f *Finding, witness *walk.Step, told lineage.Sum) {
 	if f.Step.Assurance.Failed && !f.Outvoted {
 		return

@@ -346,7 +346,7 @@ func TestOnlyAnUnusedHeaderMayBeOld(t *testing.T) {
 		"the old one was never confirmed":    {"", func(s *scene) { s.steps[0].Assurance = unsampled }, "weak header, weak lib with header, weak app with header"},
 		"its target has gone":                {"", func(s *scene) { s.rules = s.rules[:2]; s.rules[0].in = paths("lib.c") }, ""},
 		"the compiled file has changed":      {"", func(s *scene) { s.disk["lib.c"] = "edited" }, oldLib},
-		"the farm lacks the compiler's list": {"", func(s *scene) { delete(s.blobs, listOf(&walk.Step{Checked: s.steps[1].Checked}).Digest) }, "incomplete: list of headers"},
+		"the farm lacks the compiler's list": {"", func(s *scene) { delete(s.blobs, headerListOf(&walk.Step{Checked: s.steps[1].Checked}).Digest) }, "incomplete: list of headers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene()

@@ -33,7 +33,7 @@ func contentOf(name string, files ...lineage.File) content {
 
 func byPath(a, b lineage.File) int { return strings.Compare(a.Path, b.Path) }
 
-// single reports whether the content is one file or link, and no directory.
+// single reports whether the content is one file or link, rather than a directory.
 func (c content) single() bool { return len(c.files) == 1 && c.files[0].Path == c.path }
 
 // at returns the same content at another path.
@@ -45,7 +45,7 @@ func (c content) at(name string) content {
 	return moved
 }
 
-// sum identifies the content with its path.
+// sum returns a digest of the content and its path.
 func (c content) sum() lineage.Sum {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q", c.path)
@@ -81,7 +81,8 @@ func openDisk(dir string) *disk {
 	return d
 }
 
-// useExecRoot notes where a named file lies. That may be another output base than the workspace's link leads to.
+// useExecRoot sets the execution root to the one that contains a file named by the user. That root may belong to
+// another output base than the workspace's link bazel-out points to.
 func (d *disk) useExecRoot(dir string) {
 	if dir != d.execRoot {
 		d.workspace = ""
@@ -89,12 +90,12 @@ func (d *disk) useExecRoot(dir string) {
 	}
 }
 
-// local returns where a generated file lies.
+// local returns the path of a generated file on this machine.
 func (d *disk) local(name string) string { return filepath.Join(d.execRoot, filepath.FromSlash(name)) }
 
-// places returns where a path of the graph may lie. Other repositories are in the output base, which is two levels above the
-// execution root. With the sibling layout, the graph has them beside the execution root.
-func (d *disk) places(name string) (local []string) {
+// candidatePaths returns the local paths at which a path of Bazel's graph may be found. External repositories are in the output
+// base, two levels above the execution root. With Bazel's sibling layout, their paths in the graph begin with "../".
+func (d *disk) candidatePaths(name string) (local []string) {
 	if repository, sibling := strings.CutPrefix(name, "../"); sibling {
 		name = lineage.External + repository
 	}
@@ -110,8 +111,9 @@ func (d *disk) places(name string) (local []string) {
 	return local
 }
 
-// fetched reports whether a path is in a repository that a rule has made. Its files are not compared, because the query may have run
-// that rule again. A local_repository is a link to a directory of the user, so its files are sources.
+// fetched reports whether a path is in an external repository that a repository rule has created. The gate does not
+// compare such files, because the query may have run that rule again. A local_repository does not count: it links to a
+// directory of the user, so its files are sources.
 func (d *disk) fetched(name string) bool {
 	rest, external := strings.CutPrefix(name, lineage.External)
 	if !external {
@@ -120,7 +122,7 @@ func (d *disk) fetched(name string) bool {
 	repository, _, _ := strings.Cut(rest, "/")
 	is, known := d.repositories[repository]
 	if !known {
-		is = !slices.ContainsFunc(d.places(lineage.External+repository), func(local string) bool {
+		is = !slices.ContainsFunc(d.candidatePaths(lineage.External+repository), func(local string) bool {
 			_, err := os.Readlink(local)
 			return err == nil
 		})
@@ -129,13 +131,13 @@ func (d *disk) fetched(name string) bool {
 	return is
 }
 
-// content returns what the disk has at a path of the graph, or nil.
+// content reads the file or directory at a path of Bazel's graph. It returns nil if the disk has none.
 func (d *disk) content(name string) *content {
 	c, known := d.read[name]
 	if known || !filepath.IsLocal(name) {
 		return c
 	}
-	for _, local := range d.places(name) {
+	for _, local := range d.candidatePaths(name) {
 		found, err := readContent(local, name)
 		if err == nil {
 			if len(found.files) > 0 { // Bazel leaves an empty directory if it does not download one
@@ -151,8 +153,8 @@ func (d *disk) content(name string) *content {
 	return c
 }
 
-// differs reports whether the disk has another content at a path. A missing file does not differ, because Bazel need not download it.
-// Links are not compared, because the disk is read through them.
+// differs reports whether the disk has other content than c at c's path. A missing file does not differ, because Bazel
+// need not download it. Links are not compared, because reading the disk follows them.
 func (d *disk) differs(c content) bool {
 	there := d.content(c.path)
 	isLink := func(f lineage.File) bool { return f.Target != "" }
@@ -165,7 +167,8 @@ func (d *disk) differs(c content) bool {
 	})
 }
 
-// readContent reads a file or a directory, and gives it a path of the graph. It reads a link to a file as that file, as Bazel does.
+// readContent reads a local file or directory, and labels the content with its path in Bazel's graph. It follows a link
+// to a file, as Bazel does.
 func readContent(local, name string) (content, error) {
 	real, err := filepath.EvalSymlinks(local)
 	if err != nil {

@@ -20,40 +20,43 @@ import (
 // Farm finds steps and their evidence. remote.Farm implements it.
 type Farm interface {
 	lineage.Farm
-	// Makers returns the steps that made these files at these paths, also refuted ones and those without a verdict.
+	// Makers returns the steps that made these files at these paths. It includes refuted steps and steps without a verdict.
 	Makers(ctx context.Context, outputs []lineage.Output) ([]lineage.Producer, error)
 	// SilentCoordinator returns the name of a coordinator whose direct answers were missing from a list of steps, or "".
 	SilentCoordinator() string
 }
 
-// Question lists what is to be judged.
+// Question is the input of Judge: the results and files to check, and how strictly.
 type Question struct {
 	Answers []Answer
 	// Uploads are the results that a client made, and that no verified build has confirmed.
 	Uploads []Upload
 	// Provisional says that the farm gives answers before their verdict.
 	Provisional bool
-	// UnlistedDirect says that Answers lacks the direct answers to actions that have two confirmed results.
+	// UnlistedDirect is true if Answers may be incomplete: it lacks direct answers to actions that have two different
+	// confirmed results.
 	UnlistedDirect bool
-	// Validators is how many parties besides the first must vouch for each step. With 0 the gate demands no count.
+	// Validators is how many parties, besides the builder, must vouch for each step. 0 demands no minimum.
 	Validators int
-	// Shipment, unless nil, names the files and tests that must rest on confirmed steps.
+	// Shipment, unless nil, names the files and tests that must come entirely from confirmed steps.
 	Shipment *Shipment
-	// Read returns those of some small outputs that the farm has, by their digests. Only a Shipment needs it.
+	// Read fetches small output files from the farm by their digests, and omits any that the farm lacks. It is only needed
+	// with a Shipment.
 	Read func(context.Context, []lineage.Digest) map[lineage.Sum][]byte
 }
 
 // Answer is a result that a client got, or may have got.
 type Answer struct {
-	// Step has the verdict on the answer. It is zero if the farm could not build the action.
+	// Step is the step whose verdict decides about the answer. It is zero if the farm could not build the action.
 	Step lineage.Step
 	// Logged says that the farm's log has a result of Step, so that there is evidence.
 	Logged bool
-	// Said, unless nil, is the farm's word about Step. It takes the place of missing evidence, but passes nothing.
+	// Said, unless nil, is the farm's unverified description of Step. It is used if evidence is missing. It can fail a
+	// result, but never pass one.
 	Said *walk.Step
 	// Action, unless zero, is the action that the client asked for.
 	Action lineage.Sum
-	// Early is nil if the client got the result that Step delivered.
+	// Early is the result that the client got before the verdict. It is nil if the client got Step's final result.
 	Early  *Early
 	Target string
 }
@@ -63,9 +66,10 @@ type Early struct {
 	Result lineage.Sum    // the SHA-256 of its manifest
 	Files  []build.Output // nil if they are not known
 	Worker build.ID       // that gave it; zero if it is not known
-	// Slashed says that the worker was convicted for the result.
+	// Slashed is true if the worker lost stake for this result.
 	Slashed bool
-	// Held says that the front end found no proof against the result. If Step has another one, the action does not reproduce.
+	// Held is true if the remote execution front end found no proof that the result is wrong. If Step has a different
+	// result all the same, the action is not reproducible.
 	Held bool
 }
 
@@ -73,7 +77,8 @@ type Early struct {
 type Upload struct {
 	Target  string
 	Outputs []string // only the first few
-	// Withdrawn says that a verified build contradicts the upload. Wrong then maps the digests of its wrong files to their paths.
+	// Withdrawn is true if a verified build contradicts the upload. Wrong then maps the digests of its wrong files to their
+	// paths.
 	Withdrawn bool
 	Wrong     map[lineage.Sum]string
 }
@@ -84,20 +89,21 @@ type Kind uint8
 const (
 	// Refuted is a result that other machines contradict, or that was withdrawn.
 	Refuted Kind = iota + 1
-	// Weak is a result that lacks a check: nobody built it again, it was only built warm, its validators were drawn from too
-	// few, or fewer machines vouch for it than the reader demands.
+	// Weak marks a result that was not checked well enough. The possible reasons are: nobody rebuilt it, it was only built
+	// with a warm cache, its validators were drawn from too few workers, or fewer machines vouch for it than the user
+	// demands.
 	Weak
 	// NotReproducible is the result of an action that gives another result each time.
 	NotReproducible
 	// Local is a file that no step of the farm made.
 	Local
-	// Outdated is a file that the farm made only from other sources, or by another command.
+	// Outdated marks a file that the farm made only from other sources or with another command than the current ones.
 	Outdated
 	// Uploaded is an upload that no verified build has confirmed.
 	Uploaded
-	// Flaky is a test whose runs differ. Another machine got the status that the client was told.
+	// Flaky marks a test whose runs differ. At least one other machine got the status that the client received.
 	Flaky
-	// Once is a test that ran once, as ordered.
+	// Once marks a test that ran only once, because the user asked for that.
 	Once
 )
 
@@ -111,36 +117,38 @@ type Finding struct {
 	Step    *walk.Step
 	Target  string
 	Outputs []string
-	// With is empty for a cause. Otherwise the result is unconfirmed only because it was built from the file with this path, and Kind
-	// and Lacks describe that file.
+	// With is the path of the faulty input, if the result is unconfirmed only because it was built from that input. Kind
+	// and Lacks then describe the input. With is empty if the result itself is the cause.
 	With string
-	// Lacks is the error of assurance.Assurance.Meets. For a flaky test it is nil if other machines confirm the status.
+	// Lacks says which check the result has not passed, as assurance.Assurance.Meets reports it. For a flaky test it is nil
+	// if other machines confirm the status.
 	Lacks error
-	// Why explains a finding of the graph.
+	// Why is the explanation of a finding that comes from Bazel's graph.
 	Why string
-	// Outvoted says that the verdict has another status than a flaky test's answer.
+	// Outvoted is true if the client got an early result that differs from the verdict's, such as another status of a flaky
+	// test.
 	Outvoted bool
 
 	mapped    bool // see node.mapped
 	ownAction bool // Bazel has made the file itself, so no flag sends its action to the farm
 }
 
-// Report is the judgement. The results hold only if it has no findings and is complete.
+// Report is the result of Judge. The gate passes only if the report has no findings and is complete.
 type Report struct {
 	// Findings has the causes first, and then the results that were built from them.
 	Findings []Finding
-	// Excused counts the findings that each accepted target has excused.
+	// Excused counts, for each target that the user accepts without confirmation, the findings that were suppressed.
 	Excused map[string]int
 	// Unexplained are the paths of generated inputs that no step made. Without a graph, the gate cannot tell whether Bazel wrote them.
 	Unexplained []string
-	// Commands counts the commands below the shipment's files and tests.
+	// Commands counts the commands that the shipment's files and tests depend on.
 	Commands int
-	// Count says who vouches for the weakest step. It is nil if there is no step. Tests that ran once and the
-	// unconfirmed results of accepted targets stand beside the count.
+	// Count says how many machines and operators vouch for the weakest step. It is nil if there is no step. It leaves out
+	// tests that ran once, and the unconfirmed results of accepted targets.
 	Count *assurance.Count
 	// Outvoted maps each worker whose result other workers have overruled to the builds in which that happened.
 	Outvoted map[string][]build.ID
-	// Uncompared counts the commands that have passed although the graph lacks a part of them.
+	// Uncompared counts the commands that passed without a full comparison, because Bazel's graph lacks a part of them.
 	Uncompared int
 	Repair     Repair
 	// Incomplete has each reason why some results could not be judged.
@@ -157,7 +165,7 @@ type judge struct {
 	repairs repairs
 	reasons map[string]bool       // of report.Incomplete
 	runs    map[lineage.Sum]*runs // by action
-	listed  map[listing]bool
+	listed  map[findingKey]bool
 	blamed  map[*action]Kind // the graph's actions for which a cause is reported, with the worst kind
 }
 
@@ -165,7 +173,7 @@ type judge struct {
 func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Report, error) {
 	j := &judge{
 		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Validators), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
-		runs: map[lineage.Sum]*runs{}, listed: map[listing]bool{}, blamed: map[*action]Kind{},
+		runs: map[lineage.Sum]*runs{}, listed: map[findingKey]bool{}, blamed: map[*action]Kind{},
 		repairs: repairs{asked: map[*action]bool{}, searched: map[*action]bool{}}, reasons: map[string]bool{},
 	}
 	var steps []lineage.Step
@@ -190,7 +198,7 @@ func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Re
 	return &j.report, ctx.Err()
 }
 
-// incomplete adds a reason for which something could not be judged. err may be nil.
+// incomplete adds to the report a reason why something could not be judged. It ignores a nil err.
 func (j *judge) incomplete(err error) {
 	if err != nil && !j.reasons[err.Error()] {
 		j.reasons[err.Error()] = true
@@ -198,8 +206,8 @@ func (j *judge) incomplete(err error) {
 	}
 }
 
-// listing identifies a finding, so that it is reported once.
-type listing struct {
+// findingKey identifies a finding, so that it is reported once.
+type findingKey struct {
 	kind   Kind
 	step   lineage.Step
 	action lineage.Sum
@@ -207,7 +215,7 @@ type listing struct {
 
 // add reports a finding, unless it is reported already or its target is accepted.
 func (j *judge) add(f Finding) {
-	if j.repeats(f) {
+	if j.isDuplicate(f) {
 		return
 	}
 	of := j.Shipment.actionOf(f.Outputs)
@@ -228,14 +236,14 @@ func (j *judge) add(f Finding) {
 	j.report.Findings = append(j.report.Findings, f)
 }
 
-// repeats reports whether a finding says nothing new. An action that was built several times is listed once, but each of its
-// refuted results and each test is listed.
-func (j *judge) repeats(f Finding) bool {
+// isDuplicate reports whether an equivalent finding is already in the report. An action that was built several times is
+// listed once. The exceptions are its refuted results and its test runs, which are each listed.
+func (j *judge) isDuplicate(f Finding) bool {
 	if f.Step == nil {
 		return false
 	}
-	ofStep := listing{kind: f.Kind, step: f.Step.Step, action: f.Step.Action}
-	ofAction := listing{kind: f.Kind, action: f.Step.Action}
+	ofStep := findingKey{kind: f.Kind, step: f.Step.Step, action: f.Step.Action}
+	ofAction := findingKey{kind: f.Kind, action: f.Step.Action}
 	each := f.Kind == Flaky || f.Kind == Once || f.Kind == Refuted && f.With == "" || f.Step.Action == lineage.Sum{}
 	again := j.listed[ofStep] && f.Kind != Flaky || j.listed[ofAction] && !each
 	j.listed[ofStep] = true

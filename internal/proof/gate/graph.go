@@ -39,15 +39,16 @@ type action struct {
 	env []pair
 	// requirements are the keys of the action's execution requirements, such as no-remote.
 	requirements []string
-	// text says what Bazel writes for an action of its own, as far as the graph has that.
+	// text is the content that Bazel itself writes for this action, as far as the graph records it.
 	text ownText
-	// prunes says that Bazel runs the action again only if an input changes that it has used, such as an included header.
+	// prunes is true if Bazel reruns the action only when an input changes that the action really used, such as an included
+	// header.
 	prunes  bool
 	inputs  []*depset
 	outputs []*artifact
 }
 
-// pair is a variable, a requirement or a substitution.
+// pair is a key and a value: an environment variable, an execution requirement or a template's substitution.
 type pair struct{ Key, Value string }
 
 // depset is a set of artifacts that several actions may share.
@@ -73,17 +74,19 @@ func (a *action) test() bool { return a.mnemonic == "TestRunner" }
 // copies reports whether the action is one of the copying actions of Skylib and bazel-lib, which ask to run locally.
 func (a *action) copies() bool { return a.mnemonic == "CopyFile" || a.mnemonic == "CopyDirectory" }
 
-// linksPath reports whether the action makes a link to a path, and not to an input. Bazel 4 has no mnemonic of its own for that.
+// linksPath reports whether the action makes a symbolic link to an arbitrary path, rather than to one of its inputs.
+// Bazel 4 has no separate mnemonic for that.
 func (a *action) linksPath() bool {
 	return a.is([]string{"UnresolvedSymlink"}) || a.is(linksInput) && len(allInputs(a)) == 0
 }
 
-// template reports whether Bazel expands the action into one command for each file of a directory. The graph has none of those commands.
+// template reports whether Bazel expands the action into one command for each file of a directory. The graph does not
+// list those commands.
 func (a *action) template() bool {
 	return len(a.argv) == 0 && !a.is(linksInput) && !a.is(gathersRunfile) && slices.ContainsFunc(a.outputs, func(o *artifact) bool { return o.tree })
 }
 
-// command reports whether the action runs a program. Any other action is Bazel's own.
+// command reports whether the action runs a program. Bazel carries out all other actions itself.
 func (a *action) command() bool { return len(a.argv) > 0 || a.test() || a.template() }
 
 // printedGraph is the part of the printed graph that the gate reads.
@@ -112,7 +115,7 @@ type printedGraph struct {
 	PathFragments []fragment
 }
 
-// fragment is the last name of a path.
+// fragment is one component of a path, as the printed graph stores paths.
 type fragment struct {
 	ID, ParentID uint32
 	Label        string
@@ -263,8 +266,8 @@ func (a *action) logDir() string {
 	return path.Dir(a.outputs[max(0, at)].path)
 }
 
-// holding returns the artifact with this path, or else the directory artifact that has the path below it, or nil.
-func (g *Graph) holding(name string) *artifact {
+// artifactAt returns the artifact with this path, or else the directory artifact that contains the path, or nil.
+func (g *Graph) artifactAt(name string) *artifact {
 	for at := name; strings.Contains(at, "/"); at = path.Dir(at) {
 		if a := g.artifacts[at]; a != nil && (a.maker != nil || a.tree) && (at == name || !a.maker.gathers()) {
 			return a
@@ -298,7 +301,7 @@ func (g *Graph) actionOf(outputs []string) *action {
 		if test := g.testDirs[path.Dir(name)]; test != nil {
 			return test
 		}
-		if a := g.holding(name); a != nil && a.maker != nil {
+		if a := g.artifactAt(name); a != nil && a.maker != nil {
 			return a.maker
 		}
 	}

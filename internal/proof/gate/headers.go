@@ -18,15 +18,16 @@ import (
 // maxListBytes limits a compiler's list of included files.
 const maxListBytes = 16 << 20
 
-// prunedWay is the way of a step that has some inputs which may not be today's.
-type prunedWay struct {
-	*way
+// pendingHeaders is a derivation with inputs that may be outdated. It waits for the compiler's list of included files, which
+// tells whether the step used them.
+type pendingHeaders struct {
+	*derivation
 	output string
 	old    []content
 }
 
-// listOf returns the output in which a compiler lists the files that it has read, or nil.
-func listOf(s *walk.Step) *build.Output {
+// headerListOf returns the output in which a compiler lists the files that it has read, or nil.
+func headerListOf(s *walk.Step) *build.Output {
 	at := slices.IndexFunc(s.Result.Outputs, func(o build.Output) bool {
 		return o.Type == build.OutputFile && path.Ext(o.Path) == ".d" && o.Size <= maxListBytes
 	})
@@ -36,33 +37,34 @@ func listOf(s *walk.Step) *build.Output {
 	return &s.Result.Outputs[at]
 }
 
-// readHeaders makes each waiting way need today's version of the inputs that its command used.
-func (d *descent) readHeaders(ctx context.Context) {
-	waiting := d.unread
-	d.unread = nil
+// readHeaders fetches the compilers' lists of included files for the derivations in unread. Each possibly outdated
+// input that a command really used must then match the current workspace.
+func (g *graphWalk) readHeaders(ctx context.Context) {
+	waiting := g.unread
+	g.unread = nil
 	var wanted []lineage.Digest
-	for _, w := range waiting {
-		if list := listOf(w.step); list != nil {
+	for _, d := range waiting {
+		if list := headerListOf(d.step); list != nil {
 			wanted = append(wanted, lineage.Digest{SHA256: list.Digest, SizeBytes: int64(list.Size)})
 		}
 	}
 	var lists map[lineage.Sum][]byte
 	if len(wanted) > 0 {
-		lists = d.Read(ctx, wanted)
+		lists = g.Read(ctx, wanted)
 	}
-	for _, w := range waiting {
-		used := setOf(w.step.Recipe.Argv) // without a list, only the command tells
-		if list := listOf(w.step); list != nil {
+	for _, d := range waiting {
+		used := setOf(d.step.Recipe.Argv) // without a list, only the command tells
+		if list := headerListOf(d.step); list != nil {
 			text := lists[list.Digest]
 			if sha256.Sum256(text) != list.Digest {
-				w.need(unknown("%s may be built from an old header, and the farm does not give the compiler's list of headers: run bazel clean, and build again", w.output))
+				d.need(unknownNode("%s may be built from an old header, and the farm does not give the compiler's list of headers: run bazel clean, and build again", d.output))
 				continue
 			}
 			used = setOf(listedFiles(string(text)))
 		}
-		for _, c := range w.old {
+		for _, c := range d.old {
 			if slices.ContainsFunc(c.files, func(f lineage.File) bool { return used[f.Path] }) {
-				w.need(d.input(c, reading{}))
+				d.need(g.input(c, inputMode{}))
 			}
 		}
 	}
@@ -76,7 +78,7 @@ func setOf(list []string) map[string]bool {
 	return set
 }
 
-// listedFiles returns the paths in a rule for make, as the compilers' option -MD writes it.
+// listedFiles returns the paths in a Makefile dependency rule, as a compiler's -MD option writes it.
 func listedFiles(rule string) (paths []string) {
 	const space = "\x00" // in a path
 	rule = strings.NewReplacer("\\\n", " ", "\\\r\n", " ", `\ `, space, `\#`, "#", "$$", "$").Replace(rule)

@@ -12,146 +12,150 @@ import (
 // This file makes the nodes for the inputs of a step or an action. Equal inputs share a node, so a directory of headers that thousands
 // of steps read is looked at once.
 
-// reading says how a step reads its inputs.
-type reading struct {
+// inputMode describes how a step uses its inputs, which decides how they are compared with the workspace.
+type inputMode struct {
 	workspace string // see lineage.Recipe.Workspace
 	parts     bool   // the step reads single files of a generated directory
-	// pruned says that Bazel keeps the step's outputs when an input changes that the command did not use. past says that the step
-	// made such an input. Either step may have read files of an earlier commit, and these need confirmed steps all the same.
+	// pruned is true if Bazel keeps the step's outputs when an unused input changes. past is true if the step made such an
+	// unused input. In both cases the step may have read files of an earlier commit. Those files still need confirmed
+	// steps.
 	pruned, past bool
 }
 
-// shared returns the node with a key. If there is none, it has explain give a new node its only way.
-func (d *descent) shared(key any, explain func(n *node, w *way)) *node {
-	n := d.nodes[key]
+// sharedNode returns the node for a key, and creates it on first use. explain fills in the only derivation of a new node.
+func (g *graphWalk) sharedNode(key any, explain func(n *node, d *derivation)) *node {
+	n := g.nodes[key]
 	if n != nil {
 		return n
 	}
-	w := new(way)
-	n = &node{ways: []*way{w}}
-	d.nodes[key] = n
-	explain(n, w)
-	n.stale = !w.fresh()
+	d := new(derivation)
+	n = &node{derivations: []*derivation{d}}
+	g.nodes[key] = n
+	explain(n, d)
+	n.stale = !d.fresh()
 	return n
 }
 
-// need adds a node to a way. A nil node needs no explanation.
-func (w *way) need(n *node) {
+// need adds an input node to a derivation. It ignores nil, which stands for an input that needs no check.
+func (d *derivation) need(n *node) {
 	if n != nil {
-		w.needs = append(w.needs, n)
+		d.needs = append(d.needs, n)
 	}
 }
 
-// stale returns a node that fails each way that needs it.
-func stale(format string, args ...any) *node {
-	return &node{ways: []*way{{stale: fmt.Sprintf(format, args...)}}, stale: true}
+// staleNode returns a node for an outdated input. Each derivation that needs the node becomes stale.
+func staleNode(format string, args ...any) *node {
+	return &node{derivations: []*derivation{{stale: fmt.Sprintf(format, args...)}}, stale: true}
 }
 
-func unknown(format string, args ...any) *node {
-	return &node{ways: []*way{{}}, unknown: fmt.Errorf(format, args...)}
+func unknownNode(format string, args ...any) *node {
+	return &node{derivations: []*derivation{{}}, unknown: fmt.Errorf(format, args...)}
 }
 
 // directory returns the node of a directory among a step's inputs. prefix is its path in the input root, and ends with a slash.
-func (d *descent) directory(dir lineage.Digest, prefix string, how reading) *node {
+func (g *graphWalk) directory(dir lineage.Digest, prefix string, how inputMode) *node {
 	type key struct {
 		sum    lineage.Sum
 		prefix string
-		reading
+		inputMode
 	}
-	return d.shared(key{dir.SHA256, prefix, how}, func(n *node, w *way) {
-		entries, err := d.survey.Blobs().Directory(dir) // the survey has read all inputs, within the limits of a proof
+	return g.sharedNode(key{dir.SHA256, prefix, how}, func(n *node, d *derivation) {
+		entries, err := g.survey.Blobs().Directory(dir) // the survey has read all inputs, within the limits of a proof
 		if err != nil {
 			n.unknown = err
 			return
 		}
 		for _, f := range entries.Files {
 			f.Path = lineage.Usual(how.workspace, prefix+f.Path)
-			d.addInput(n, contentOf(f.Path, f), how)
+			g.addInput(n, contentOf(f.Path, f), how)
 		}
 		for _, sub := range entries.Directories {
-			if inner := d.subdirectory(sub.Digest, prefix+sub.Path, how); inner != nil {
-				w.need(inner)
+			if inner := g.subdirectory(sub.Digest, prefix+sub.Path, how); inner != nil {
+				d.need(inner)
 				n.old = append(n.old, inner.old...)
 			}
 		}
 	})
 }
 
-// addInput adds an input to the node of a directory. A pruned step's input is today's only if the disk shows that.
-func (d *descent) addInput(dir *node, c content, how reading) {
-	disk := d.Shipment.disk
+// addInput adds an input to the node of a directory. If Bazel ignores the step's unused inputs, an input that differs
+// from the disk or is missing there is noted as possibly outdated.
+func (g *graphWalk) addInput(dir *node, c content, how inputMode) {
+	disk := g.Shipment.disk
 	if how.pruned && !how.past && (disk.content(c.path) == nil || disk.differs(c)) {
 		how.past = true
 		dir.old = append(dir.old, c)
 	}
 	how.pruned = false
-	dir.ways[0].need(d.input(c, how))
+	dir.derivations[0].need(g.input(c, how))
 }
 
-func (d *descent) subdirectory(dir lineage.Digest, inRoot string, how reading) *node {
+func (g *graphWalk) subdirectory(dir lineage.Digest, inRoot string, how inputMode) *node {
 	name := strings.TrimSuffix(lineage.Usual(how.workspace, inRoot+"/"), "/")
-	a := d.Shipment.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
+	a := g.Shipment.graph.artifacts[strings.TrimSuffix(name, ".runfiles")]
 	switch {
-	case d.Shipment.disk.fetched(name):
+	case g.Shipment.disk.fetched(name):
 		return nil
 	case !lineage.Generated(name) || a == nil || a.maker == nil:
-		return d.directory(dir, inRoot+"/", how)
+		return g.directory(dir, inRoot+"/", how)
 	}
 	type key struct {
 		sum  lineage.Sum
 		name string
-		reading
+		inputMode
 	}
-	return d.shared(key{dir.SHA256, name, how}, func(n *node, w *way) {
-		files, err := d.survey.Blobs().Inputs(dir)
+	return g.sharedNode(key{dir.SHA256, name, how}, func(n *node, d *derivation) {
+		files, err := g.survey.Blobs().Inputs(dir)
 		switch {
 		case err != nil:
 			n.unknown = err
 		case len(files) == 0: // Bazel 7 puts a step's own output directories among its inputs; missingInputs finds the others
 		case a.path == name:
-			d.addInput(n, contentOf(name, below(name, files)...), how)
+			g.addInput(n, contentOf(name, prefixPaths(name, files)...), how)
 		default:
 			how.pruned = false
-			d.runfiles(a, files, how, w)
+			g.runfiles(a, files, how, d)
 		}
 	})
 }
 
-// below puts the paths of some files below a directory.
-func below(dir string, files []lineage.File) []lineage.File {
+// prefixPaths prefixes the paths of the files with dir, in place.
+func prefixPaths(dir string, files []lineage.File) []lineage.File {
 	for i := range files {
 		files[i].Path = path.Join(dir, files[i].Path)
 	}
 	return files
 }
 
-// input returns the node of a file or directory that a step read. It returns nil for a source that the workspace has too.
-func (d *descent) input(c content, how reading) *node {
-	a := d.Shipment.graph.holding(c.path)
+// input returns the node of a file or directory that a step read. It returns nil for a source that matches the
+// workspace.
+func (g *graphWalk) input(c content, how inputMode) *node {
+	a := g.Shipment.graph.artifactAt(c.path)
 	switch {
 	case !lineage.Generated(c.path):
-		return d.source(c, how)
+		return g.source(c, how)
 	case a != nil && a.maker != nil:
-		return d.generated(a, c, how)
+		return g.generated(a, c, how)
 	case a != nil:
 		return withoutAction(a)
 	case lineage.WrittenByBazel(c.path): // a file of arguments, which is in no graph
 		return nil
 	case how.past: // the target has gone since
-		return d.command(new(action), c, false, true)
+		return g.command(new(action), c, false, true)
 	}
-	return stale("from %s, which the graph does not have", c.path)
+	return staleNode("from %s, which the graph does not have", c.path)
 }
 
-// source returns nil, unless a step has read another source than today's.
-func (d *descent) source(c content, how reading) *node {
-	disk := d.Shipment.disk
+// source checks a source that a step read. It returns a stale node if the workspace has another version or has lost the
+// file, and otherwise nil.
+func (g *graphWalk) source(c content, how inputMode) *node {
+	disk := g.Shipment.disk
 	switch {
 	case how.past || disk.fetched(c.path):
 	case disk.differs(c):
-		return stale("from another version of %s", c.path)
-	case disk.content(c.path) == nil && !strings.HasPrefix(c.path, lineage.External) && !d.Shipment.graph.hasSource(c.path):
-		return stale("from %s, which is gone", c.path)
+		return staleNode("from another version of %s", c.path)
+	case disk.content(c.path) == nil && !strings.HasPrefix(c.path, lineage.External) && !g.Shipment.graph.hasSource(c.path):
+		return staleNode("from %s, which is gone", c.path)
 	}
 	return nil
 }
@@ -161,138 +165,141 @@ func withoutAction(a *artifact) *node {
 	if !lineage.Generated(a.path) || lineage.WrittenByBazel(a.path) {
 		return nil
 	}
-	return unknown("the graph lacks the action that makes %s: query with deps(), as in 'deps(//...)'", a.path)
+	return unknownNode("the graph lacks the action that makes %s: query with deps(), as in 'deps(//...)'", a.path)
 }
 
 // generated returns the node of an artifact with a content. The content may be a part of a directory.
-func (d *descent) generated(a *artifact, c content, how reading) *node {
+func (g *graphWalk) generated(a *artifact, c content, how inputMode) *node {
 	maker := a.maker
 	switch {
 	case maker.test():
-		return stale("from a report of the test %s", maker.target)
+		return staleNode("from a report of the test %s", maker.target)
 	case maker.gathers():
 		return nil // it only stands for runfiles, which the step has read one by one
-	case !how.past && (maker.is(writesText) || maker.command()) && d.Shipment.disk.differs(c):
-		return stale("from another version of %s", c.path)
-	case !how.past && !maker.command() && d.Shipment.otherText(a, c):
-		return stale("from another text of %s than the graph has", c.path)
+	case !how.past && (maker.is(writesText) || maker.command()) && g.Shipment.disk.differs(c):
+		return staleNode("from another version of %s", c.path)
+	case !how.past && !maker.command() && g.Shipment.otherText(a, c):
+		return staleNode("from another text of %s than the graph has", c.path)
 	case !maker.command():
-		return d.ownOutput(a, c, how)
+		return g.ownOutput(a, c, how)
 	case c.single() || !how.parts && !maker.template():
-		return d.command(maker, c, c.path == a.path, how.past)
+		return g.command(maker, c, c.path == a.path, how.past)
 	}
-	w := new(way)
+	d := new(derivation)
 	if maker.template() && !how.past {
-		d.templateInputs(maker, len(c.files) > 0, w)
+		g.templateInputs(maker, len(c.files) > 0, d)
 	}
 	for _, f := range c.files {
-		w.need(d.command(maker, contentOf(f.Path, f), false, how.past))
+		d.need(g.command(maker, contentOf(f.Path, f), false, how.past))
 	}
-	return &node{ways: []*way{w}}
+	return &node{derivations: []*derivation{d}}
 }
 
-// templateInputs adds to w the directories that a template of commands reads. Each of its steps has read only one file, and so none shows
-// that a directory is whole. If Bazel has not downloaded a directory, and the record lacks it, those steps must be enough.
-func (d *descent) templateInputs(template *action, hasSteps bool, w *way) {
-	for _, tree := range d.Shipment.graph.treesOf(template) {
-		if !hasSteps || d.Shipment.disk.content(tree.path) != nil || len(d.recorded[tree.path]) > 0 {
-			w.need(d.current(tree))
+// templateInputs adds the input directories of an action template to a derivation. Each step of a template reads only
+// one file, so no step proves that a directory is complete. A directory is skipped if the template has steps, and
+// neither the disk nor the record of answers has the directory.
+func (g *graphWalk) templateInputs(template *action, hasSteps bool, d *derivation) {
+	for _, tree := range g.Shipment.graph.treesOf(template) {
+		if !hasSteps || g.Shipment.disk.content(tree.path) != nil || len(g.recorded[tree.path]) > 0 {
+			d.need(g.current(tree))
 		}
 	}
 }
 
-// command returns the node of a command's output. It has no way until descent.gather has looked for some.
-func (d *descent) command(maker *action, c content, whole, past bool) *node {
+// command returns the node of a command's output. The node has no derivation until findDerivations has run.
+func (g *graphWalk) command(maker *action, c content, whole, past bool) *node {
 	type key struct {
 		sum  lineage.Sum
 		past bool
 	}
 	k := key{c.sum(), past}
-	if d.nodes[k] == nil {
-		d.nodes[k] = &node{content: c, action: maker, whole: whole, past: past}
+	if g.nodes[k] == nil {
+		g.nodes[k] = &node{content: c, action: maker, whole: whole, past: past}
 	}
-	return d.nodes[k]
+	return g.nodes[k]
 }
 
 // ownOutput returns the node of a file that Bazel made itself. A link has the content of its input.
-func (d *descent) ownOutput(a *artifact, c content, how reading) *node {
+func (g *graphWalk) ownOutput(a *artifact, c content, how inputMode) *node {
 	if !a.maker.is(linksInput) {
-		return d.current(a)
+		return g.current(a)
 	}
 	type key struct {
 		sum lineage.Sum
-		reading
+		inputMode
 	}
-	return d.shared(key{c.sum(), how}, func(_ *node, w *way) {
+	return g.sharedNode(key{c.sum(), how}, func(_ *node, d *derivation) {
 		inputs := allInputs(a.maker)
 		if len(inputs) != 1 {
-			w.need(d.current(a))
+			d.need(g.current(a))
 			return
 		}
-		w.need(d.input(c.at(inputs[0].path+strings.TrimPrefix(c.path, a.path)), how))
+		d.need(g.input(c.at(inputs[0].path+strings.TrimPrefix(c.path, a.path)), how))
 	})
 }
 
-// current returns the node of an artifact whose content no step tells, such as a template or the input of a local command.
-// The content is that on disk. If Bazel has not downloaded the file, it is that of the invocation's answer.
-func (d *descent) current(a *artifact) *node {
+// current returns the node of an artifact whose content no step has recorded, such as the input of a local command. It
+// takes the content from disk. If Bazel has not downloaded the file, it takes the content from this invocation's
+// answers.
+func (g *graphWalk) current(a *artifact) *node {
 	if a.maker == nil {
 		return withoutAction(a)
 	}
-	return d.shared(a, func(n *node, w *way) {
+	return g.sharedNode(a, func(n *node, d *derivation) {
 		if a.maker.is(writesText) {
-			d.textInputs(a.maker, w)
+			g.textInputs(a.maker, d)
 			return
 		}
 		if !a.maker.command() {
-			w.needs = d.withoutStep(a.maker).needs
+			d.needs = g.localDerivation(a.maker).needs
 			return
 		}
-		if c := d.Shipment.disk.content(a.path); c != nil {
-			w.need(d.generated(a, *c, reading{}))
+		if c := g.Shipment.disk.content(a.path); c != nil {
+			d.need(g.generated(a, *c, inputMode{}))
 			return
 		}
-		n.ways = nil
-		for _, s := range d.recorded[a.path] {
-			n.ways = append(n.ways, &way{needs: []*node{d.generated(a, d.outputsOf(s).contentAt(a.path), reading{})}})
+		n.derivations = nil
+		for _, s := range g.recorded[a.path] {
+			n.derivations = append(n.derivations, &derivation{needs: []*node{g.generated(a, g.outputsOf(s).contentAt(a.path), inputMode{})}})
 		}
-		if len(n.ways) == 0 {
-			n.ways = []*way{w}
+		if len(n.derivations) == 0 {
+			n.derivations = []*derivation{d}
 			n.unknown = fmt.Errorf("%s is not on disk, so the gate cannot tell which step made it: build with --remote_download_all", a.path)
 			n.missing = a.maker
 		}
 	})
 }
 
-// textInputs adds to w the inputs of a text that Bazel wrote. A file of arguments has only the names of the files that a template of
-// commands has made, and the command that gets these arguments reads those files too.
-func (d *descent) textInputs(a *action, w *way) {
+// textInputs adds the inputs of a text file that Bazel wrote to a derivation. It skips the outputs of action templates:
+// a parameter file holds only their names, and the command that gets the file reads them itself.
+func (g *graphWalk) textInputs(a *action, d *derivation) {
 	for _, in := range allInputs(a) {
 		if in.maker == nil || !in.maker.template() {
-			w.need(d.current(in))
+			d.need(g.current(in))
 		}
 	}
 }
 
-func (d *descent) depset(set *depset) *node {
-	return d.shared(set, func(_ *node, w *way) {
+func (g *graphWalk) depset(set *depset) *node {
+	return g.sharedNode(set, func(_ *node, d *derivation) {
 		for _, a := range set.files {
-			w.need(d.current(a))
+			d.need(g.current(a))
 		}
 		for _, inner := range set.sets {
-			w.need(d.depset(inner))
+			d.need(g.depset(inner))
 		}
 	})
 }
 
-// runfiles adds to w the nodes of a program's runfiles. A runfile's path is that of its artifact without bazel-out/CONFIGURATION/bin. A
-// rule may choose other paths, so an artifact that is not found among the files is taken with its current content.
-func (d *descent) runfiles(program *artifact, files []lineage.File, how reading, w *way) {
-	gatherers := slices.DeleteFunc(slices.Clone(d.Shipment.graph.runfiles[program.maker.target]), func(a *action) bool {
+// runfiles adds the nodes of a program's runfiles to a derivation. A runfile's path is normally its artifact's path
+// without bazel-out/CONFIGURATION/bin. A rule may choose other paths, so an artifact that is not found among files is
+// checked with its current content.
+func (g *graphWalk) runfiles(program *artifact, files []lineage.File, how inputMode, d *derivation) {
+	gatherers := slices.DeleteFunc(slices.Clone(g.Shipment.graph.runfiles[program.maker.target]), func(a *action) bool {
 		return configurationOf(a.outputs[0].path) != configurationOf(program.path)
 	})
 	if len(gatherers) == 0 {
-		w.need(unknown("the graph lacks the runfiles of %s: query with deps(), as in 'deps(//...)'", program.path))
+		d.need(unknownNode("the graph lacks the runfiles of %s: query with deps(), as in 'deps(//...)'", program.path))
 		return
 	}
 	artifacts := allInputs(gatherers...)
@@ -309,9 +316,9 @@ func (d *descent) runfiles(program *artifact, files []lineage.File, how reading,
 	}
 	for _, a := range artifacts {
 		if files := found[a]; files != nil {
-			w.need(d.input(contentOf(a.path, slices.Compact(files)...), how))
+			d.need(g.input(contentOf(a.path, slices.Compact(files)...), how))
 		} else {
-			w.need(d.current(a))
+			d.need(g.current(a))
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // A link from declare_symlink has no content of its own. Whoever uses a shipped link gets the bytes behind it, so the gate follows it.
 
-// addLink adds a link that Bazel has made to a path, and all that lies behind it.
+// addLink adds to the shipment a link that Bazel has made to an arbitrary path, and everything that the link points to.
 func (s *Shipment) addLink(a *artifact) error {
 	target, err := os.Readlink(s.disk.local(a.path))
 	if err != nil {
@@ -25,7 +25,8 @@ func (s *Shipment) addLink(a *artifact) error {
 	return s.follow(a, a.path, target)
 }
 
-// followLinksIn follows the links in a command's output that lead out of it. The content of a link to a file is read already.
+// followLinksIn follows the links that point out of a command's output. A link to a file needs no following, because
+// its content has been read already.
 func (s *Shipment) followLinksIn(a *artifact, c content) error {
 	for _, f := range c.files {
 		inside := !path.IsAbs(f.Target) && strings.HasPrefix(path.Join(path.Dir(f.Path), f.Target)+"/", a.path+"/")
@@ -39,7 +40,8 @@ func (s *Shipment) followLinksIn(a *artifact, c content) error {
 	return nil
 }
 
-// follow adds what lies behind a link in an artifact. A link to nothing ships nothing, and a link to a source needs no step.
+// follow adds the target of a link in an artifact to the shipment. A dangling link ships nothing, and a link to a
+// source needs no step.
 func (s *Shipment) follow(of *artifact, link, target string) error {
 	behind := target
 	if !filepath.IsAbs(target) {
@@ -48,7 +50,7 @@ func (s *Shipment) follow(of *artifact, link, target string) error {
 	real, err := filepath.EvalSymlinks(behind)
 	if errors.Is(err, fs.ErrNotExist) {
 		if name, generated := generatedPart(filepath.Clean(behind)); generated {
-			if a := s.graph.holding(name); a != nil && a.maker != nil {
+			if a := s.graph.artifactAt(name); a != nil && a.maker != nil {
 				return s.addIfOnDisk(a)
 			}
 		}
@@ -58,7 +60,7 @@ func (s *Shipment) follow(of *artifact, link, target string) error {
 		return fmt.Errorf("following %s: %w", link, err)
 	}
 	if _, generated := generatedPart(real); generated {
-		s.nameBehind(link, real)
+		s.addLinkTarget(link, real)
 	} else if !s.disk.hasSourceAt(real) {
 		why := "it leads to " + real + ", which is neither a source nor an output"
 		s.flaws = append(s.flaws, Finding{Kind: Local, Target: of.maker.target, Outputs: []string{link}, Why: why, ownAction: true})
@@ -66,13 +68,13 @@ func (s *Shipment) follow(of *artifact, link, target string) error {
 	return nil
 }
 
-// nameBehind adds the outputs at a real path behind a link.
-func (s *Shipment) nameBehind(link, real string) {
+// addLinkTarget adds the outputs at a link's resolved path to the shipment, once.
+func (s *Shipment) addLinkTarget(link, real string) {
 	if s.followed[real] {
 		return
 	}
 	s.followed[real] = true
-	if err := s.name(real); err != nil {
+	if err := s.addPath(real); err != nil {
 		s.omit("behind the link %s: %v", link, err)
 	}
 }
@@ -87,7 +89,7 @@ func generatedPart(local string) (name string, generated bool) {
 // hasSourceAt reports whether a real path lies in the workspace, or in a repository that Bazel has fetched.
 func (d *disk) hasSourceAt(real string) bool {
 	roots := []string{d.workspace}
-	for _, external := range d.places(lineage.External) {
+	for _, external := range d.candidatePaths(lineage.External) {
 		repositories, _ := os.ReadDir(external) // a workspace may have none
 		for _, r := range repositories {        // a local_repository is a link to a directory elsewhere
 			roots = append(roots, filepath.Join(external, r.Name()))

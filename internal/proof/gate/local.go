@@ -12,9 +12,10 @@ import (
 
 // This file explains the outputs that no step of the farm made, and says how to send their actions to the farm.
 
-// asCopy returns the way of a copy that Bazel made locally, or nil. The copy must have the bytes of the action's input. Only known copying
-// actions count: any other command may be there to remove something, and skipping it leaves the input's bytes too.
-func (d *descent) asCopy(n *node) *way {
+// asCopy returns the derivation of a file that Bazel copied locally, or nil. The copy must have the bytes of the
+// action's input. Only known copying actions count. Any other command may exist to remove something from its input, so
+// an unchanged output could mean that the command was skipped.
+func (g *graphWalk) asCopy(n *node) *derivation {
 	if !n.action.copies() || len(n.action.outputs) != 1 {
 		return nil
 	}
@@ -23,16 +24,16 @@ func (d *descent) asCopy(n *node) *way {
 		return nil
 	}
 	c := n.content.at(original.path + strings.TrimPrefix(n.path, n.action.outputs[0].path))
-	w := &way{copied: true}
+	d := &derivation{copied: true}
 	if original.maker != nil {
-		w.need(d.input(c, reading{past: n.past}))
-	} else if there := d.Shipment.disk.content(c.path); !n.past && (there == nil || there.sum() != c.sum()) {
+		d.need(g.input(c, inputMode{past: n.past}))
+	} else if there := g.Shipment.disk.content(c.path); !n.past && (there == nil || there.sum() != c.sum()) {
 		return nil
 	}
-	if !w.fresh() {
+	if !d.fresh() {
 		return nil
 	}
-	return w
+	return d
 }
 
 // originalOf returns the input that a copying action copies, or nil. Any further inputs are the action's tools.
@@ -52,14 +53,14 @@ func pathMapped(name string) string {
 	return "bazel-out/cfg/" + strings.TrimPrefix(name, "bazel-out/"+configurationOf(name)+"/")
 }
 
-// findPathMapping marks the nodes without a step whose content the farm has made under Bazel's path mapping.
-func (d *descent) findPathMapping(ctx context.Context, nodes []*node) error {
+// findPathMapping marks the nodes that have no step, but whose content the farm has made with Bazel's path mapping.
+func (g *graphWalk) findPathMapping(ctx context.Context, nodes []*node) error {
 	asked := map[lineage.Output]*node{}
 	var names []lineage.Output
 	for _, n := range nodes {
 		for _, name := range n.names() {
 			name.Path = pathMapped(name.Path)
-			if len(n.ways) == 0 {
+			if len(n.derivations) == 0 {
 				asked[name] = n
 				names = append(names, name)
 			}
@@ -68,7 +69,7 @@ func (d *descent) findPathMapping(ctx context.Context, nodes []*node) error {
 	if len(names) == 0 {
 		return nil
 	}
-	found, err := d.farm.Makers(ctx, names)
+	found, err := g.farm.Makers(ctx, names)
 	for _, p := range found {
 		if n := asked[p.Output()]; n != nil {
 			n.mapped = true
@@ -82,7 +83,8 @@ const noPathMapping = "--experimental_output_paths=off"
 // localRequirements are the execution requirements that keep an action on Bazel's machine.
 var localRequirements = []string{"local", "no-remote", "no-remote-exec"}
 
-// staysLocal returns the requirements that keep an action on Bazel's machine. A library's rule may set them, so they need not be tags.
+// staysLocal returns the execution requirements that keep an action on Bazel's machine. They need not be tags of the
+// user, because a library's rule may set them.
 func (a *action) staysLocal() []string {
 	return slices.DeleteFunc(slices.Clone(a.requirements), func(r string) bool { return !slices.Contains(localRequirements, r) })
 }

@@ -9,11 +9,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// outputs is the result of a step, by the paths of Bazel's usual layout.
+// outputs maps the paths of a step's outputs, in Bazel's usual layout, to those outputs.
 type outputs map[string]*build.Output
 
-func (d *descent) outputsOf(s *walk.Step) outputs {
-	all := d.outputs[s]
+func (g *graphWalk) outputsOf(s *walk.Step) outputs {
+	all := g.outputs[s]
 	if all == nil {
 		all = outputs{}
 		for i, o := range s.Result.Outputs {
@@ -21,12 +21,12 @@ func (d *descent) outputsOf(s *walk.Step) outputs {
 				all[name] = &s.Result.Outputs[i]
 			}
 		}
-		d.outputs[s] = all
+		g.outputs[s] = all
 	}
 	return all
 }
 
-// names returns the outputs by which the farm finds the steps that may have made the node's content.
+// names returns the paths and digests by which the farm can look up the steps that made the node's content.
 func (n *node) names() (names []lineage.Output) {
 	for _, f := range n.files {
 		names = append(names, lineage.Output{Path: f.Path, Sum: f.SHA256})
@@ -37,9 +37,9 @@ func (n *node) names() (names []lineage.Output) {
 	return names
 }
 
-// have reports whether the outputs have a node's content. A step may have made a link where the reader saw a file. have returns the
-// content that each such link must lead to.
-func (all outputs) have(n *node) (linked []content, _ bool) {
+// contain reports whether a step's outputs contain a node's content. The step may have made a link where the node has a
+// file. For each such link, linked has the content that the link's target must have.
+func (all outputs) contain(n *node) (linked []content, _ bool) {
 	wanted := map[string]bool{}
 	for _, f := range n.files {
 		wanted[f.Path] = true
@@ -63,7 +63,7 @@ func (all outputs) have(n *node) (linked []content, _ bool) {
 	return linked, len(n.files) > 0 || all[n.path] != nil && all[n.path].Type == build.OutputDir
 }
 
-// throughLink returns where a path leads, if it or a directory above it is a relative link.
+// throughLink resolves a path, if the path or one of its parent directories is a relative link among the outputs.
 func (all outputs) throughLink(name string) (target string, ok bool) {
 	for at := name; lineage.Generated(at); at = path.Dir(at) {
 		if o := all[at]; o != nil && o.Target != "" {

@@ -13,25 +13,27 @@ import (
 // writes the graph's arguments in each format that Bazel has, and compares the digests.
 
 // parameterFile returns the digest of the input that an argument such as @bazel-out/app-0.params names.
-func (d *descent) parameterFile(r *lineage.Recipe, argument string) (_ lineage.Digest, found bool) {
+func (g *graphWalk) parameterFile(r *lineage.Recipe, argument string) (_ lineage.Digest, found bool) {
 	at := strings.Index(argument, "bazel-out/")
 	if at < 0 || !lineage.WrittenByBazel(argument) {
 		return lineage.Digest{}, false
 	}
-	file, found := d.inputAt(r, argument[at:])
+	file, found := g.inputAt(r, argument[at:])
 	return file.Digest, found && !file.dir
 }
 
 // parameterFormat is a way to write one argument on each line.
 type parameterFormat struct {
 	line func(argument string) string
-	// flagsOnly says that an argument without two dashes stays on the command line.
+	// flagsOnly is true if only arguments that begin with two dashes go into the file. The other arguments stay on the
+	// command line.
 	flagsOnly bool
 }
 
 var parameterFormats = []parameterFormat{{line: unquoted}, {line: shellQuoted}, {line: gccQuoted}, {line: unquoted, flagsOnly: true}}
 
-// withoutParameters removes the first of the graph's arguments if they make up a parameter file.
+// withoutParameters removes the leading arguments that, written as a parameter file, have the given digest. It tries
+// each format and encoding that Bazel uses.
 func withoutParameters(arguments []string, file lineage.Digest) (rest []string, found bool) {
 	for _, format := range parameterFormats {
 		for _, spell := range spellings {

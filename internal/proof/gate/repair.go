@@ -2,25 +2,28 @@ package gate
 
 import "slices"
 
-// Repair says what Bazel can do about the causes of a red gate. Its paths begin at the execution root.
+// Repair lists the actions by which another run of Bazel can fix a failed gate. Its paths are relative to the execution
+// root.
 type Repair struct {
-	// Ask lists the outputs that Bazel has kept from elsewhere. Without them, Bazel asks the farm.
+	// Ask lists the outputs that Bazel has kept from an earlier run or a cache. Once they are deleted, Bazel asks the farm
+	// for them.
 	Ask []string
-	// Rebuild lists the outputs whose steps are weak. The farm's cache would give Bazel those steps again.
+	// Rebuild lists the outputs whose steps were not checked well enough. Deleting them is not enough, because the farm's
+	// cache would return the same steps.
 	Rebuild []string
-	// Flags send the actions to the farm that Bazel has run locally.
+	// Flags are the flags of Bazel that send its locally run actions to the farm.
 	Flags []string
 }
 
-// repairs collects a Repair.
+// repairs is a Repair that is being built.
 type repairs struct {
 	Repair
 	local []*action
-	// asked has the actions of Ask, and searched those that askBelow has met.
+	// asked holds the actions whose outputs are in Ask. searched holds the actions that askBelow has visited.
 	asked, searched map[*action]bool
 }
 
-// note adds the repair of a cause. a is the graph's action for it.
+// note adds the repair for a finding. a is the finding's action in Bazel's graph.
 func (r *repairs) note(f Finding, a *action) {
 	earlier := f.Answer == nil && f.Upload == nil
 	switch {
@@ -50,18 +53,19 @@ func (r *repairs) ask(a *action) {
 	}
 }
 
-// askBelow adds the commands below an old file that Bazel has not asked for in this run. The gate cannot see which of them are old too.
-func (d *descent) askBelow(top *action) {
-	seen := d.repairs.searched
+// askBelow adds to Repair.Ask the commands that an outdated file depends on, unless Bazel has asked the farm for them
+// in this run. The gate cannot tell which of them are outdated too.
+func (g *graphWalk) askBelow(top *action) {
+	seen := g.repairs.searched
 	for queue := []*action{top}; len(queue) > 0; queue = queue[1:] {
 		for _, in := range allInputs(queue[0]) {
-			if in.maker == nil || seen[in.maker] || d.repairs.asked[in.maker] {
+			if in.maker == nil || seen[in.maker] || g.repairs.asked[in.maker] {
 				continue
 			}
 			seen[in.maker] = true
 			queue = append(queue, in.maker)
-			if in.maker.command() && len(d.recorded[in.path]) == 0 && len(in.maker.staysLocal()) == 0 {
-				d.repairs.ask(in.maker)
+			if in.maker.command() && len(g.recorded[in.path]) == 0 && len(in.maker.staysLocal()) == 0 {
+				g.repairs.ask(in.maker)
 			}
 		}
 	}

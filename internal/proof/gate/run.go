@@ -9,10 +9,11 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// Run is what the events of one run of Bazel say. Its id must be new, so that all answers under that id belong to this run.
+// Run describes one run of Bazel, from its build events. The run must have a new invocation id, so that all answers
+// under that id belong to it.
 type Run struct {
 	Workspace, ExecRoot string
-	// Outputs are the files of the top-level targets. A directory stands beside the files in it.
+	// Outputs are the files of the top-level targets. A directory is listed as well as the files in it.
 	Outputs []Output
 	// Tests maps the label of each test of the run to the directories of its logs, as far as the events name them.
 	Tests map[string][]string
@@ -22,7 +23,8 @@ type Run struct {
 	ActionVariables []string
 }
 
-// Output is a file that Bazel says it has built. Its path begins at the execution root. Sum is zero if the events lack it.
+// Output is a file that Bazel says it has built. Its path is relative to the execution root. Sum is zero if the build
+// events lack the digest.
 type Output struct {
 	Path string
 	Sum  lineage.Sum
@@ -44,7 +46,7 @@ func ShipmentOf(g *Graph, run *Run, accepted []string) (*Shipment, error) {
 	var artifacts []*artifact
 	listed := map[*artifact][]Output{}
 	for _, o := range run.Outputs {
-		a := g.holding(o.Path)
+		a := g.artifactAt(o.Path)
 		if a == nil || a.maker == nil {
 			s.omit("the graph lacks the action that makes %s. Bazel 4 does not list the actions of --aspects", o.Path)
 			continue
@@ -83,7 +85,8 @@ func (s *Shipment) chooseTests() {
 	}
 }
 
-// addOutput adds a top-level output. If Bazel has not downloaded it, the digests in the events stand for it.
+// addOutput adds a top-level output to the shipment. If Bazel has not downloaded the output, the digests in the build
+// events are checked in its place.
 func (s *Shipment) addOutput(a *artifact, listed []Output) error {
 	if a.maker.gathers() {
 		return nil

@@ -35,7 +35,8 @@ func (g *Graph) runfilesOf(program *artifact) []*artifact {
 	return nil
 }
 
-// addRunfiles adds the generated runfiles of a program. A test of the run needs none, because its own step has read them.
+// addRunfiles adds the generated runfiles of a program to the shipment. It skips a test of the run, because the test's
+// own step has those files as inputs.
 func (s *Shipment) addRunfiles(program *artifact) error {
 	runfiles := s.graph.runfilesOf(program)
 	if runfiles == nil || s.tested[program.maker.target] || s.added[program.path+runfilesSuffix] {
@@ -105,8 +106,9 @@ func readManifest(text string) map[string]string {
 	return links
 }
 
-// compareTargets says how the targets of a manifest differ from a program's runfiles, or returns "". It is for a graph that lacks the
-// manifest's text. A rule may give a runfile any path, so it cannot tell where a target belongs.
+// compareTargets says how the link targets in a runfiles manifest differ from a program's runfiles, or returns "". It
+// is used if the graph lacks the manifest's text. It does not check at which path each target appears, because a rule
+// may choose any path.
 func (s *Shipment) compareTargets(links map[string]string, runfiles []*artifact) string {
 	listed := map[*artifact]bool{}
 	ofPathLinks := map[string]bool{} // a manifest may have the target of such a link, which is any path
@@ -120,11 +122,11 @@ func (s *Shipment) compareTargets(links map[string]string, runfiles []*artifact)
 	for _, name := range sortedKeys(links) {
 		target := links[name]
 		inOutputs, generated := generatedPart(target)
-		a := s.graph.holding(inOutputs)
+		a := s.graph.artifactAt(inOutputs)
 		switch _, isRunfile := listed[a]; {
 		case generated && isRunfile:
 			listed[a] = true
-		case target == "", ofPathLinks[target], !generated && s.leadsToRunfileSource(target):
+		case target == "", ofPathLinks[target], !generated && s.resolvesToRunfileSource(target):
 		default:
 			return "its manifest leads " + name + " to " + target + ", which is none of the program's runfiles"
 		}
@@ -142,8 +144,9 @@ func (s *Shipment) compareTargets(links map[string]string, runfiles []*artifact)
 	return ""
 }
 
-// leadsToRunfileSource is isRunfileSource for a path that may have links. Many programs share their sources, so it keeps its answers.
-func (s *Shipment) leadsToRunfileSource(local string) bool {
+// resolvesToRunfileSource resolves the links in a path, and reports whether the result is a source among some program's
+// runfiles. It caches its answers, because many programs share their sources.
+func (s *Shipment) resolvesToRunfileSource(local string) bool {
 	leads, known := s.sourceTargets[local]
 	if !known {
 		real, err := filepath.EvalSymlinks(local)
@@ -166,7 +169,7 @@ func compareLinks(dir string, links map[string]string, manifest string) (why str
 		case name == "MANIFEST" && hasText(at, manifest):
 		case !listed:
 			why = "it has the file " + name + ", which its manifest lacks"
-		case !leadsTo(at, target):
+		case !linksTo(at, target):
 			why = "its file " + name + " is not the one that its manifest names"
 		}
 		return nil
@@ -192,8 +195,8 @@ func hasText(name, text string) bool {
 	return err == nil && string(raw) == text
 }
 
-// leadsTo reports whether a runfile is a link to a target. Without a target it must be an empty file.
-func leadsTo(runfile, target string) bool {
+// linksTo reports whether a runfile is a link to target. If target is empty, the runfile must be an empty file.
+func linksTo(runfile, target string) bool {
 	if target == "" {
 		return hasText(runfile, "")
 	}

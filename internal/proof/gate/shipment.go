@@ -13,10 +13,11 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// maxLinks limits the symbolic links between a named file and its place below bazel-out/.
+// maxLinks limits how many symbolic links are followed from a file that the user names to its real path below
+// bazel-out/.
 const maxLinks = 40
 
-// Shipment is the files that Bazel built and that will be used, together with some tests.
+// Shipment is the set of Bazel's outputs that the user will ship, and the tests that must have passed.
 type Shipment struct {
 	graph    *Graph
 	disk     *disk
@@ -28,7 +29,8 @@ type Shipment struct {
 	tests  []*action
 	// undownloaded counts the files whose content is only known from Bazel's events.
 	undownloaded int
-	// flaws are the findings that need no evidence, and omitted says what cannot be judged. wrongOwnFiles are for Repair.Ask.
+	// flaws are findings that were made without evidence from the farm. omitted has the reasons why some files cannot be
+	// judged. wrongOwnFiles are added to Repair.Ask.
 	flaws         []Finding
 	omitted       []error
 	wrongOwnFiles []string
@@ -37,12 +39,12 @@ type Shipment struct {
 	added          map[string]bool // paths of the graph
 	followed       map[string]bool // real paths behind links
 	tested         map[string]bool // the targets that are tests of the run
-	sourceTargets  map[string]bool // see leadsToRunfileSource
+	sourceTargets  map[string]bool // see resolvesToRunfileSource
 	textSums       sumsByArtifact
 	runfileSources map[string]bool // real paths; nil until they are needed
 }
 
-// shipped is a named file or directory, with the content that it has on disk.
+// shipped is a file or directory of the shipment, with the content that it has on disk.
 type shipped struct {
 	*artifact
 	content
@@ -61,7 +63,7 @@ func newShipment(g *Graph, d *disk, accepted []string) (*Shipment, error) {
 	return s, nil
 }
 
-// CheckAccepted returns an error unless a label names one target.
+// CheckAccepted returns an error unless a label names exactly one target.
 func CheckAccepted(label string) error {
 	if !strings.Contains(label, "//") || strings.HasSuffix(label, "...") || strings.HasSuffix(label, ":all") || strings.HasSuffix(label, "*") {
 		return fmt.Errorf("%q cannot be accepted: name one target by its whole label, such as //app:stamp", label)
@@ -69,9 +71,9 @@ func CheckAccepted(label string) error {
 	return nil
 }
 
-// NewShipment finds the named files in the graph, and reads them. A name may also be a directory. A program brings its runfiles, and a link
-// brings what lies behind it. workspace is Bazel's workspace or a directory below it. accepted are the labels of the targets whose own
-// outputs need no confirmation.
+// NewShipment finds the named files and directories in Bazel's graph, and reads them. It also includes a program's
+// runfiles and a link's target. workspace is Bazel's workspace or a directory below it. accepted are the labels of the
+// targets whose own outputs need no confirmation.
 func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipment, error) {
 	s, err := newShipment(g, openDisk(workspace), accepted)
 	if err != nil {
@@ -82,7 +84,7 @@ func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipmen
 		if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s does not exist: build it first, and let Bazel download it (--remote_download_toplevel)", name)
 		}
-		if err := s.name(name); err != nil {
+		if err := s.addPath(name); err != nil {
 			return nil, err
 		}
 		if !s.matched {
@@ -114,8 +116,8 @@ func (s *Shipment) omit(format string, args ...any) {
 // Accepted returns the sorted labels of the accepted targets.
 func (s *Shipment) Accepted() []string { return s.accepted }
 
-// name adds a file, or all files below a directory. It follows links until it reaches an artifact.
-func (s *Shipment) name(name string) error {
+// addPath adds a file, or all files below a directory, to the shipment. It follows links until it reaches an artifact.
+func (s *Shipment) addPath(name string) error {
 	at := name
 	for links := 0; links < maxLinks; links++ {
 		dir, err := filepath.EvalSymlinks(filepath.Dir(filepath.Clean(at)))
@@ -131,7 +133,7 @@ func (s *Shipment) name(name string) error {
 		}
 		target, err := os.Readlink(at)
 		if err != nil {
-			return s.nameOther(name, at, links > 0)
+			return s.addOtherPath(name, at, links > 0)
 		}
 		if at = target; !filepath.IsAbs(at) {
 			at = filepath.Join(dir, target)
@@ -150,7 +152,7 @@ func (s *Shipment) addArtifact(real string) (found bool, _ error) {
 		}
 		from += i
 		name := slashed[from+1:]
-		a := s.graph.holding(name)
+		a := s.graph.artifactAt(name)
 		if a == nil || a.maker == nil || a.maker.gathers() {
 			continue
 		}
@@ -163,7 +165,7 @@ func (s *Shipment) addArtifact(real string) (found bool, _ error) {
 	}
 }
 
-// add adds an artifact that is on disk, or the file with this path in it.
+// add adds an artifact that is on disk to the shipment. If the path lies inside the artifact, it adds only that file.
 func (s *Shipment) add(a *artifact, name string) error {
 	if s.added[name] {
 		return nil
@@ -186,7 +188,8 @@ func (s *Shipment) add(a *artifact, name string) error {
 	return s.addRunfiles(a)
 }
 
-// addIfOnDisk adds an artifact that Bazel need not have downloaded. It leaves an empty directory in place of such a directory.
+// addIfOnDisk adds an artifact that Bazel may not have downloaded. For a directory that it has not downloaded, Bazel
+// leaves an empty one.
 func (s *Shipment) addIfOnDisk(a *artifact) error {
 	if s.added[a.path] || a.maker.linksPath() || s.disk.content(a.path) != nil {
 		return s.add(a, a.path)
@@ -202,9 +205,9 @@ func (s *Shipment) addAbsent(a *artifact) {
 	}
 }
 
-// nameOther handles a path that is no artifact and no link. A directory stands for its files. In a program's runfiles, Bazel links to
-// sources and adds empty files.
-func (s *Shipment) nameOther(name, real string, linked bool) error {
+// addOtherPath adds a path that is neither an artifact nor a link. For a directory it adds the files in it. Among a
+// program's runfiles it accepts the links to sources and the empty files that Bazel puts there.
+func (s *Shipment) addOtherPath(name, real string, linked bool) error {
 	info, err := os.Stat(real)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", name, err)
@@ -233,7 +236,7 @@ func (s *Shipment) nameOther(name, real string, linked bool) error {
 		return fmt.Errorf("reading %s: %w", name, err)
 	}
 	for _, e := range entries {
-		if err := s.name(filepath.Join(name, e.Name())); err != nil {
+		if err := s.addPath(filepath.Join(name, e.Name())); err != nil {
 			return err
 		}
 	}
@@ -250,7 +253,7 @@ func (s *Shipment) programOf(dir string) *artifact {
 	return nil
 }
 
-// isRunfileSource reports whether a real path is that of a source which some program of the graph has among its runfiles.
+// isRunfileSource reports whether a resolved path is a source file among the runfiles of some program in the graph.
 func (s *Shipment) isRunfileSource(real string) bool {
 	if s.runfileSources == nil {
 		s.runfileSources = map[string]bool{}
@@ -258,7 +261,7 @@ func (s *Shipment) isRunfileSource(real string) bool {
 			if a.maker != nil {
 				continue
 			}
-			for _, local := range s.disk.places(a.path) {
+			for _, local := range s.disk.candidatePaths(a.path) {
 				if resolved, err := filepath.EvalSymlinks(local); err == nil {
 					s.runfileSources[resolved] = true
 				}
@@ -268,7 +271,8 @@ func (s *Shipment) isRunfileSource(real string) bool {
 	return s.runfileSources[real]
 }
 
-// Written returns the paths of the shipped files and links whose text Bazel wrote itself, and which the graph lacks. Nothing can confirm them.
+// Written returns the paths of the shipped files and links that Bazel wrote itself, and whose content the graph does
+// not record. Nothing can confirm them.
 func (s *Shipment) Written() (paths []string) {
 	for _, f := range s.files {
 		if f.maker.is(writesText) && !s.comparesText(f.artifact) || f.maker.linksPath() && f.maker.text.UnresolvedSymlinkTarget == "" {
@@ -278,7 +282,7 @@ func (s *Shipment) Written() (paths []string) {
 	return sortedSet(paths)
 }
 
-// actionOf is Graph.actionOf. s may be nil.
+// actionOf returns the graph's action that declares one of these outputs, or nil. s may be nil.
 func (s *Shipment) actionOf(outputs []string) *action {
 	if s == nil {
 		return nil
@@ -286,13 +290,15 @@ func (s *Shipment) actionOf(outputs []string) *action {
 	return s.graph.actionOf(outputs)
 }
 
-// excuses reports whether a flaw in a target's own outputs is accepted. A refuted result never is. s may be nil.
+// excuses reports whether the user has accepted this kind of flaw in a target's own outputs. A refuted result is never
+// accepted. s may be nil.
 func (s *Shipment) excuses(target string, flaw Kind) bool {
 	return s != nil && flaw != Refuted && flaw != Flaky && flaw != Once && slices.Contains(s.accepted, target)
 }
 
-// judgesBytes reports whether an upload is no cause by itself, because the files that it gave Bazel are judged by the graph. A run may have
-// replaced the upload since, and a copy needs no step. s may be nil.
+// judgesBytes reports whether an upload needs no finding of its own, because the graph walk checks the files on disk
+// instead. That holds if gavel ran Bazel, since the run may have replaced the upload's files. It also holds for a
+// copying action, which needs no step. s may be nil.
 func (s *Shipment) judgesBytes(u *Upload) bool {
 	a := s.actionOf(u.Outputs)
 	return s != nil && s.run != nil || a != nil && a.copies()

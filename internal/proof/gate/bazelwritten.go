@@ -15,7 +15,8 @@ import (
 // maxTextBytes limits a template or a manifest of runfiles that is read whole.
 const maxTextBytes = 256 << 20
 
-// ownText is what the graph says about a file or a link that Bazel makes itself. An empty field says nothing.
+// ownText is the content that Bazel's graph records for a file or link that Bazel makes itself. An empty field is not
+// recorded.
 type ownText struct {
 	FileContents            string // only with aquery --include_file_write_contents
 	TemplateContent         string // the template, or templateArtifact and its path
@@ -25,7 +26,8 @@ type ownText struct {
 
 const templateArtifact = "ARTIFACT: "
 
-// texts returns the texts that an action of Bazel's own may write, one for each spelling. It returns nil if the graph does not tell.
+// texts returns the contents that a file written by Bazel itself may have, one for each character encoding in
+// spellings. It returns nil if the graph does not record the content.
 func (s *Shipment) texts(a *action) (all []string) {
 	template := a.text.TemplateContent
 	if name, isArtifact := strings.CutPrefix(template, templateArtifact); isArtifact {
@@ -46,7 +48,8 @@ func (s *Shipment) texts(a *action) (all []string) {
 	return all
 }
 
-// otherText reports whether the graph has another text or link target for a file that Bazel makes itself.
+// otherText reports whether a file or link that Bazel makes itself differs from the content or target that the graph
+// records.
 func (s *Shipment) otherText(a *artifact, c content) bool {
 	if !c.single() {
 		return false
@@ -66,7 +69,7 @@ func (s *Shipment) otherText(a *artifact, c content) bool {
 
 // text returns the file at a path of the graph, or "" if it is missing or too large.
 func (d *disk) text(name string) string {
-	for _, local := range d.places(name) {
+	for _, local := range d.candidatePaths(name) {
 		if info, err := os.Stat(local); err == nil && info.Mode().IsRegular() && info.Size() <= maxTextBytes {
 			raw, _ := os.ReadFile(local)
 			return string(raw)
@@ -75,8 +78,8 @@ func (d *disk) text(name string) string {
 	return ""
 }
 
-// spellings turn a text of the graph into what Bazel may have written or sent. Bazel keeps each byte of UTF-8 as one character of
-// Latin-1, and its versions differ in where they convert that back.
+// spellings are the conversions that Bazel may apply to a text of its graph before it writes or sends the text. Bazel
+// stores each byte of UTF-8 as one Latin-1 character, and its versions differ in where they convert back.
 var spellings = []func(string) string{func(text string) string { return text }, encodedTwice, encodedOnce}
 
 func encodedTwice(text string) string {
@@ -109,5 +112,5 @@ func sameText(ofGraph, other string) bool {
 // comparesText reports whether the graph has the text of a file that Bazel writes.
 func (s *Shipment) comparesText(a *artifact) bool { return s.texts(a.maker) != nil }
 
-// sumsByArtifact caches the digests of the texts that the graph has for Bazel's own files.
+// sumsByArtifact caches the digests of the contents that the graph records for files that Bazel writes itself.
 type sumsByArtifact map[*artifact][]lineage.Sum
