@@ -85,7 +85,8 @@ func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64
 	}
 }
 
-// scrubArchive reads the archive, whose blocks have checksums, and takes the builds of damaged ones from peers.
+// scrubArchive reads the whole archive to verify the checksums of its blocks. If a block is damaged, scrubArchive
+// copies the builds again from the peers.
 func (n *node) scrubArchive(ctx context.Context, pace func(bytes int64) bool) error {
 	read := func() error {
 		for from := uint64(0); ; {

@@ -85,8 +85,8 @@ func (n *node) openBudget(s *stores) error {
 	return nil
 }
 
-// keepsLogs reports whether no log may go to make room. This node's key decides while the farm's retention is unknown,
-// as during an upgrade.
+// keepsLogs reports whether build logs are kept forever, so that none may be evicted to free space. The farm's
+// retention periods decide. While they are unknown, as during an upgrade, this node's RetainLogs setting decides.
 func (c *Config) keepsLogs(farm keeping.Periods) bool {
 	if farm.Known {
 		return farm.Logs == 0
@@ -107,8 +107,8 @@ func (n *node) bounded(s *stores) bool {
 	return s.budget.Config().Bytes > 0 && !remote.Is(n.config.Store)
 }
 
-// unswept returns the hashes of the blobs that a sweep must not delete. If the store has a size limit, unswept
-// omits the results of settled builds, as an eviction does.
+// unswept returns the hashes of the blobs that a sweep must not delete. If the store has a size limit, the results of
+// settled builds are not included, because eviction does not protect them either.
 func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
 	s := n.stores
 	if !n.bounded(s) {
@@ -122,8 +122,8 @@ func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
 	return hashes, err
 }
 
-// limitCopies tells the mirror what to copy from the other coordinators: all evidence, nothing that was evicted, and of
-// the rest the most recently used that fits.
+// limitCopies tells the mirror which data to copy from the other coordinators. The mirror copies all evidence, and
+// never copies evicted data back. Of the remaining data it copies the most recently used items that fit into the store.
 func (n *node) limitCopies(s *stores, m *mirror.Mirror) {
 	type stamps = func(visit func(mirror.Stamp))
 	e := s.evictor
@@ -162,7 +162,8 @@ func (n *node) limitCopies(s *stores, m *mirror.Mirror) {
 	}
 }
 
-// copyEvidence copies the old evidence that a candidate has left out for lack of room, because its index did not know it yet.
+// copyEvidence repeats a candidate's copy of the members' stores if the first copy skipped blobs for lack of space.
+// Some of those blobs may be old evidence, which the file index had not listed yet.
 func (n *node) copyEvidence(ctx context.Context) error {
 	if !n.stores.evictor.LeftOut() {
 		return nil
@@ -173,12 +174,12 @@ func (n *node) copyEvidence(ctx context.Context) error {
 	return n.stores.mirror.CopyAll(ctx)
 }
 
-// routine returns a loop whose reads of blobs are no uses of them.
+// routine wraps a background loop so that its reads do not update the last-use time of blobs.
 func routine(loop func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) { loop(lastuse.Routine(ctx, nil)) }
 }
 
-// evictedLogs implements budget.Logs.
+// evictedLogs adapts the store of build logs to budget.Logs, so that the evictor can delete logs.
 type evictedLogs struct{ *service.Logs }
 
 func (l evictedLogs) Each(ctx context.Context, visit func(bytes int64, written time.Time)) error {
@@ -261,8 +262,8 @@ type knowledge struct {
 	at time.Time // guarded by mu
 }
 
-// forgetKnown removes the saved time. Call it before an empty index takes its first item. Such an index calls nothing
-// evidence, so no blob may be evicted until it has caught up.
+// forgetKnown removes the saved time. Call it before an empty file index gets its first item. An empty index
+// lists no blob as evidence, so no blob may be evicted until the index has caught up.
 func (c *Config) forgetKnown() error {
 	err := os.Remove(filepath.Join(c.Dir, knownName))
 	if errors.Is(err, fs.ErrNotExist) {

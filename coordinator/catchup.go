@@ -77,9 +77,9 @@ func (c *catchUp) refusal() error {
 	return nil
 }
 
-// refuses returns the reason why a method is refused now, or nil. A fenced (unhealthy) node still serves
-// the calls that report its faults and list the members. It also takes Bazel's events, because their refusal
-// fails a build that has succeeded.
+// refuses returns the error with which the node refuses a gRPC method now, or nil. A fenced (unhealthy) node still
+// serves the calls that report its faults and list the members. It also accepts Bazel's build events, because refusing
+// them would fail a build that has succeeded.
 func (c *catchUp) refuses(method string) error {
 	err := c.refusal()
 	events := strings.HasPrefix(method, "/google.devtools.build.v1.PublishBuildEvent/")

@@ -292,7 +292,8 @@ func (c *Config) Addresses() build.Addresses {
 	return at
 }
 
-// Reachable reports whether the node listens for other machines, or tells them an address that leads to it.
+// Reachable reports whether other machines can reach the node, that is, whether its listen address or its address in
+// Peers is not a loopback address.
 func (c *Config) Reachable() bool {
 	return !secure.Loopback(c.self().Address) || c.Listen != "" && !secure.Loopback(c.Listen)
 }

@@ -27,21 +27,23 @@ import (
 const (
 	// asideName is the directory for damaged files, in the node's directory and in its store.
 	asideName = budget.DamagedDir
-	// incompleteName is an empty file in that directory. It exists until the peers' copies have arrived.
+	// incompleteName is an empty marker file in the directory for damaged files. It exists until the peers' copies of those
+	// files have arrived.
 	incompleteName = "incomplete"
-	// replacedName is the directory in which a store without a size keeps its last damaged engine.
+	// replacedName is the directory in which a store without a size limit keeps its most recent damaged database.
 	replacedName  = "replaced"
 	restoreAdvice = "restore a backup with `gavel restore`"
 )
 
-// losses says what a running node may lack. Reading it never waits for a disk.
+// losses records which data a running node may be missing because of damage. Reading its fields never waits for a disk.
 type losses struct {
 	store   atomic.Bool // a damaged engine is set aside
 	records atomic.Bool // the transparency log or the archive is being copied
 	answers atomic.Bool // a damaged answers.db is set aside
 }
 
-// damaged reports whether the node may lack data that peers would copy from it.
+// damaged reports whether the node's store, transparency log or archive may be incomplete, so that peers cannot rely on
+// it as a source of copies.
 func (n *node) damaged() bool {
 	return n.losses.store.Load() || n.losses.records.Load() || n.stores.here.db.Damage() != nil
 }
@@ -75,7 +77,8 @@ func (n *node) noteDamage(damage error) {
 
 func hasWholePeer(s vitals.Survey) bool { return s.Whole > 0 }
 
-// awaitPeers returns nil when the peers' answers are enough to repair damage, and otherwise the refusal to start.
+// awaitPeers waits until `enough` reports that sufficient healthy peers are running to repair the damage. If the node
+// has no peers, or the wait times out, awaitPeers returns the error with which the node refuses to start.
 func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.Survey) bool) error {
 	n.noteDamage(damage)
 	if !n.hasCompany() {
@@ -90,13 +93,14 @@ func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.
 	return nil
 }
 
-// markIncomplete records in a directory that files will be set aside.
+// markIncomplete writes the marker file that says that dir is incomplete. Call it before damaged files are moved aside.
 func markIncomplete(dir string) error {
 	aside := filepath.Join(dir, asideName)
 	return errors.Join(os.MkdirAll(aside, 0o700), durable.File{}.Write(filepath.Join(aside, incompleteName), nil), durable.SyncDir(dir))
 }
 
-// replace sets files of the node's directory aside because of damage, which may be nil. copyRecords then copies them.
+// replace waits for a healthy peer, and then moves the given files out of the way. It does nothing if damage is nil.
+// copyRecords later copies their contents from the peers.
 func (n *node) replace(ctx context.Context, damage error, paths ...string) error {
 	if damage == nil {
 		return nil
@@ -169,7 +173,8 @@ func (n *node) copyRecords() {
 	})
 }
 
-// openEngine opens the engine of a store. It replaces a damaged one by an empty one, which repairStore fills.
+// openEngine opens a store's key-value database, the engine. If the database is damaged, openEngine replaces it with an
+// empty one, which repairStore fills from the peers.
 func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err error) {
 	dir, aside := format.Engine(store), filepath.Join(store, asideName)
 	n.starting.begin("it checks its store")
@@ -195,8 +200,9 @@ func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err err
 	return kv.Open(dir, kv.Options{Log: n.log, Synced: n.in.Synced})
 }
 
-// repairStore fills the store while a damaged engine is set aside, and restarts the node if the engine is found damaged
-// while it runs. Call it before the node serves.
+// repairStore starts the loop that repairs the store. While a damaged database is set aside, the loop copies the peers'
+// stores. If the database in use turns out to be damaged, the loop restarts the node. Call repairStore before the node
+// serves.
 func (n *node) repairStore() {
 	s, aside := n.stores, filepath.Join(n.stores.dir, asideName)
 	n.losses.store.Store(exists(aside))
@@ -226,8 +232,9 @@ func (n *node) repairStore() {
 	})
 }
 
-// refill copies the peers' stores once. Each confirmed write is on another member too, so the damaged engine is deleted
-// when all of them are whole and copied. A store without a size keeps it, because the peers may have evicted its blobs.
+// refill copies the peers' stores once. When all peers are undamaged and have been copied, refill deletes the damaged
+// database, because every confirmed write is also on another member. A store without a size limit keeps that database,
+// because the peers may have evicted some of its blobs.
 func (n *node) refill(ctx context.Context, aside string) error {
 	s := n.stores
 	peers := vitals.Ask(ctx, n.links.Set)

@@ -56,8 +56,9 @@ func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	return d
 }
 
-// foreign returns the certificate for programs other than gavel, such as Bazel and browsers: the operator's,
-// or else the self-signed one. The log is served before grpcMux has read that, with the node's own certificate.
+// foreign returns the certificate for programs other than gavel, such as Bazel and browsers. That is the operator's
+// certificate, or else the self-signed one. Until grpcMux has loaded the self-signed certificate, the log is served
+// with the node's own certificate.
 func (e *encryption) foreign() *tls.Certificate {
 	if e.operator != nil {
 		return e.operator.Current()
@@ -65,7 +66,7 @@ func (e *encryption) foreign() *tls.Certificate {
 	return cmp.Or(e.selfSigned.Load(), e.certificate)
 }
 
-// warnings says that the operator's certificate has ended, or ends soon.
+// warnings returns a warning if the operator's TLS certificate has expired or expires soon.
 func (e *encryption) warnings() []string {
 	if e.operator == nil {
 		return nil
@@ -73,7 +74,8 @@ func (e *encryption) warnings() []string {
 	return slices.DeleteFunc([]string{e.operator.Warning()}, func(w string) bool { return w == "" })
 }
 
-// watch adds the metrics of the operator's certificate. The one for the alert is there without a certificate too.
+// watch registers the expiry metrics of the operator's TLS certificate. The gauge for alerts, gavel_certificate_ending,
+// has a value even if no certificate is configured.
 func (e *encryption) watch(r *watch.Registry) {
 	r.Gauge("gavel_certificate_left_seconds", "Time until the operator's TLS certificate expires; below 0 after that.", nil, func(set watch.Set) {
 		if e.operator != nil {

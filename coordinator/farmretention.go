@@ -14,22 +14,25 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// askRetentionEvery is how often a node asks its peers for a retention that it knows, under rules before
-// build.RuleRetention. It also asks before each sweep.
+// askRetentionEvery is how often a node that already knows the farm's retention periods asks its peers for them again.
+// It also asks before each sweep. Nodes ask only while the farm's rules are older than build.RuleRetention.
 const askRetentionEvery = 10 * time.Second
 
-// retentionKeys returns what this node asks of the farm's retention.
+// retentionKeys returns the retention periods that this node's configuration requests.
 func (c *Config) retentionKeys() (build.Periods, error) {
 	return keeping.ParseKeys(c.Retain, c.RetainProofs, c.RetainLogs, c.StoreLease)
 }
 
-// retentionFile has a copy of the farm's retention. It is outside the store, so it outlasts that.
+// retentionFile returns the path of the node's copy of the farm's retention periods. The file is outside the store, so
+// it survives the loss of the store.
 func (c *Config) retentionFile() string { return filepath.Join(c.Dir, "retention") }
 
-// retained returns the farm's retention. It changes while the node runs, so call it at each use. It takes no lock.
+// retained returns the farm's retention periods. They can change while the node runs, so call retained at each use. It
+// takes no lock.
 func (s *stores) retained() keeping.Periods { return s.keeper.Now() }
 
-// shelfRetained is mirror.Mirror.Retain.
+// shelfRetained returns the retention period of the named mirrored store, such as "blobs" or "logs". It is used as
+// mirror.Mirror.Retain.
 func (s *stores) shelfRetained(shelf string) time.Duration {
 	p := s.retained()
 	switch shelf {
@@ -53,8 +56,9 @@ func (n *node) everyMember() []members.Member {
 	return all
 }
 
-// learnRetention states this node's keys if they are new to the farm, and brings stores.retained up to date. ask says
-// whether it asks the peers under older rules. The node must have caught up since its start.
+// learnRetention proposes this node's retention settings if the farm does not have them yet, and updates
+// stores.retained. Under rules older than build.RuleRetention it asks the peers instead, but only if ask is true. The
+// node must have caught up since its start.
 func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool) error {
 	var agreed build.Retention
 	var ruled bool
@@ -90,7 +94,8 @@ func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool
 	return n.stores.keeper.Hear(records)
 }
 
-// beginRetaining keeps stores.retained up to date, and logs each change. It sets n.currentRetention.
+// beginRetaining starts the loop that keeps stores.retained up to date and logs each change. It also sets
+// n.currentRetention.
 func (n *node) beginRetaining(duties *duty.Duties) {
 	n.currentRetention = func(ctx context.Context) error {
 		if !n.catchUp.reached.Load() {

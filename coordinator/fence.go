@@ -51,7 +51,8 @@ func (n *node) watchVitals(ctx context.Context) {
 	}
 }
 
-// faults implements service.Config.Faults.
+// faults describes the node's current faults, and reports whether its state differs from its peers' state. It is used
+// as service.Config.Faults.
 func (n *node) faults() (all []string, differs bool) {
 	all, differs = n.vitals.Load().Faults()
 	return slices.Concat(all, n.damages(), n.evidence.Faults()), differs

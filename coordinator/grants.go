@@ -26,8 +26,8 @@ func grantees(fsm *raftfsm.FSM) map[build.ID]bool {
 	return stay
 }
 
-// lostBlobs returns a function that reports whether a blob from before a time has left the store. Nobody knows
-// that of a CAS.
+// lostBlobs returns a function that reports whether a blob that was stored before the given time has left the store.
+// The function always returns false if the store is a remote CAS service, where that cannot be known.
 func (n *node) lostBlobs(before time.Time) func(cas.Digest) bool {
 	s, service := n.stores, remote.Is(n.config.Store)
 	return func(d cas.Digest) bool {

@@ -25,7 +25,8 @@ func (n *node) holders() map[budget.Holder]string {
 	return names
 }
 
-// holdings is budget.Evictor.Holdings.
+// holdings calls visit for each blob with the account to which the blob is charged. It is used as
+// budget.Evictor.Holdings.
 func (n *node) holdings(ctx context.Context, visit func(budget.Holder, cas.Digest)) error {
 	names := n.holders()
 	count := charge.Count(visit)

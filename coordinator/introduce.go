@@ -36,7 +36,7 @@ const removedName = "removed"
 // Removed reports whether the node in dir has stopped because it was removed.
 func Removed(dir string) bool { return exists(filepath.Join(dir, removedName)) }
 
-// MarkRemoved makes Removed true for a directory.
+// MarkRemoved writes the marker file that says that the node in dir was removed from the cluster. See Removed.
 func MarkRemoved(dir string) error {
 	return errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, removedName), nil, 0o600))
 }

@@ -36,11 +36,11 @@ const (
 	// state from the other nodes. If the state differs from theirs again within this time, the machine or the
 	// program is faulty, and the node stops.
 	minRepairGap = 10 * time.Minute
-	// peersPatience is how long a node that has found damage at its start waits for peers with whole data.
+	// peersPatience is how long a node that finds damaged files at startup waits for undamaged peers.
 	peersPatience = 30 * time.Second
 	// refillRests is the pause between two copies of the peers' stores, as a multiple of the last copy's duration.
 	refillRests = 10
-	// startReportEvery is how often a node that is starting tells how far it is.
+	// startReportEvery is how often a starting node reports its progress.
 	startReportEvery = 5 * time.Second
 
 	// The scrub is the background check for damaged blobs. It reads at the rate scrubBytesPerSecond, and

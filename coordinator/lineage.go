@@ -40,10 +40,11 @@ func (n *node) openLineage(files *stores) error {
 	return nil
 }
 
-// indexedBlobs is the store as the file index reads it.
+// indexedBlobs is the blob store through which the file index reads blobs.
 type indexedBlobs struct{ *stores }
 
-// Open implements cas.Opener. The index records for good that a blob is absent, so it then asks whole stores.
+// Open implements cas.Opener. The index permanently records a blob that it cannot find. So if a background read misses,
+// Open retries with mirror.Certain, which asks peers whose stores are undamaged.
 func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if !lastuse.IsRoutine(ctx) { // a user's question
 		return s.served.Open(ctx, d)
@@ -58,7 +59,9 @@ func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, er
 	return r, err
 }
 
-// reuse is service.Config.Reuse. Of the results in the farm state's cache only a warm one can be refuted.
+// reuse records that an account gets a result from the farm state's cache, and fails if that result was refuted. Only a
+// warm result can be refuted there, so reuse waits for the file index only for those. It is used as
+// service.Config.Reuse.
 func (n *node) reuse(ctx context.Context, account build.ID, b *build.Build) error {
 	if b.Assurance().Warm {
 		if err := n.lineage.AwaitIndexed(ctx, indexPatience); err != nil {

@@ -35,9 +35,9 @@ func (m machine) Apply(l *raft.Log) any {
 	return outcomes
 }
 
-// exitAtOtherDraft turns a raftfsm.OtherDraft panic into a one-line error and exits the process at once.
-// There is no gentler way: Raft cannot be told that applying an entry failed, and an orderly stop would
-// take a snapshot that treats the entry as applied.
+// exitAtOtherDraft recovers a raftfsm.OtherDraft panic, prints it as a one-line error, and exits the process at once.
+// An orderly stop would be wrong: it would take a snapshot that treats the failed entry as applied, because Raft cannot
+// be told that applying an entry failed.
 func exitAtOtherDraft() {
 	switch p := recover().(type) {
 	case nil:

@@ -22,7 +22,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// metrics holds a coordinator's Prometheus metrics. The zero value counts nothing.
+// metrics holds a coordinator's Prometheus metrics. The zero value records nothing.
 type metrics struct {
 	registry *watch.Registry
 	calls    *prometheus.CounterVec

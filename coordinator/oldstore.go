@@ -79,7 +79,8 @@ func (n *node) moveAgain(ctx context.Context, s *stores) error {
 	return errors.Join(oldstore.MoveAgain(ctx, n.config.Store, n.moveTarget(&s.here)), n.linkSharedFiles())
 }
 
-// shareOldStore lets the node work beside coordinators that are not upgraded yet.
+// shareOldStore connects the mirror to the old shared store, so that the node can run beside coordinators that are not
+// upgraded yet.
 func (n *node) shareOldStore(s *stores) error {
 	if !n.config.needsSharedStore() {
 		return nil

@@ -79,8 +79,8 @@ func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	return s.caller.Connect(ctx, string(to), secure.Only(s.encryption.cluster, others[i].ID), s.plain(others[i].Member))
 }
 
-// plain returns a function that logs, once per peer, that the peer uses plain
-// text. It returns nil if the peer must use TLS.
+// plain returns a function that logs, once per peer, that the connection to the peer is not encrypted. It returns nil
+// if the peer must use TLS.
 func (s *raftStream) plain(m members.Member) func() {
 	report := s.encryption.plain(m.Name, "Raft")
 	if report == nil {
@@ -93,7 +93,7 @@ func (s *raftStream) plain(m members.Member) func() {
 	}
 }
 
-// accept admits the coordinators that this node knows now.
+// accept returns an error unless the TLS caller is a coordinator of this cluster that this node currently knows.
 func (s *raftStream) accept(who secure.Identity) error {
 	if _, known := s.peers.Peer(who.Coordinator); !known || who.Cluster != s.encryption.cluster {
 		return fmt.Errorf("%w: the key %x does not belong to a current coordinator of this cluster", secure.ErrStranger, who.Coordinator[:4])

@@ -44,8 +44,8 @@ func (n *node) openAnswers() error {
 	return nil
 }
 
-// prepareAnswers creates that database in a directory of PrepareDir. Such a directory has Raft's log before the
-// first start, so openAnswers would take a missing database for a lost one.
+// prepareAnswers creates the empty database of answers in a directory that PrepareDir sets up. Such a directory has
+// Raft's log before the first start, so openAnswers would otherwise treat the missing database as lost.
 func prepareAnswers(dir string) error {
 	book, err := answers.Open(filepath.Join(dir, "answers.db"), false)
 	if err != nil {
@@ -85,8 +85,8 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	return d, nil
 }
 
-// greet returns what GetCapabilities asks about uploads. Bazel begins each invocation with that call, so the function
-// also records the start.
+// greet returns the function that GetCapabilities calls to learn whether the caller may upload results. Bazel begins
+// each invocation with GetCapabilities, so the function also records the start of the invocation.
 func (n *node) greet(d *reapiserver.Service, files *stores) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		if assured.MetadataOf(ctx).GetToolInvocationId() != "" {

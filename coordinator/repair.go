@@ -67,7 +67,7 @@ func (n *node) markOdd(why error) error {
 	return nil
 }
 
-// aside returns where a file of the node's directory is set aside.
+// aside returns the path to which a damaged file of the node's directory is moved.
 func (c *Config) aside(path string) string {
 	return filepath.Join(c.Dir, asideName, filepath.Base(path))
 }

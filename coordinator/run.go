@@ -130,7 +130,8 @@ type node struct {
 	failed     chan error // receives the error that stops the node
 	closers    []func() error
 
-	// currentRetention brings stores.retained up to date. Call it before anything is deleted for its age.
+	// currentRetention updates stores.retained to the farm's current retention periods. Call it before deleting anything
+	// because of its age.
 	currentRetention func(context.Context) error
 
 	standings   *standing.Book
@@ -411,7 +412,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	return nil
 }
 
-// begin runs a loop until the node stops.
+// begin runs loop in a new goroutine. When the node stops, it cancels the loop's context and waits for the loop to
+// return.
 func (n *node) begin(loop func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

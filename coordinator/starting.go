@@ -10,13 +10,13 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// starting is the step of its start that a node is in.
+// starting holds a description of the startup step that the node is currently in.
 type starting struct{ step atomic.Pointer[string] }
 
 func (s *starting) begin(step string) { s.step.Store(&step) }
 
-// reportStart tells the log and the host regularly how far the start is, so that systemd keeps waiting. It does so
-// until stop is called.
+// reportStart regularly reports the current startup step to the log and to the host program, so that systemd keeps
+// waiting. The reports end when stop is called.
 func (n *node) reportStart() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.starting.begin("it opens its files")

@@ -27,7 +27,7 @@ const (
 	measurePauseFactor = 100
 )
 
-// shownHolders bounds the series of gavel_store_held_bytes.
+// shownHolders limits how many accounts get a series in the metric gavel_store_held_bytes.
 const shownHolders = 5
 
 // sized is a store that can measure itself.

@@ -50,7 +50,7 @@ type stores struct {
 
 	budget  *budget.Budget
 	evictor *budget.Evictor
-	// sweep removes what was not used for as long as the farm's retention says.
+	// sweep deletes the blobs and records that have been unused for longer than the farm's retention period.
 	sweep     func(context.Context) (blobs int, bytes int64, err error)
 	rowsSwept atomic.Int64 // the last sweep of records has removed those from before this time, in Unix milliseconds
 

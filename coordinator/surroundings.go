@@ -34,14 +34,15 @@ type Surroundings struct {
 	OpenBucket func(at remote.Address, recordUse time.Duration) (remote.Service, error)
 	// Applied is called after each entry, in order and with the state locked.
 	Applied func(fsm *raftfsm.FSM, a raftfsm.Applied)
-	// Synced is called after each write to the store's engine or to the record of answers that has waited for the disk.
+	// Synced is called after each synced write to the store's database or to the database of answers.
 	Synced func()
-	// Opened is called when the Remote Execution API starts. parts returns what the pipeline of a call's order gets.
+	// Opened is called when the Remote Execution API starts. Its argument returns the configuration of the pipeline that
+	// would serve a given call.
 	Opened func(parts func(call context.Context) (pipeline.Config, error))
 }
 
-// dialing returns the option for connections to other coordinators. They never use HTTPS_PROXY, which is set
-// for registries and buckets. Raft's connections cannot use it either.
+// dialing returns the gRPC dial option for connections to other coordinators. These connections ignore HTTPS_PROXY,
+// which is meant for registries and buckets, and which Raft's connections cannot use either.
 func (s Surroundings) dialing() grpc.DialOption {
 	if s.Dial == nil {
 		return grpc.WithNoProxy()

@@ -13,10 +13,11 @@ import (
 	"gavel/internal/store/lastuse"
 )
 
-// rowSweepsPerRetain bounds the sweeps of records. Each reads all of them, so it waits until such a part may have expired.
+// rowSweepsPerRetain limits how often database records are swept in one retention period. Each sweep reads all records,
+// so the next sweep waits for 1/rowSweepsPerRetain of the period.
 const rowSweepsPerRetain = 32
 
-// beginSweeping sets s.sweep, and calls it regularly.
+// beginSweeping sets s.sweep, and starts a loop that calls it regularly.
 func (n *node) beginSweeping(s *stores, results *actioncache.Server, raft *consensus.Node) {
 	s.sweep = func(ctx context.Context) (int, int64, error) { return n.sweep(ctx, s, results, raft) }
 	n.begin(func(ctx context.Context) {
@@ -24,7 +25,7 @@ func (n *node) beginSweeping(s *stores, results *actioncache.Server, raft *conse
 	})
 }
 
-// sweep removes the blobs and records that the farm's retention lets go.
+// sweep deletes the blobs and records whose retention period has passed.
 func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server, raft *consensus.Node) (blobs int, bytes int64, err error) {
 	if err := n.currentRetention(ctx); err != nil {
 		return 0, 0, fmt.Errorf("cannot learn the farm's retention: %w", err)
@@ -77,7 +78,8 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	return blobs, bytes, errors.Join(err, unswept)
 }
 
-// unlessChanged is stores.swept for one sweep. That removes nothing more once the farm's retention has changed.
+// unlessChanged wraps stores.swept for one sweep. It stops deleting blobs if the farm's retention period changes during
+// the sweep.
 type unlessChanged struct {
 	*stores
 	retain time.Duration

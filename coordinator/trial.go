@@ -16,7 +16,8 @@ import (
 	"gavel/raftfsm"
 )
 
-// admission returns the server's options that keep a farm with the weak sandbox to its owner.
+// admission returns the gRPC server options for a farm that uses the weak sandbox. They restrict the farm to the user
+// who started it. For any other farm admission returns nil.
 func admission(g *raftfsm.Genesis) []grpc.ServerOption {
 	if !trial.Founded(g) {
 		return nil

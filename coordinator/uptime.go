@@ -7,14 +7,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A jump of the clock is believed once the node has run for jumpBelievedAfter since. For CI jobs that time is
-// jobsBelieveAfter, because their records are many and fill their tables.
+// A node distrusts a jump of its wall clock until it has run for jumpBelievedAfter since the jump. For the expiry of CI
+// jobs it waits only jobsBelieveAfter, because their many records would fill their tables.
 const (
 	jumpBelievedAfter = 30 * 24 * time.Hour
 	jobsBelieveAfter  = time.Hour
 )
 
-// tickDoubt is consensus.Config.Doubt.
+// tickDoubt returns how much of the wall-clock time may come from clock jumps that the node does not trust yet, for
+// build.Tick. It is used as consensus.Config.Doubt.
 func (n *node) tickDoubt() (millis, recentMillis int64) {
 	var ruled bool
 	n.fsm.Read(func(s *raftfsm.State) { ruled = s.Rules().Has(build.RuleJumpsEndNothing) })
@@ -25,7 +26,7 @@ func (n *node) tickDoubt() (millis, recentMillis int64) {
 	return max(recent, n.uptime.Doubt(jumpBelievedAfter)).Milliseconds(), recent.Milliseconds()
 }
 
-// outlived returns the wall time before which something must have been written to have outlived a period.
+// outlived returns the cutoff time for a retention period: data written before that wall time is older than the period.
 func (s *stores) outlived(period time.Duration) time.Time {
 	return time.Now().Add(-s.uptime.Age(period))
 }

@@ -10,17 +10,18 @@ import (
 	"gavel/coordinator/mirror"
 )
 
-// The types of the cache.
+// These are aliases for the types of the action cache.
 type (
 	Blobs  = actioncache.Blobs
 	Config = actioncache.Config
 	Server = actioncache.Server
 )
 
-// New makes a server.
+// New returns an action cache server with the given configuration.
 func New(c Config) *Server { return actioncache.New(c) }
 
-// Mirrored returns the shelf of a cache that is mirrored.
+// Mirrored registers the action cache in dir with the mirror, and returns the shelf through which its entries are
+// copied between coordinators.
 func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf {
 	return actioncache.Mirrored(m, dir, retain)
 }

@@ -17,8 +17,8 @@ type barriers struct {
 	spent time.Time     // rate limiter: each barrier moves this time forward; used only by hold
 }
 
-// queued is called for each call that enters the queue. If the call must not be delayed, queued ends the
-// wait in hold.
+// queued must be called for each call that enters the proposal queue. If the rate limit may not delay the call, queued
+// wakes the goroutine that is waiting for the limit.
 func (b *barriers) queued(c *call) {
 	if c.mayWait() {
 		return

@@ -80,15 +80,16 @@ type Config struct {
 	// Due, if set, returns the farm time left until the next deadline. The leader sends hardly any ticks
 	// while the deadline is far off and no commands arrive.
 	Due func() time.Duration
-	// Unhurried, if set, reports whether nothing waits for these commands. The leader then keeps them for a moment, so
-	// that they share an entry with the next ones.
+	// Unhurried, if set, reports whether these commands can be delayed because nothing waits for them. The leader then
+	// holds them back briefly, so that they share a Raft entry with later commands.
 	Unhurried func([]build.Command) bool
 	// Paused, if set, reports whether farm time must stand still. Ticks then add no time.
 	Paused func() bool
-	// Doubt, if set, returns build.Tick's DoubtMillis and RecentDoubtMillis.
+	// Doubt, if set, returns how much of the wall-clock time may come from jumps of the leader's clock. The results become
+	// DoubtMillis and RecentDoubtMillis of build.Tick.
 	Doubt func() (millis, recentMillis int64)
-	// Unrenewed, if set, reports whether a worker has an assignment that it has not renewed at the present
-	// farm time. After all coordinators were down, farm time stands still while that is so, for up to 15 s.
+	// Unrenewed, if set, reports whether any worker has not yet renewed one of its assignments at the current farm time.
+	// After an outage of all coordinators, farm time is paused while Unrenewed returns true, for up to 15 s.
 	Unrenewed func() bool
 	// Tick is the interval between ticks, the Raft entries that advance farm time. It limits how late a
 	// deadline is noticed, and how far farm time can lag when a command is applied.
@@ -113,7 +114,7 @@ type Disk interface {
 
 func openBolt(o raftboltdb.Options) (Disk, error) { return raftboltdb.New(o) }
 
-// Timing says how long nodes wait for each other.
+// Timing holds Raft's election timeout and leader lease.
 type Timing struct {
 	// Election is how long a follower waits for the leader before it starts an election. It is also how
 	// long the node then waits for votes. Each wait is a random time between Election and twice Election.

@@ -43,15 +43,17 @@ const (
 	// would expire at once after the leader's process was paused.
 	maxStep = time.Second
 
-	// maxTickMillis is the most that the rules let one tick add.
+	// maxTickMillis is the largest amount of farm time that one tick may add under the farm's rules.
 	maxTickMillis = 60_000
 
-	// While every deadline is far, the gap between ticks is as long as this node has led, within these bounds.
-	// A crash loses the time since the last tick. So a leader that crashes often loses at most half of its time.
+	// minQuiet and maxQuiet bound the gap between ticks while no deadline is near. Within these bounds, the gap equals the
+	// time for which this node has been leader. A crash loses the farm time since the last tick, so a leader that crashes
+	// often loses at most half of its time.
 	minQuiet = 30 * time.Second
 	maxQuiet = 2 * time.Hour
 
-	// restartPatience is how long farm time waits for workers after all coordinators were down.
+	// restartPatience is the longest that farm time is paused after an outage of all coordinators, to give workers time to
+	// reconnect.
 	restartPatience = 15 * time.Second
 
 	// lazyTicks is the number of tick intervals after which a tick is sent while a deadline is near, even if no

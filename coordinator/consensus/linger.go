@@ -7,21 +7,24 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// lingerTime is how long the leader keeps commands that nobody waits for, in case others come. Each entry costs every node two
-// syncs, and the bids of one auction would otherwise take five entries.
+// lingerTime is how long the leader delays commands that nobody waits for, so that more commands can join the same Raft
+// entry. Each entry costs every node two disk syncs, and the bids of one auction would otherwise take five entries.
 const lingerTime = 25 * time.Millisecond
 
-// maxLingering is how many unhurried batches a follower has at the leader at once. Further calls wait in its queue.
+// maxLingering is the maximum number of unhurried (delayable) batches that a follower may have in flight to the leader.
+// Further calls wait in the follower's queue.
 const maxLingering = 2 * build.MaxInvited
 
-// unhurried reports whether nothing waits for a batch. A barrier is always waited for.
+// unhurried reports whether a batch may be delayed because nothing waits for its commands. A batch with a barrier, a
+// call without commands, is never delayed.
 func (n *Node) unhurried(batch []*call) bool {
 	barrier := slices.ContainsFunc(batch, func(c *call) bool { return len(c.commands) == 0 })
 	return n.config.Unhurried != nil && !barrier && n.config.Unhurried(concat(batch))
 }
 
-// linger adds calls to an unhurried batch until it is no longer unhurried, or lingerTime is over. It returns as gather does.
-// It does not wait if a deadline is near, because a bid or a heartbeat could then miss it.
+// linger adds arriving calls to a batch that may be delayed, until the batch becomes urgent or full, or lingerTime has
+// passed. It returns the batch and the first call that did not fit, if any. It does not wait if a deadline is near,
+// because a bid or a heartbeat could then miss that deadline.
 func (n *Node) linger(batch []*call) (_ []*call, next *call) {
 	if n.ticker.untilDue() < 2*lingerTime {
 		return batch, nil

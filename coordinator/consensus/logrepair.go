@@ -187,10 +187,13 @@ func (s *store) drop(c *Config, v survey, all bool) error {
 	return nil
 }
 
-// ReplaceLog replaces a raft.db that is damaged or gone, and with it the node's term and vote. term must be the highest
-// term of all other voters, asked after the loss, so the node has never voted in a later one. The node goes on in the next
-// term, which deposes the leader, and owes an entry of that term. Only a leader that was elected without this node can
-// send one, and such a leader has all that was committed. So the others must be a majority.
+// ReplaceLog replaces a damaged or missing raft.db, which also held the node's term and vote, with an empty one. term
+// must be the highest term of all other voters, read after the loss, so that this node cannot have voted in a later
+// term.
+//
+// The node continues in the next term, which deposes the leader. It then waits for an entry of that term. Only a leader
+// that was elected without this node can send such an entry, and that leader has all committed entries. So the other
+// voters must form a majority by themselves.
 func ReplaceLog(dir string, term uint64) error {
 	path, fresh, place := filepath.Join(dir, "raft.db"), filepath.Join(dir, "raft.db.new"), filepath.Join(dir, "damaged")
 	err := errors.Join(os.RemoveAll(fresh), os.MkdirAll(place, 0o700))

@@ -163,7 +163,7 @@ func bootstrapCluster(c *Config, st *store, trans transport) (*founding, error) 
 	return f, nil
 }
 
-// start begins the loops.
+// start launches the node's background goroutines.
 func (n *Node) start(trans transport) {
 	follow := func(_ raft.ServerAddress, leader raft.ServerID) {
 		if leader != "" && n.raft.State() != raft.Leader {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// restart stops farm time after all coordinators were down. The workers may have been down too, and start
-// later than the coordinators. They would then be fined for assignments that expire in between.
+// restart pauses farm time after an outage of all coordinators. The workers may have been down too, and may start later
+// than the coordinators. Without the pause, they would be fined for assignments that expire in between.
 type restart struct {
 	unrenewed func() bool // Config.Unrenewed
 
@@ -19,8 +19,8 @@ type restart struct {
 	over  bool      // guarded by mu
 }
 
-// waits reports whether farm time must stand still. Only a leader calls it. Once it has returned false,
-// it always does.
+// waits reports whether farm time must stay paused after a restart. Only a leader calls it. After it has returned false
+// once, it always returns false.
 func (r *restart) waits() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

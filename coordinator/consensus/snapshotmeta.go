@@ -15,8 +15,8 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// Raft has no checksum of a snapshot's meta.json, which has its index and the members. So a file beside it has one.
-// Snapshots of earlier releases lack that file, and are read unchecked.
+// metaName is the file in which Raft stores a snapshot's index and members. Raft has no checksum for that file, so the
+// file sumName beside it holds one. Snapshots of earlier releases have no sumName file, and are read unchecked.
 const metaName, sumName = "meta.json", "meta.sha256"
 
 func (c *compressedSnapshots) sumOf(id string) ([]byte, error) {
@@ -40,7 +40,8 @@ func (c *compressedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	}), err
 }
 
-// unlisted returns the snapshots that are missing from a list although they are not older than all in a full one.
+// unlisted returns the ids of the snapshot directories that are missing from `listed`. It returns none if the list
+// already has snapshotsKept entries, because the remaining snapshots may simply be older.
 func (c *compressedSnapshots) unlisted(listed []*raft.SnapshotMeta) (ids []string) {
 	found, _ := os.ReadDir(c.dir) // List has read it
 	for _, e := range found {

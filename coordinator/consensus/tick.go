@@ -24,7 +24,8 @@ type ticker struct {
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
-	// flush has the batch loop take and propose a tick. A long tick goes that way, so that no command overtakes it.
+	// flush asks the batch loop to create and propose a tick. Ticks that cover a long time take this path, so that no
+	// command overtakes them.
 	flush func(context.Context)
 
 	mu      sync.Mutex    // guards the fields below
@@ -74,7 +75,8 @@ func (t *ticker) pause() {
 	t.last, t.owed = time.Time{}, 0
 }
 
-// count adds the time since its last call to t.owed, unless farm time stands still. The caller holds t.mu.
+// count adds the time since its last call to t.owed, the farm time that no tick has recorded yet. It adds nothing while
+// farm time is paused. The caller must hold t.mu.
 func (t *ticker) count(stands bool) {
 	if t.last.IsZero() {
 		return
@@ -89,7 +91,7 @@ func (t *ticker) count(stands bool) {
 
 func (t *ticker) stands() bool { return t.paused != nil && t.paused() }
 
-// untilNext counts time, and returns how long the next tick can wait if no command comes.
+// untilNext updates the elapsed time, and returns how long the next tick can be delayed if no command arrives.
 func (t *ticker) untilNext(elected time.Time) time.Duration {
 	var due time.Duration
 	if t.due != nil {
@@ -124,7 +126,7 @@ func (t *ticker) untilDue() time.Duration {
 	return due - t.owed - time.Since(t.last)
 }
 
-// behind reports whether the next tick is a long one, which ends a quiet time.
+// behind reports whether more than maxStep of farm time is not yet recorded by a tick, as happens after an idle period.
 func (t *ticker) behind() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -168,7 +170,8 @@ func (t *ticker) markLost() {
 	t.last, t.sent, t.owed = time.Time{}, time.Time{}, 0
 }
 
-// split divides a tick into ticks that the rules accept. They go into one entry.
+// split divides a tick into ticks of at most maxTickMillis each, as the rules require. The caller proposes them in one
+// Raft entry.
 func split(t build.Tick) (parts []build.Tick) {
 	for part := t; ; t.ElapsedMillis -= part.ElapsedMillis {
 		part.ElapsedMillis = min(t.ElapsedMillis, maxTickMillis)

@@ -19,7 +19,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Desk implements the service Direct.
+// Desk implements the gRPC service Direct, through which idle workers run short actions at once, before the farm
+// records a build.
 type Desk struct {
 	gavelv1.UnimplementedDirectServer
 	farm    *service.Server
@@ -27,7 +28,8 @@ type Desk struct {
 	workers *direct.Workers
 }
 
-// NewDesk makes the desk of a coordinator. book may be nil unless the farm gives direct answers.
+// NewDesk returns a coordinator's Direct service. book records the answers, and may be nil if the farm gives no direct
+// answers.
 func NewDesk(farm *service.Server, book *Book) *Desk {
 	return &Desk{farm: farm, book: book, workers: direct.New(farm, book)}
 }
@@ -47,10 +49,11 @@ func (d *Desk) FallenHere(ctx context.Context, in *gavelv1.FallenRequest) (*gave
 	return d.workers.FallenHere(ctx, in)
 }
 
-// Owes reports whether there are answers that the farm has not decided about.
+// Owes reports whether an earlier process of this coordinator gave answers that still wait for the farm's verdict.
 func (d *Desk) Owes() bool { return d.book != nil && len(d.book.Orphaned()) > 0 }
 
-// For returns the direct answers of an account that builds in a pool, or nil if the desk has no book.
+// For returns the source of direct answers for an account that builds in a pool. It returns nil if d was created
+// without a Book.
 func (d *Desk) For(account build.ID, pool string) execution.Direct {
 	if d.book == nil {
 		return nil

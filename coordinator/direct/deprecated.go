@@ -2,7 +2,7 @@ package direct
 
 import "gavel/coordinator/internal/answers"
 
-// Book is a coordinator's record of answers.
+// Book is a coordinator's database of the results that it has handed out.
 type Book = answers.Book
 
 // OpenBook opens the file at path and creates it if necessary.

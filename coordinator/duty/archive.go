@@ -23,9 +23,8 @@ var (
 	bucketOrder  = []byte("order")  // sequence of submission, 8 bytes big-endian → build id
 )
 
-// Archive is this node's own file of settled builds, which it keeps after they have left
-// the farm state. A node that was away while thousands of builds settled lacks some of
-// them; its peers have them.
+// Archive is this node's own file of settled builds, in which they stay after they have left the farm state. A node
+// that was offline while thousands of builds settled is missing some of them, but its peers have them.
 type Archive struct {
 	db     *bbolt.DB
 	blocks blocks
@@ -131,8 +130,8 @@ func (a *Archive) Newest(limit int) (out []*build.Build, err error) {
 	return out, err
 }
 
-// Records returns encoded builds in the order of submission, from a sequence number on, until they have
-// enoughBytes.
+// Records returns encoded builds in the order of submission, starting at the sequence number `from`. It stops once
+// their total size reaches enoughBytes.
 func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error) {
 	err = a.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketOrder).Cursor()
@@ -148,9 +147,10 @@ func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error
 	return out, err
 }
 
-// archiveLoop archives settled builds, first those that it finds at the start. It remembers
-// what it has archived, so that a check costs little. A few builds wait for more, because each write syncs twice and
-// compresses the last block again. The farm state has them meanwhile, also after a crash.
+// archiveLoop copies settled builds into the archive, beginning with those that had settled before it started. It
+// remembers which builds it has archived, so that each check is cheap. It delays small batches, because each write
+// syncs twice and compresses the last block again. The delay is safe, because the farm state still has those builds,
+// even after a crash.
 func (d *Duties) archiveLoop(ctx context.Context) {
 	put := make(map[ID]uint64) // versions
 	known := func(id ID, version uint64) bool { return put[id] >= version }

@@ -15,8 +15,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// block has the canonical records of some builds, by their ids. Builds of one time name the same workers and
-// terms, so together they compress to a third.
+// block maps the ids of some builds to their encoded records. Builds from the same period name the same workers and
+// terms, so a block compresses to a third of its size.
 type block map[ID][]byte
 
 // Code is the canonical encoding.
@@ -40,7 +40,7 @@ type blocks struct {
 	recent  *lru.Cache[uint64, unpacked]
 }
 
-// unpacked is a block with the bytes that it was read from. Nobody changes either.
+// unpacked is a decoded block together with the stored bytes from which it was decoded. Both are read-only.
 type unpacked struct {
 	stored []byte
 	block  block
@@ -98,8 +98,8 @@ func (s blocks) record(tx *bbolt.Tx, id ID) ([]byte, error) {
 	return b[id], err
 }
 
-// write stores builds, each in place of its older version, or else in the last block. A block that cannot be read
-// stays as it is, so damage does not stop the archive.
+// write stores builds. A build replaces its older version in that version's block, and a new build goes into the last
+// block. An unreadable block is left untouched and a new one is started, so damage does not stop the archive.
 func (s blocks) write(tx *bbolt.Tx, builds []*build.Build) error {
 	all, changed := tx.Bucket(bucketBlocks), map[uint64]block{}
 	all.FillPercent = 1 // it grows at the end

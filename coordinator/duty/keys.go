@@ -19,9 +19,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// keeper takes part in key generations and stores this node's shares of the group key in
-// use and, during a handover, of the next one. It has the shares of replaced keys in memory
-// while builds need them, and computes them from the deals in the state after a restart.
+// keeper manages this node's shares of the beacon's group keys, and takes part in key generations. It stores the share
+// of the key in use and, during a handover, the share of the next key. Shares of replaced keys stay in memory while
+// builds need them. After a restart they are recomputed from the deals in the farm state.
 type keeper struct {
 	d  *Duties
 	mu sync.Mutex // guards held; also held while a file of a share or polynomial changes
@@ -40,7 +40,7 @@ func newKeeper(d *Duties) *keeper {
 	return &keeper{d: d, held: make(map[beacon.GroupKey]*heldShare)}
 }
 
-// shareFor returns the entry for a key; the caller holds mu.
+// shareFor returns the entry of k.held for a group key, and creates it if necessary. The caller must hold k.mu.
 func (k *keeper) shareFor(key beacon.GroupKey) *heldShare {
 	h := k.held[key]
 	if h == nil {
@@ -50,7 +50,7 @@ func (k *keeper) shareFor(key beacon.GroupKey) *heldShare {
 	return h
 }
 
-// wait returns the share of a group key once it is on disk.
+// wait blocks until this node's share of a group key is on disk, and then returns the share.
 func (k *keeper) wait(ctx context.Context, key beacon.GroupKey) (beacon.Share, *beacon.Group, error) {
 	k.mu.Lock()
 	h := k.shareFor(key)
@@ -63,8 +63,8 @@ func (k *keeper) wait(ctx context.Context, key beacon.GroupKey) (beacon.Share, *
 	}
 }
 
-// keyStep identifies one step of a key generation. deals is a digest of the deals that the
-// step is about, so that the steps of a restarted generation are new ones.
+// keyStep identifies one step of a key generation. Its field deals is a digest of the deals that the step concerns, so
+// that a restarted generation repeats its steps.
 type keyStep struct {
 	kind    stepKind
 	next    bool   // whether it is for the key of a handover
@@ -89,7 +89,7 @@ type keyDuty struct {
 	of *Generation
 }
 
-// due returns the steps that the state asks for now.
+// due returns the key generation steps that the farm state currently requires of this node.
 func (k *keeper) due(look *Look) map[keyStep]keyDuty {
 	out := make(map[keyStep]keyDuty)
 	k.dueFor(&look.Generation, false, out)
@@ -159,7 +159,8 @@ func (k *keeper) step(ctx context.Context, duty keyDuty) {
 	}
 }
 
-// The files for the key of a handover have their own names until that key is in use.
+// dealingPath returns the path of the file with this node's polynomial. If next is true, it is the file for the key of
+// a handover, which has a name of its own until that key is in use.
 func (k *keeper) dealingPath(next bool) string { return k.path("beacon-dealing", next) }
 func (k *keeper) sharePath(next bool) string   { return k.path("beacon-share", next) }
 
@@ -170,7 +171,7 @@ func (k *keeper) path(name string, next bool) string {
 	return filepath.Join(k.d.config.Dir, name+".pem")
 }
 
-// member is this node's number in a key generation, 0 if it has no part in it.
+// member returns this node's number in a key generation, counted from 1, or 0 if the node does not take part.
 func (k *keeper) member(of *Generation) uint32 { return k.d.number(of.Members) }
 
 // deal publishes this node's deal. The polynomial is written to disk first, because the
@@ -201,7 +202,7 @@ func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
 	return nil
 }
 
-// dealTo seals the shares of a polynomial to the members.
+// dealTo creates a deal by encrypting one share of the polynomial for each member.
 func dealTo(members []build.Coordinator, dealing *beacon.Dealing) (*beacon.Deal, error) {
 	var receivers []hpke.PublicKey
 	for i := range members {
@@ -235,7 +236,8 @@ func (k *keeper) storedDeal(path string, of *Generation) (*beacon.Deal, error) {
 	return deal, deal.Verify(of.Ceremony)
 }
 
-// check decrypts the shares that the others dealt to this node, and confirms or complains.
+// check decrypts the shares that the dealers sent to this node, and proposes a complaint that lists the dealers of bad
+// shares. An empty list confirms all deals.
 func (k *keeper) check(ctx context.Context, of *Generation) error {
 	var bad []uint32
 	for i, raw := range of.Key.Deals {
@@ -276,11 +278,10 @@ func (k *keeper) justify(ctx context.Context, of *Generation, accuser uint32, ne
 	return nil
 }
 
-// settle makes this node's share of a key usable. It reads the share from its file, or
-// computes it from the deals in the state if the file is missing or belongs to another key.
-// The share is on disk before anyone uses it, and a crash before that only makes the node
-// compute it again. Then the polynomial is deleted. The share of a new key replaces that of
-// the former one.
+// settle makes this node's share of a group key available for signing. It reads the share from its file. If the file is
+// missing or belongs to another key, it computes the share from the deals in the farm state. The share is written to
+// disk before anyone uses it, and a crash before that only makes the node compute it again. The node's polynomial is
+// then deleted. The share of a new key replaces the share of the former key.
 func (k *keeper) settle(ctx context.Context, of *Generation, next bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -315,7 +316,7 @@ func (k *keeper) deleteDealing(next bool) {
 	}
 }
 
-// hold lets a share be used; the caller holds mu.
+// hold makes a share available for signing, and wakes the goroutines that wait for it. The caller must hold k.mu.
 func (k *keeper) hold(of *Generation, share beacon.Share) {
 	if h := k.shareFor(of.Group.Key); h.group == nil {
 		group := of.Group
@@ -324,7 +325,8 @@ func (k *keeper) hold(of *Generation, share beacon.Share) {
 	}
 }
 
-// recall makes this node's share of a replaced key usable.
+// recall recomputes this node's share of a replaced group key from the deals, and makes the share available for
+// signing.
 func (k *keeper) recall(of *Generation) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -349,8 +351,8 @@ func (k *keeper) forgetOthers(look *Look) {
 	})
 }
 
-// stored returns the share on disk. When a key has just come into use after a handover, its
-// share is still in the file for the next key and is moved.
+// stored reads this node's share from disk. Just after a handover, the share of the key in use is still in the file for
+// the next key. In that case the file is renamed.
 func (k *keeper) stored(of *Generation, next bool) (beacon.Share, error) {
 	share, err := k.readShare(k.sharePath(next), of)
 	if err == nil || next {

@@ -3,8 +3,8 @@ package duty
 import "time"
 
 const (
-	// rankDelay is how much longer each coordinator waits than the one before it in the
-	// roster, if it does not lead. It is longer than a proposal takes.
+	// rankDelay is the delay per position in the roster before a follower makes a proposal that any coordinator could make.
+	// It is longer than a proposal takes.
 	rankDelay = 200 * time.Millisecond
 
 	// A failed duty is tried again after retryMin, and then after twice as long each time,
@@ -19,16 +19,16 @@ const (
 	// validForMillis is how long, in farm time, a command of this node is valid.
 	validForMillis = 10 * 60_000
 
-	// maxEarly bounds, for each coordinator, the partial signatures that arrive before this
-	// node's own state asks for them. If a node is further behind, it uses the signature
-	// that the others combine.
+	// maxEarly limits how many partial signatures are stored per coordinator before this node's own state asks for them. A
+	// node that is further behind uses the signature that the other coordinators combine.
 	maxEarly = 1024
 
-	// archivePause is the time between two checks for settled builds, unless the first found a full batch. The
-	// state keeps 4096 of them, and far fewer settle in that time.
+	// archivePause is the pause between two checks for settled builds. It is skipped if a check finds a full batch. The
+	// farm state retains 4096 settled builds, and far fewer settle during one pause.
 	archivePause = 500 * time.Millisecond
 
-	// After a write of the archive, fewer than archiveEnough builds wait for archiveRest. That many fill two blocks.
+	// After a write to the archive, the next write waits for archiveRest unless archiveEnough builds have settled. That
+	// many builds fill two blocks.
 	archiveEnough = 64
 	archiveRest   = 5 * time.Second
 
@@ -36,11 +36,11 @@ const (
 	// locked.
 	archiveBatch = 256
 
-	// archiveBlockBytes ends a block of the archive, after some 30 builds. A reader of one build unpacks its
-	// whole block. maxArchiveBlockBytes leaves room for records that grow in later versions.
+	// archiveBlockBytes is the size at which a block of the archive is full, which is about 30 builds. Reading one build
+	// decompresses its whole block. maxArchiveBlockBytes leaves room for records that grow in later versions.
 	archiveBlockBytes    = 128 << 10
 	maxArchiveBlockBytes = 1 << 30
-	// cachedArchiveBlocks is enough for a list of builds in their order.
+	// cachedArchiveBlocks is how many decoded blocks stay in memory. That is enough to list builds in order.
 	cachedArchiveBlocks = 16
 
 	// maxRemembered bounds how many archived builds are remembered. It is several times

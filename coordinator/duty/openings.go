@@ -19,13 +19,14 @@ import (
 // errNoMatch is wrapped if an opening cannot be decrypted or does not match its commitment.
 var errNoMatch = errors.New("the encrypted opening does not match its commitment")
 
-// lodgement is an opening with the roster to which it is sealed.
+// lodgement is a worker's encrypted result (the opening of its commitment), with the coordinators for which it is
+// encrypted.
 type lodgement struct {
 	raftfsm.OpeningDuty
 	members []build.Coordinator
 }
 
-// lodgements returns the openings that may be decrypted now and are sealed to this node.
+// lodgements returns the encrypted openings that this node has a key for and may decrypt now.
 func (d *Duties) lodgements(look *Look) map[assignmentKey]lodgement {
 	out := make(map[assignmentKey]lodgement, len(look.Openings))
 	for _, o := range look.Openings {
@@ -40,8 +41,8 @@ func (d *Duties) lodgements(look *Look) map[assignmentKey]lodgement {
 	return out
 }
 
-// rounds returns the lodgements by build. A key names all its assignments, so a round starts again with those that
-// remain when some are decided.
+// rounds groups the openings that this node may decrypt by their build. A group's map key consists of all its
+// assignment ids. So when some openings are decided, the key changes and a new task starts for the remaining ones.
 func (d *Duties) rounds(look *Look) map[string][]lodgement {
 	own, byBuild := d.lodgements(look), map[ID][]lodgement{}
 	for _, o := range look.Openings {
@@ -57,8 +58,8 @@ func (d *Duties) rounds(look *Look) map[string][]lodgement {
 	})
 }
 
-// openRound proposes the right openings of a build together, so that they take one round of Raft. If that fails, or
-// only wrong ones remain, each goes its own way.
+// openRound decrypts the openings of one build, and proposes the valid ones together in one Raft entry. If that
+// proposal fails, or no opening is valid, openRound handles each opening separately.
 func (d *Duties) openRound(ctx context.Context, round []lodgement) {
 	if !d.turn(ctx) {
 		return
@@ -105,10 +106,9 @@ func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
 	return opening, nil
 }
 
-// open proposes the opening of a commitment. If the opening does not match, it proposes the
-// signatures of t coordinators that say so. A worker may have encrypted the right opening
-// to some coordinators and a wrong one to others. The first proposal then counts, and the
-// worker has itself to blame.
+// open decrypts and proposes the opening of a commitment. If the opening does not match the commitment, open instead
+// collects and proposes a threshold of coordinators' signatures that confirm the mismatch. A worker may have sent the
+// right opening to some coordinators and a wrong one to others. In that case the first proposal counts.
 func (d *Duties) open(ctx context.Context, o lodgement) {
 	var opening *build.Opening
 	var err error

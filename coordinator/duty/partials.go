@@ -14,10 +14,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// partials stores the partial signatures that have arrived, and wakes the goroutine that
-// combines them. It also keeps those for which this node's own state has not asked yet.
-// Their number is bounded for each member, and the oldest is dropped first, so a member can
-// only displace its own.
+// partials stores the partial signatures that have arrived, and wakes the goroutine that combines them. It also stores
+// early signatures, for which this node's own state has not asked yet. Each member has a limit of early signatures, and
+// its oldest is dropped first, so a member cannot push out another member's signatures.
 type partials struct {
 	mu    sync.Mutex
 	sets  map[raftfsm.Demand]*partialSet
@@ -73,9 +72,9 @@ func (p *partials) forget(d raftfsm.Demand, member ID) {
 	}
 }
 
-// demanded marks the signatures that the state asks for now, and drops those that it asked
-// for before. A partial signature that arrives after that counts as early and is displaced
-// in time.
+// demanded records which signatures the farm state asks for now, and drops the partial signatures that it no longer
+// asks for. A partial signature that arrives after its demand has ended is treated as early, and is eventually pushed
+// out.
 func (p *partials) demanded(now []raftfsm.Demand) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,13 +130,13 @@ type keyedDemand struct {
 	next beacon.GroupKey // in a handover, the new group key that is signed
 }
 
-// signing is a demand with the members of the group that must sign it.
+// signing is a request for a beacon signature, with the members of the group that must sign.
 type signing struct {
 	keyedDemand
 	members []build.Coordinator
 }
 
-// signings returns the demands on groups of which this node is a member.
+// signings returns the pending requests for beacon signatures from the groups of which this node is a member.
 func (d *Duties) signings(look *Look) map[keyedDemand]signing {
 	out := make(map[keyedDemand]signing, len(look.Demands))
 	for _, demand := range look.Demands {
@@ -154,9 +153,9 @@ func (d *Duties) signings(look *Look) map[keyedDemand]signing {
 	return out
 }
 
-// answerDemand makes this node's partial signature for a demand and sends it to every peer.
-// In its turn it combines t of them and proposes the result. It signs a new group key only
-// when its own share of that key is on disk, if it has one.
+// answerDemand makes this node's partial signature for a demand, and sends it to every peer. When it is this node's
+// turn to propose, answerDemand combines a threshold of partial signatures and proposes the result. If the node has a
+// share of a new group key, it signs that key only after the share is on disk.
 func (d *Duties) answerDemand(ctx context.Context, of signing) {
 	demand := of.Demand
 	share, group, err := d.keys.wait(ctx, of.key)
@@ -183,8 +182,8 @@ func (d *Duties) answerDemand(ctx context.Context, of signing) {
 	d.insist(ctx, build.TypeBeacon, &build.Beacon{Purpose: demand.Purpose, Build: demand.Build, Round: demand.Round, Signature: sig})
 }
 
-// spread sends a partial signature to every peer. It retries until the peer has it or the
-// duty ends. The leader gets it at once, and the others after half of rankDelay: the duty has usually ended by then.
+// spread sends a partial signature to every peer, and retries until the peer has it or the duty ends. It sends to the
+// leader at once. It sends to the other peers after half of rankDelay, by which time the duty has usually ended.
 func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
 	leader := ""
 	if d.config.Leader != nil {
@@ -249,7 +248,7 @@ func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []bui
 	}
 }
 
-// noteWrong adds the wrong partial signatures to wrong, by member.
+// noteWrong verifies each partial signature, and adds the invalid ones to the map `wrong` under their member's number.
 func (d *Duties) noteWrong(wrong map[uint32]beacon.Partial, group *beacon.Group, members []build.Coordinator, msg []byte, parts []beacon.Partial) {
 	for _, part := range parts {
 		if err := group.VerifyPartial(msg, part); err != nil {

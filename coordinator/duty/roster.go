@@ -8,7 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// look reads the state. For a Source that names no members, they are those of the genesis.
+// look reads this node's current duties from the farm state. If the Source lists no members for a key generation, the
+// coordinators of the genesis are filled in.
 func (d *Duties) look() *Look {
 	look := d.config.Source.Look()
 	for _, g := range look.generations() {
@@ -19,21 +20,21 @@ func (d *Duties) look() *Look {
 	return &look
 }
 
-// roster is the present roster, when the state was last read.
+// roster returns the cluster's coordinators as of the last time that the farm state was read.
 func (d *Duties) roster() []build.Coordinator { return d.seen.Load().Members }
 
-// isRoster says that members are still the present roster.
+// isRoster reports whether members is still the cluster's current list of coordinators.
 func (d *Duties) isRoster(members []build.Coordinator) bool {
 	return slices.EqualFunc(members, d.roster(), func(a, b build.Coordinator) bool { return a.ID == b.ID })
 }
 
-// number is this node's number among members, from 1; 0 if it is none of them.
+// number returns this node's position in members, counted from 1, or 0 if the node is not among them.
 func (d *Duties) number(members []build.Coordinator) uint32 {
 	return uint32(build.MemberIndex(members, d.config.Self) + 1)
 }
 
-// checkSealKey fails if members name this node with another sealing key than it has. With a wrong
-// key every opening would look forged, and this node would help to slash honest workers.
+// checkSealKey returns an error if members lists a different encryption key for this node than the one it has. With a
+// wrong key every opening would look forged, and this node would help to slash honest workers.
 func (d *Duties) checkSealKey(members []build.Coordinator) error {
 	public := d.config.SealKey.Public()
 	if n := d.number(members); n != 0 && string(public[:]) != string(members[n-1].SealKey) {
@@ -42,18 +43,18 @@ func (d *Duties) checkSealKey(members []build.Coordinator) error {
 	return nil
 }
 
-// Announce tells the cluster where this node listens. From a candidate it also says that the node
-// has caught up and is ready to count. It tries once.
+// Announce proposes this node's addresses to the cluster. If the node is a candidate, the proposal also declares that
+// it has caught up and is ready to become a member. Announce does not retry.
 func (d *Duties) Announce(ctx context.Context, a build.Addresses) error {
 	return d.propose(ctx, build.TypeReady, &build.Ready{Addresses: a})
 }
 
-// Retain states this node's keys for the farm's retention. It tries once.
+// Retain proposes this node's settings for the farm's retention periods. It does not retry.
 func (d *Duties) Retain(ctx context.Context, m *build.Retain) error {
 	return d.propose(ctx, build.TypeRetain, m)
 }
 
-// endorse signs the next roster.
+// endorse signs the next roster, the list of coordinators after a membership change.
 func (d *Duties) endorse(ctx context.Context, msg []byte) {
 	b := backoff()
 	for {

@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// propose proposes commands of one type in one entry. A refusal is an error too. It nearly
-// always means that another coordinator was faster, and the state will soon show that.
+// propose proposes commands of one type in one Raft entry. It also returns an error if the state machine refuses a
+// command. A refusal nearly always means that another coordinator was faster, which the state will soon show.
 func (d *Duties) propose(ctx context.Context, t build.Type, payloads ...wire.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -59,8 +59,8 @@ func (d *Duties) insist(ctx context.Context, t build.Type, payload wire.Record) 
 	}
 }
 
-// act carries out the act of a drawn auctioneer. It does not wait for its turn, because no
-// other coordinator may do it.
+// act proposes the next step of an auction for which this node was drawn as auctioneer. It proposes at once, because no
+// other coordinator may take that step.
 func (d *Duties) act(ctx context.Context, a build.Auctioneer) {
 	d.log.Info("acting as auctioneer", "build", shortid.Of(a.Build), "act", a.Act.String())
 	d.insist(ctx, build.TypeAuctioneer, &a)

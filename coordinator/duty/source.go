@@ -13,7 +13,7 @@ type Source interface {
 	// Changed returns a channel that is closed at the next change. Call it before Look, so
 	// that no change is missed.
 	Changed() <-chan struct{}
-	// Look returns what is asked of the coordinator now. The caller owns it.
+	// Look returns the coordinator's current duties. The caller may modify the result.
 	Look() Look
 	// Build returns a copy of a live or retained build.
 	Build(id ID) (*build.Build, bool)
@@ -30,7 +30,7 @@ type Generation struct {
 	Group     beacon.Group // once Key.Done
 }
 
-// Look lists what the applied state asks of a coordinator.
+// Look is a snapshot of the duties that the applied farm state gives one coordinator.
 type Look struct {
 	FarmMillis int64
 	Generation             // for the key in use
@@ -40,8 +40,8 @@ type Look struct {
 	Openings   []raftfsm.OpeningDuty
 	Revoked    []ID // coordinators whose keys were revoked
 
-	// Old are the groups that were replaced and still serve builds. Signers and Lodged name
-	// what is theirs; all else is the present group's.
+	// Old lists the replaced signing groups that running builds still need. Signers and Lodged say which demands and
+	// openings belong to those groups. All others belong to the current group.
 	Old     []Generation
 	Signers map[raftfsm.Demand]beacon.GroupKey
 	Lodged  map[ID][]build.Coordinator // by build: to whom its openings are sealed
@@ -60,7 +60,7 @@ func (l *Look) generations() []*Generation {
 	return out
 }
 
-// signer is the group that must sign a demand.
+// signer returns the group that must sign a demand.
 func (l *Look) signer(d raftfsm.Demand) *Generation {
 	for i := range l.Old {
 		if l.Old[i].Group.Key == l.Signers[d] {
@@ -80,7 +80,7 @@ type source struct {
 
 func (s source) Changed() <-chan struct{} { return s.fsm.Changed() }
 
-// Look copies the lists. Their elements may be shared, because the state never changes them
+// Look implements Source. It copies the state's lists but shares their elements, because the state never changes those
 // in place.
 func (s source) Look() (look Look) {
 	s.fsm.Read(func(st *raftfsm.State) {
@@ -105,7 +105,8 @@ func (s source) Look() (look Look) {
 	return look
 }
 
-// readOld adds the groups that were replaced, and what is asked of them.
+// readOld fills in l.Old with the replaced signing groups that builds still need, and records which group each demand
+// and opening belongs to.
 func (l *Look) readOld(st *raftfsm.State) {
 	for _, o := range st.ServingGroups() {
 		made := raftfsm.KeyDuty{Deals: o.Keys.Deals, Qualified: o.Keys.Qualified, Done: true}

@@ -53,10 +53,9 @@ func wanted[K comparable, V any](duties []V, key func(V) K) map[K]V {
 // backoff returns the pauses between the tries of one duty.
 func backoff() retry.Backoff { return retry.Backoff{First: retryMin, Most: retryMax} }
 
-// turn waits until this node should propose something that any coordinator may propose. The
-// leader does so at once, and the others after a delay that grows with their place in the
-// roster. So a leader that does nothing causes only a short delay, and the same proposal
-// is rarely made twice. It returns false if ctx has ended.
+// turn waits until it is this node's turn to make a proposal that any coordinator could make. The leader does not wait.
+// The other nodes wait longer the later they are in the roster. So an inactive leader causes only a short delay, and
+// the same proposal is rarely made twice. The result is false if ctx has ended.
 func (d *Duties) turn(ctx context.Context) bool {
 	roster := d.roster()
 	for range cmp.Or(int(d.number(roster)), len(roster)+1) {

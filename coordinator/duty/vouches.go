@@ -15,8 +15,8 @@ import (
 // ErrNotStored is wrapped if too few coordinators find the outputs in the store.
 var ErrNotStored = errors.New("the outputs are not stored")
 
-// errRevoked is why a coordinator with a revoked key is not asked: its signature would not
-// count.
+// errRevoked is the reason recorded for a coordinator whose key is revoked. Such a coordinator is not asked, because
+// its signature would not count.
 var errRevoked = errors.New("the coordinator's key was revoked")
 
 // errNewRoster says that the members have changed, so the signatures must be gathered again.
@@ -78,7 +78,8 @@ func (d *Duties) CollectStored(ctx context.Context, buildID, assignment ID) erro
 	}
 }
 
-// collectStored is CollectStored for as long as members are the present roster.
+// collectStored makes one attempt of CollectStored with the given coordinators. It fails with errNewRoster if the
+// roster changes meanwhile.
 func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator, buildID, assignment ID) error {
 	b, attempt, err := d.deliverable(buildID, assignment)
 	if err != nil {
@@ -115,9 +116,9 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 	}
 }
 
-// collect gathers signatures on build.VouchBytes from t coordinators, sorted by id. The own
-// signature comes from own. A coordinator that does not sign may only be behind, so it is
-// asked again until ctx ends. The error then contains the last reason of each.
+// collect gathers a threshold of coordinators' signatures on build.VouchBytes, sorted by id. The function `own` makes
+// this node's signature. A coordinator that refuses may only be behind, so it is asked again until ctx ends. The error
+// then contains each coordinator's last reason.
 func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind build.Type, buildID, assignment, digest ID,
 	own func(ctx context.Context, buildID, assignment ID) ([]byte, error)) ([]build.Vouch, error) {
 	var calls sync.WaitGroup

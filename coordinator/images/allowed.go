@@ -16,7 +16,7 @@ import (
 // maxAllowed bounds the list of allowed registries, which each pull reads.
 const maxAllowed = 256
 
-// allowance is the content of a file in allowed/.
+// allowance is the content of a file in allowed/. It names one registry from which the farm may pull images.
 type allowance struct {
 	Prefix string `json:"prefix"`
 }
@@ -25,7 +25,7 @@ func (r *Registry) allowedFile(prefix string) string {
 	return filepath.Join(r.dir, "allowed", fileOf(prefix))
 }
 
-// Allowed returns the registries, or parts of them, from which the farm pulls, sorted.
+// Allowed returns the sorted prefixes (HOST or HOST/PATH) of the registries from which the farm may pull images.
 func (r *Registry) Allowed() (prefixes []string, err error) {
 	files, err := os.ReadDir(filepath.Join(r.dir, "allowed"))
 	if err != nil {
@@ -46,7 +46,8 @@ func (r *Registry) Allowed() (prefixes []string, err error) {
 	return prefixes, nil
 }
 
-// Allow adds HOST or HOST/PATH to Allowed, or withdraws it.
+// Allow adds a prefix (HOST or HOST/PATH) to the registries from which the farm may pull. If withdraw is true, it
+// removes the prefix.
 func (r *Registry) Allow(ctx context.Context, text string, withdraw bool) error {
 	prefix, err := ociimage.ParsePrefix(text)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 
 // Collection configures Collect.
 type Collection struct {
-	// Unwanted says which images without a name may be removed. While it runs nothing else
-	// changes the registry, and no new build can need an image that Unwanted allows to go.
+	// Unwanted returns a function that reports whether an unnamed image may be removed. While Unwanted runs, nothing else
+	// changes the registry, and no new build can start to need an image that it allows to be removed.
 	Unwanted func() (func(*Image) bool, error)
 	// Sweep is called after the records of unwanted images are removed. It gets the hashes
 	// of all blobs that the other images need, and the hashes of the removed images. A crash
@@ -66,7 +66,7 @@ func (r *Registry) Collect(ctx context.Context, c Collection) (gone []*Image, er
 	return gone, err
 }
 
-// unusedFor reports whether nobody has used an image in a submission for at least so long.
+// unusedFor reports whether the image has not been used in a submission for at least the given duration.
 func (r *Registry) unusedFor(img *Image, long time.Duration) (bool, error) {
 	info, err := os.Lstat(r.recordFile(img.Config.Hash))
 	if err != nil {

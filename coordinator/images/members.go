@@ -10,7 +10,8 @@ import (
 // is when the admin drops that member, even if she goes on as a customer. Without the mark, a name or a record counts as
 // a member's only while its account is a member.
 
-// freeIt says how a name can be taken from its owner. With --farm DIR alone, a command acts as the requester.
+// freeIt is the advice in errors about a name that another account owns. It names the admin's key, because a command
+// with only --farm DIR acts as the requester.
 const freeIt = "The admin can free the name with `gavel image rm %s --key FARM/keys/admin`"
 
 func (r *Registry) isMember(account [32]byte) bool { return r.IsMember != nil && r.IsMember(account) }
@@ -26,13 +27,14 @@ func (r *Registry) mayChange(x name, by [32]byte) error {
 	return nil
 }
 
-// Owns reports whether an account has added an image, and has not left the farm's members since.
+// Owns reports whether the account added the image. It returns false for a former member of the farm that was a member
+// while it owned the image.
 func (r *Registry) Owns(account [32]byte, img *Image) bool {
 	return img.AddedBy == account && (!img.ByMember || r.isMember(account))
 }
 
-// MarkMembers marks the names and records of today's members that lack the mark. An earlier release made them, or
-// their account was admitted later. Call it before a member is dropped.
+// MarkMembers sets ByMember in all names and image records of current members. The flag is missing if an earlier
+// release wrote the record, or if the account became a member later. Call MarkMembers before a member is removed.
 func (r *Registry) MarkMembers(ctx context.Context) error {
 	if err := r.Refresh(ctx); err != nil {
 		return err

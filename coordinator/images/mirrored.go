@@ -26,15 +26,15 @@ import (
 const (
 	// maxRevisionBytes bounds a revision: a record with thousands of layers.
 	maxRevisionBytes = 512 << 10
-	// useEvery is how often the use of an image is told to other coordinators.
+	// useEvery is how often an image's last-use time is sent to the other coordinators.
 	useEvery = admission / 4
 )
 
-// revision is the last change of a file of the registry. It is kept in revisions/, also after a
-// removal, so that a coordinator that missed the removal does not bring the file back.
+// revision is the latest change to one file of the registry. Revisions are stored in revisions/, and stay there after
+// the file is removed, so that a coordinator that missed the removal does not bring the file back.
 type revision struct {
-	// Version is higher than that of every change that had returned before. It follows the wall
-	// clock where it can, so of two changes at the same time the later one stays.
+	// Version is higher than the version of every change that completed earlier. It follows the wall clock where possible,
+	// so the later of two concurrent changes wins.
 	Version        uint64          `json:"version"`
 	Content        json.RawMessage `json:"content,omitempty"` // empty if the file is removed
 	UsedWallMillis int64           `json:"used_wall_millis,omitempty"`
@@ -66,7 +66,8 @@ var fileKeys = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(records/[0-9a-f]{64}|(names|allowed)/[0-9a-f]{2,240})\.json$`)
 })
 
-// Mirror has the registry mirrored. Call it before the registry is used.
+// Mirror registers the registry with a mirror, which copies its changes between the coordinators. Call it before the
+// registry is used.
 func (r *Registry) Mirror(ctx context.Context, with *mirror.Mirror) error {
 	m := &mirrored{registry: r, revisions: map[string]revision{}}
 	for _, kind := range []string{"records", "names", "allowed"} {
@@ -113,7 +114,7 @@ func (m *mirrored) load(ctx context.Context, kind string) error {
 	}))
 }
 
-// apply makes a file of the registry what a revision says.
+// apply writes or removes a file of the registry, so that the file matches the revision.
 func (m *mirrored) apply(key string, v revision) error {
 	file := m.file(key)
 	if len(v.Content) == 0 {
@@ -135,7 +136,7 @@ func (m *mirrored) apply(key string, v revision) error {
 	return nil
 }
 
-// store keeps and applies a revision, unless a newer one is known. m.mu is held.
+// store saves and applies a revision, unless a newer one is known. The caller must hold m.mu.
 func (m *mirrored) store(key string, v revision) error {
 	if v.Version <= m.revisions[key].Version {
 		return nil
@@ -146,7 +147,7 @@ func (m *mirrored) store(key string, v revision) error {
 	return m.apply(key, v)
 }
 
-// revise changes a file on this machine. nil removes it.
+// revise creates and applies a new revision of a file on this machine. A nil content removes the file.
 func (m *mirrored) revise(file string, content any, usedWallMillis int64) (err error) {
 	key, v := keyOf(file), revision{UsedWallMillis: usedWallMillis}
 	if content != nil {
@@ -164,7 +165,7 @@ func (m *mirrored) revise(file string, content any, usedWallMillis int64) (err e
 	return nil
 }
 
-// set writes a file of the registry, during a change.
+// set writes a file of the registry. Call it only inside Registry.change.
 func (r *Registry) set(file string, content any) error {
 	if r.mirrored == nil {
 		return r.write(file, content)
@@ -172,7 +173,7 @@ func (r *Registry) set(file string, content any) error {
 	return r.mirrored.revise(file, content, 0)
 }
 
-// remove removes a file of the registry, during a change.
+// remove removes a file of the registry. Call it only inside Registry.change.
 func (r *Registry) remove(file string) error {
 	if r.mirrored == nil {
 		return os.Remove(file)
@@ -180,7 +181,7 @@ func (r *Registry) remove(file string) error {
 	return r.mirrored.revise(file, nil, 0)
 }
 
-// recordUse records that an image is used now, during a change.
+// recordUse sets an image's last-use time to now. Call it only inside Registry.change.
 func (r *Registry) recordUse(img *Image) error {
 	now, file := time.Now(), r.recordFile(img.Config.Hash)
 	if r.mirrored == nil {
@@ -196,7 +197,8 @@ func (r *Registry) recordUse(img *Image) error {
 	return r.mirrored.revise(file, img, now.UnixMilli())
 }
 
-// spread returns when a majority of the coordinators has what the running change has written.
+// spread copies the files that the current change has written to the other coordinators. It returns once a majority has
+// them.
 func (r *Registry) spread(ctx context.Context) error {
 	if r.mirrored == nil {
 		return nil
@@ -208,8 +210,8 @@ func (r *Registry) spread(ctx context.Context) error {
 	return err
 }
 
-// Refresh takes over the changes that were made at other coordinators. Call it before Find, NamesOf
-// or List if they must know all of them.
+// Refresh fetches the changes that were made at other coordinators. Call it before Find, NamesOf or List if their
+// result must include those changes.
 func (r *Registry) Refresh(ctx context.Context) error {
 	if r.mirrored == nil {
 		return nil
@@ -217,7 +219,8 @@ func (r *Registry) Refresh(ctx context.Context) error {
 	return r.mirrored.shelf.FetchAll(ctx)
 }
 
-// Fetch is Refresh and Find for one image, by its digest.
+// Fetch gets the latest record of one image from the other coordinators, and returns that image. root is the image's
+// digest.
 func (r *Registry) Fetch(ctx context.Context, root string) (*Image, error) {
 	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys().MatchString(key) {
 		if err := r.mirrored.shelf.Fetch(ctx, key); err != nil {

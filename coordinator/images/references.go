@@ -12,20 +12,22 @@ import (
 )
 
 const (
-	// maxAccountManifests bounds the digests that one account gives one image; its oldest make room. maxManifests
-	// bounds those of all accounts, so that a record fits into a revision.
+	// maxAccountManifests limits the manifest digests that one account may attach to one image. At the limit, the account's
+	// oldest digest is dropped. maxManifests limits the digests of all accounts together, so that a record fits into a
+	// revision.
 	maxAccountManifests = 32
 	maxManifests        = 1024
 )
 
-// Manifest is the digest of a manifest or an index that leads to an image. The caller of Put has checked that.
+// Manifest is the digest of an OCI manifest or index that refers to an image. The caller of Put must have verified that
+// reference.
 type Manifest struct {
 	Digest string   `json:"digest"`
 	By     [32]byte `json:"by"`
 }
 
-// keep records an image, or adds its manifests to the record that there is, during a change. A new record gets used as
-// the time of its last use.
+// keep writes the record of a new image, with `used` as its last-use time. If the image already has a record, keep adds
+// the new manifest digests to it. Call it only inside Registry.change.
 func (r *Registry) keep(img *Image, by [32]byte, used time.Time) error {
 	file := r.recordFile(img.Config.Hash)
 	old, err := r.record(img.Config.Hash)
@@ -83,8 +85,8 @@ func (i *Image) hasManifest(digest string) bool {
 	return slices.ContainsFunc(i.Manifests, func(m Manifest) bool { return m.Digest == digest })
 }
 
-// PutPulled is Put for an image that the farm has pulled for an account. A tag gets ref.Source() as its name, which no
-// account can take. An image that was pulled by its digest gets no name.
+// PutPulled is like Put, for an image that the farm has pulled for an account. An image that was pulled by tag is named
+// ref.Source(), a name that no account can take. An image that was pulled by digest gets no name.
 func (r *Registry) PutPulled(ctx context.Context, ref ociimage.Reference, img *Image, by [32]byte, stored func() error) error {
 	if ref.Digest != "" {
 		return r.put(ctx, "", img, by, true, time.Now(), stored)
@@ -121,7 +123,7 @@ func (r *Registry) ByDigest(digest string) (*Image, error) {
 	return nil, missing
 }
 
-// Tagged is an image that has a spelling of a tag as its name.
+// Tagged is a stored image whose name is one of the equivalent spellings of a tag.
 type Tagged struct {
 	*Image
 	Name   string   // as the tag is spelled in the store
@@ -130,8 +132,8 @@ type Tagged struct {
 	Pulled bool     // the farm has pulled the image for this tag
 }
 
-// Tagged returns the images that have a spelling of ref as their name, in the order of ref.Spellings. The image that was
-// pulled for ref comes last.
+// Tagged returns the images whose name is one of the equivalent spellings of ref, in the order of ref.Spellings. The
+// image that the farm pulled for ref comes last.
 func (r *Registry) Tagged(ref ociimage.Reference) (all []Tagged, err error) {
 	for _, n := range append(ref.Spellings(), ref.Source()) {
 		var x name
@@ -167,7 +169,7 @@ func (r *Registry) ByTag(ref ociimage.Reference, counts func(owner [32]byte) boo
 	return nil, false, fmt.Errorf("%w: %q", ErrNotFound, ref)
 }
 
-// spellings returns the names that mean the same as a name.
+// spellings returns all equivalent ways to write an image name.
 func spellings(n string) []string {
 	if ref, err := ociimage.ParseReference(n); err == nil && !isPulled(n) {
 		return ref.Spellings()

@@ -34,33 +34,34 @@ var ErrTaken = errors.New("the name is taken")
 var ErrFull = errors.New("no room for another image")
 
 const (
-	// maxImages and maxNames bound the images of a farm and their names, because a listing
-	// is one message. The other two are the bounds for one account.
+	// maxImages and maxNames limit a farm's images and names, because a listing must fit into one message. maxAccountImages
+	// and maxAccountNames are the limits for one account.
 	maxImages        = 2048
 	maxNames         = 4096
 	maxAccountImages = 512
 	maxAccountNames  = 1024
 	// maxSourceBytes bounds the text about an image's origin.
 	maxSourceBytes = 1024
-	// admission is how long after Use a build may still enter the farm state: twice the time
-	// that a proposal may take.
+	// admission is how long after a call of Use the build may still enter the farm state. It is twice the timeout of a
+	// proposal.
 	admission = 20 * time.Second
 	// lockPoll is how often a lock that another process holds is tried.
 	lockPoll = 10 * time.Millisecond
 )
 
-// Image is what an image is made of.
+// Image is the record of a container image: the digests of its config and layers, and who added it.
 type Image struct {
 	Config   cas.Digest   `json:"config"`
 	Layers   []cas.Digest `json:"layers"` // uncompressed, oldest first
 	Platform string       `json:"platform"`
 	Source   string       `json:"source"`
-	// AddedBy is the account that uploaded it, at its coordinator's wall time.
+	// AddedBy is the account that uploaded the image. AddedWallMillis is the coordinator's wall time at the upload.
 	AddedBy         [32]byte `json:"added_by"`
 	AddedWallMillis int64    `json:"added_wall_millis"`
 	// ByMember is set if AddedBy has been a member of the farm since it added the image.
 	ByMember bool `json:"by_member,omitempty"`
-	// Manifests are its other digests. Only they and ByMember change in a record.
+	// Manifests are the digests of OCI manifests and indexes that also identify the image. Only Manifests and ByMember
+	// change after the record is written.
 	Manifests []Manifest `json:"manifests,omitempty"`
 }
 
@@ -92,7 +93,7 @@ type name struct {
 	Owner [32]byte `json:"owner"`
 	// ByMember is set if Owner has been a member of the farm since it took the name.
 	ByMember bool `json:"by_member,omitempty"`
-	// Earlier are the hashes that the name had before, the newest first. Their images may be gone.
+	// Earlier lists the hashes that the name pointed to before, the newest first. Their images may have been removed.
 	Earlier []string `json:"earlier,omitempty"`
 }
 
@@ -109,8 +110,8 @@ type name struct {
 type Registry struct {
 	// Damaged lists the damaged files that Mirror has replaced.
 	Damaged []error
-	// Collected, unless nil, is called when another coordinator has collected images. It removes this machine's
-	// blobs for which freed is true. Set it before Mirror.
+	// Collected, if set, is called after another coordinator has garbage-collected images. It must remove this machine's
+	// blobs for which freed returns true. Set it before calling Mirror.
 	Collected func(ctx context.Context, freed func(hash string, used time.Time) bool) error
 	// IsMember, unless nil, reports whether an account is a member of the farm now. Set it before the registry is used.
 	IsMember func(account [32]byte) bool
@@ -171,9 +172,9 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 	return r.spread(ctx)
 }
 
-// Put records an image and gives it a name. The name must be free or belong to by, unless
-// admin is set. Put calls stored, while nothing can be collected, to check that the image's
-// blobs are there, and returns its error.
+// Put records an image and gives it the name n. The name must be free or belong to the account `by`, unless admin is
+// set. Put calls `stored` to check that the image's blobs exist, and returns its error. No garbage collection runs
+// during that call.
 func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, admin bool, stored func() error) error {
 	if err := ociimage.CheckName(n); err != nil {
 		return err
@@ -181,7 +182,7 @@ func (r *Registry) Put(ctx context.Context, n string, img *Image, by [32]byte, a
 	return r.put(ctx, n, img, by, admin, time.Unix(0, 0), stored) // the name keeps the image; no build has used it yet
 }
 
-// put is Put for any name, or for none.
+// put implements Put without checking the form of the name. An empty name records the image without a name.
 func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, admin bool, used time.Time, stored func() error) error {
 	if err := r.Refresh(ctx); err != nil {
 		return err
@@ -212,8 +213,7 @@ func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, a
 	})
 }
 
-// printable removes characters from a text that could disturb the terminal of whoever reads
-// it.
+// printable removes the characters from a text that could disturb a terminal.
 func printable(text string) string {
 	text = strings.ToValidUTF8(text[:min(len(text), maxSourceBytes)], "")
 	return strings.Map(func(c rune) rune {
@@ -246,7 +246,7 @@ func (r *Registry) mayTake(all []name, n string, by [32]byte, admin bool) error 
 	return nil
 }
 
-// roomFor returns an error if an account may not have one more image.
+// roomFor returns an error if the account or the farm has reached its limit of images.
 func (r *Registry) roomFor(by [32]byte) error {
 	all, err := r.records()
 	if err != nil {
@@ -291,8 +291,8 @@ func (r *Registry) Unname(ctx context.Context, n string, by [32]byte, admin bool
 	return root, err
 }
 
-// Use finds an image by its digest for somebody who is about to submit a build in it. It
-// keeps the image from being collected until the build has had time to enter the farm state.
+// Use returns the image with a digest, for a caller that is about to submit a build in that image. It protects the
+// image from garbage collection until the build has had time to enter the farm state.
 func (r *Registry) Use(ctx context.Context, root string) (img *Image, err error) {
 	if _, err := r.Fetch(ctx, root); err != nil {
 		return nil, err
@@ -326,7 +326,7 @@ func namesOf(all []name, img *Image) (names []string) {
 	return names
 }
 
-// Earlier returns the digests that a name had before, the newest first. A name that was removed begins anew.
+// Earlier returns the digests that a name pointed to before, the newest first. Removing a name clears this history.
 func (r *Registry) Earlier(n string) (roots []string, err error) {
 	var x name
 	err = r.read(r.nameFile(n), &x)

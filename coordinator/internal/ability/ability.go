@@ -1,5 +1,5 @@
-// Package ability says whether a pool can build, and which of its workers are sick. It makes the terms of a default
-// build as a client does, and asks the state machine's own rule about them. It never changes the farm state.
+// Package ability reports whether a pool can run builds, and which of its workers are sick. It creates the terms of a
+// default build as a client would, and checks them with the state machine's own rules. It never changes the farm state.
 package ability
 
 import (
@@ -18,10 +18,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxImagesTried bounds the images for which a pool's field is computed. The most widely offered ones are tried.
+// maxImagesTried limits the images for which a pool's ability to build is checked. The images that most workers offer
+// are tried.
 const maxImagesTried = 4
 
-// storedImage stands for any image of the farm's store. No worker has it in its own engine.
+// storedImage is a placeholder digest for any image in the farm's store. No worker has this image in its own container
+// engine.
 var storedImage = "sha256:" + strings.Repeat("0", 64)
 
 // DefaultTerms returns the terms that gavel submit without flags signs for a command that has not run before.
@@ -40,8 +42,8 @@ func DefaultTerms(st *raftfsm.State, pool *build.Pool) (*build.Terms, error) {
 	return t, err
 }
 
-// Of says what becomes of a default build in a pool. If the pool's workers run only images, that build names one.
-// It visits all workers of the pool several times.
+// Of reports whether a default build can start in a pool, and if not, why. If the pool's workers run only images, Of
+// assumes a build that names an image. It iterates over all workers of the pool several times.
 func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 	a := &gavelv1.PoolAbility{Pool: pool.Name, CanBuild: poolsize.No}
 	if closed, _ := st.PoolStanding(pool.Name); closed {
@@ -86,7 +88,8 @@ func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 
 func begins(p build.Prospect) bool { return p.Obstacle.Code == build.Done }
 
-// bestProspect returns the prospect of terms in the first image in which they can begin, or else in which they wait longest.
+// bestProspect tries the terms with each image, and returns the outlook for the first image in which the build can
+// start. If there is no such image, it returns the outlook in which the build may wait longest for workers.
 func bestProspect(st *raftfsm.State, t build.Terms, images []string) (best build.Prospect) {
 	for i, image := range images {
 		t.Platform = image
@@ -101,7 +104,8 @@ func bestProspect(st *raftfsm.State, t build.Terms, images []string) (best build
 	return best
 }
 
-// census is what the workers of a pool offer. It leaves out the drained and the removed ones, and decides no answer by a count.
+// census summarises the platforms that a pool's workers offer. It leaves out drained and removed workers. Its counts
+// never decide whether the pool can build.
 type census struct {
 	host     bool           // some worker runs builds without an image
 	offering map[string]int // workers, by image
@@ -148,7 +152,7 @@ func (c *census) images() []string {
 	return own[:min(len(own), maxImagesTried)]
 }
 
-// explain returns the state machine's reason, with what only the census knows.
+// explain returns the state machine's reason why a build cannot start, and adds details about missing or sick workers.
 func (c *census) explain(obstacle build.Outcome) string {
 	why := obstacle.Detail
 	switch {

@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Loss says what a pool could no longer do after a worker's departure. It is "" if default builds go on as before, with
-// the workers' own tools and in images. It visits all workers of the pool several times.
+// Loss describes which builds a pool could no longer run after a worker leaves. It returns "" if default builds are not
+// affected, both with the workers' own tools and in images. It iterates over all workers of the pool several times.
 func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	w, known := st.Worker(d.Worker)
 	if !known || !w.In(pool) {
@@ -49,7 +49,7 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	return fmt.Sprintf("pool %s %s", pool.Name, loss)
 }
 
-// stopped says what becomes of a build that cannot begin.
+// stopped describes whether a build that cannot start would wait or be refused, and why.
 func stopped(p build.Prospect) string {
 	if p.WaitMillis > 0 {
 		return fmt.Sprintf("falls below its minimum, and new builds wait for up to %s: %s", words.LastingMillis(p.WaitMillis), p.Obstacle.Detail)

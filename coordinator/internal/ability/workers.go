@@ -14,7 +14,8 @@ func Removed(st *raftfsm.State, w *build.Worker) bool {
 	return p.Drains && len(w.Platforms) == 0 || p.Expired || st.KeyRevoked(w.ID)
 }
 
-// Sick returns the part that has failed on a worker. It is "" for a healthy worker, and for one that has gone or was removed.
+// Sick names the part of a worker that has failed. It returns "" for a healthy worker, and for a worker that has gone
+// or was removed.
 func Sick(st *raftfsm.State, w *build.Worker) string {
 	switch p := st.Presence(w.ID); {
 	case p.Gone || Removed(st, w):
@@ -26,8 +27,8 @@ func Sick(st *raftfsm.State, w *build.Worker) string {
 	}
 }
 
-// Working returns a test for the workers that take some of a pool's builds. It does not look at the terms of a
-// build, and so not at stakes. In return it is cheap enough for each description of the farm.
+// Working returns a function that reports whether a worker accepts at least some builds of the pool. The function
+// ignores a build's terms, and therefore stakes. That makes it cheap enough to call whenever the farm is described.
 func Working(st *raftfsm.State, pool *build.Pool) func(*build.Worker) bool {
 	profile, _ := st.Profile(pool.Name)
 	return func(w *build.Worker) bool {

@@ -1,10 +1,15 @@
-// Package actioncache is the farm's action cache, as REAPI has it: which result an action had. A result of the farm
-// comes only from the account whose build delivered exactly that. Its team gets it, and others only if it was verified
-// and they can read all inputs themselves. Every such hit must meet the caller's order, by what is known of its build now.
-// A result that a client uploads is marked as unverified, answers no Execute, ends with the token that made it,
-// and is withdrawn when a verified build contradicts it.
-// The cache needs neither a leader nor a worker, but an invocation gets an unconfirmed result only when a majority of
-// the coordinators has recorded that. Coordinators that mirror a store share it.
+// Package actioncache implements the farm's REAPI action cache, which maps an action to its result. It has two kinds of
+// results: those that the farm built, and those that clients uploaded.
+//
+// A farm result is accepted only from the account whose build delivered exactly that result. The account's team can use
+// it. Other accounts can use it only if it was verified and they can read all its inputs themselves. Each hit must meet
+// the caller's verification requirements, judged by the build's current status.
+//
+// An uploaded result is marked as unverified, and never answers an Execute call. It expires with the token that
+// uploaded it, and is withdrawn when a verified build contradicts it.
+//
+// The cache needs neither a leader nor a worker. But an invocation gets an unconfirmed result only after a majority of
+// the coordinators has recorded the hit. Coordinators that mirror a store share one cache.
 package actioncache
 
 import (
@@ -31,62 +36,67 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Blobs is the farm's store with its rules.
+// Blobs is the farm's blob store, with its per-account access rules.
 type Blobs interface {
 	// Encoded reads an action and its command with the rights of an account.
 	Encoded(ctx context.Context, account build.ID, d cas.Digest) (raw, command []byte, err error)
-	// View is the store as an account sees it.
+	// View returns the store restricted to the blobs that an account may read.
 	View(account build.ID) cas.Store
 	// Manifest reads a manifest with the rights of an account.
 	Manifest(ctx context.Context, account build.ID, d cas.Digest) (*build.Manifest, error)
 	// Holds returns nil if an account can read an action and all its inputs.
 	Holds(ctx context.Context, account build.ID, d cas.Digest) error
-	// Share lets an account read blobs, if the store has all of them.
+	// Share grants an account read access to blobs. It fails unless the store has all of them.
 	Share(ctx context.Context, account build.ID, ds []cas.Digest) error
 }
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Entries *Entries      // from OpenEntries
 	Dir     string        // without Entries, the directory of an engine for this cache alone
 	Copies  *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
 	Caller  func(context.Context) ([32]byte, error)
-	// AccountOf returns the account of a caller, who may be one of its users (see scope.Users). A user's results
-	// are kept apart like an account's. With nil, every caller is an account.
+	// AccountOf returns the account of a caller. A caller may be one of several users of an account (see scope.Users), and
+	// each user's results are kept separate. If AccountOf is nil, every caller is an account.
 	AccountOf func(caller build.ID) build.ID
 	Known     func(account build.ID) bool // whether the farm has this account
 	Blobs     Blobs
 	Names     *names.Table // of blobs by BLAKE3
 	Build     func(ctx context.Context, id build.ID) (*build.Build, error)
-	// Order returns how well a caller wants results checked. If it is nil, the call's headers say so.
+	// Order returns how thoroughly the caller requires results to be verified. If Order is nil, the requirement is read
+	// from the call's headers.
 	Order func(context.Context) assurance.Order
-	// Release returns nil if an account may now be given a result of a build under an order. row is the
-	// result's number in a shift, or -1. If Release is nil, the record that Build returns decides alone.
+	// Release returns nil if a build's result currently meets the verification requirement o, so that the account may
+	// receive it. row is the action's index in a shift (a build of many actions), or -1. If Release is nil, only the record
+	// that Build returns is checked.
 	Release func(ctx context.Context, account, id build.ID, row int, o assurance.Order) error
-	// Hit, unless nil, records for the invocation of a call that it gets this result. It is called last, when nothing
-	// else can keep the result back.
+	// Hit, if set, records that the caller's Bazel invocation receives this result. It is called last, after all checks
+	// that could withhold the result.
 	Hit func(ctx context.Context, account, id build.ID, row int) error
-	// Platforms returns what platforms mean for an account now. With nil they mean what they do in the releases.
+	// Platforms returns the current rules that resolve an account's platform properties. If Platforms is nil, the
+	// properties are resolved as in earlier releases.
 	Platforms func(account build.ID) platform.Farm
-	// Teammate is raftfsm.State.Teammate. With nil no account has a team.
+	// Teammate returns an account's team membership, as raftfsm.State.Teammate does. If it is nil, no account has a team.
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
-	// Priced reports whether a pool has prices. With nil no pool has.
+	// Priced reports whether a pool has prices. If Priced is nil, no pool has prices.
 	Priced func(pool string) bool
-	// Client returns the token of a call, or the zero value, and reports whether the call comes straight from a client
-	// of REAPI. With nil no call has a token, and only the call's headers say where it comes from.
+	// Client returns the token of a call, or the zero Token if there is none. straight is true if the call comes directly
+	// from a REAPI client. If Client is nil, no call has a token, and a call's origin is read from its headers.
 	Client func(context.Context) (_ Token, straight bool)
-	// Valid reports whether the token with this order is still valid. Client needs it.
+	// Valid reports whether the token of the given standing order is still valid. It must be set if Client is set.
 	Valid func(order build.ID) bool
-	// MayUpload returns nil if a caller may store blobs, and so results. With nil every account may.
+	// MayUpload returns nil if a caller may store blobs, and therefore results. If MayUpload is nil, every account may
+	// upload.
 	MayUpload func(ctx context.Context, caller build.ID) error
-	// Note records that an account has used an upload, or must hear that it was withdrawn. With nil no upload is taken.
+	// Note records that an account has used an uploaded result, or must be told that the result was withdrawn. If Note is
+	// nil, the cache accepts no uploads.
 	Note func(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error
-	// Made, unless nil, records for the invocation of a call that it has uploaded this result.
+	// Made, if set, records that the caller's Bazel invocation has uploaded this result.
 	Made func(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error
 	Log  *slog.Logger
 }
 
-// Token is what the cache needs to know about a caller's token.
+// Token holds the properties of a caller's token that matter to the cache.
 type Token struct {
 	Order  build.ID
 	Limits tokens.Limits
@@ -101,7 +111,7 @@ type Server struct {
 	shifts shifts
 }
 
-// New makes a server.
+// New returns an action cache server with the given configuration.
 func New(c Config) *Server {
 	if c.Order == nil {
 		c.Order = assured.OrderOf
@@ -126,7 +136,7 @@ func New(c Config) *Server {
 // maxCalls is how many calls run at once; others wait. Each may read trees of the store.
 const maxCalls = 64
 
-// Query says who asks about which action.
+// Query identifies the caller of a cache request and the action that the request is about.
 type Query struct {
 	Caller   build.ID   // an account, or one of its users
 	Action   cas.Digest // by SHA-256; zero if only Blake3 is known
@@ -142,7 +152,7 @@ type Query struct {
 // maxInstanceBytes bounds an instance name.
 const maxInstanceBytes = 1024
 
-// about returns who makes a call, and the action that the call is about.
+// about authenticates the caller, and returns the Query for the action that a request names.
 func (s *Server) about(ctx context.Context, in interface {
 	GetInstanceName() string
 	GetActionDigest() *repb.Digest
@@ -177,8 +187,9 @@ func (s *Server) about(ctx context.Context, in interface {
 	return q, nil
 }
 
-// origin adds the token to assured.OriginOf. A caller without the account's key is always a client: the cache checks only that a build
-// is the account's, so such a caller could otherwise name another's build and then read its outputs.
+// origin is like assured.OriginOf, but also returns the call's token. A caller without the account's key always counts
+// as a plain client, whatever its headers claim. The cache checks only that a build belongs to the account, so such a
+// caller could otherwise name another user's build and then read its outputs.
 func (c *Config) origin(ctx context.Context) (origin assured.Origin, blake3 string, t Token) {
 	if c.Client != nil {
 		var straight bool
@@ -190,8 +201,8 @@ func (c *Config) origin(ctx context.Context) (origin assured.Origin, blake3 stri
 	return origin, blake3, t
 }
 
-// TakesUploads reports whether the caller may upload results. A proxy of an earlier release may not, because its
-// Execute looks results up as its clients do.
+// TakesUploads reports whether the caller may upload results. A proxy of an earlier release may not, because the cache
+// cannot tell that proxy's look-ups for Execute from those of its clients.
 func (s *Server) TakesUploads(ctx context.Context) bool {
 	origin, _, token := s.config.origin(ctx)
 	return origin == assured.Client && s.config.Note != nil && token.Limits&tokens.ReadOnly == 0
@@ -204,7 +215,7 @@ func (c *Config) accountOf(caller build.ID) build.ID {
 	return c.AccountOf(caller)
 }
 
-// enter waits until there is room for a call. Call leave at its end.
+// enter waits until fewer than maxCalls calls are running. Call leave when the call ends.
 func (s *Server) enter(ctx context.Context) (leave func(), err error) {
 	if err := s.calls.Acquire(ctx, 1); err != nil {
 		return nil, status.FromContextError(err).Err()
@@ -212,7 +223,7 @@ func (s *Server) enter(ctx context.Context) (leave func(), err error) {
 	return func() { s.calls.Release(1) }, nil
 }
 
-// GetActionResult implements ActionCache. A result of the farm comes before every upload.
+// GetActionResult implements ActionCache. It prefers a result that the farm built to any uploaded result.
 func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRequest) (*repb.ActionResult, error) {
 	q, err := s.about(ctx, in)
 	if err != nil {
@@ -222,7 +233,8 @@ func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRe
 	return s.noted(ctx, q, r, err)
 }
 
-// noted returns the outcome of a look-up, when a result of the farm is in the record of the call's invocation.
+// noted passes on the outcome of a look-up. If the look-up found a result that the farm built, noted first records the
+// hit for the caller's Bazel invocation.
 func (s *Server) noted(ctx context.Context, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
 	if err != nil || s.config.Hit == nil {
 		return r, err
@@ -258,8 +270,9 @@ func (s *Server) get(ctx context.Context, q Query, in *repb.GetActionResultReque
 	return r, nil
 }
 
-// renamed ends a look-up by BLAKE3 that has found r or err under that name. Strangers and earlier releases have results
-// only under the name by SHA-256, which follows from the inputs.
+// renamed completes a look-up by BLAKE3 digest, whose outcome so far is r and err. After a miss it computes the
+// action's SHA-256 digest and looks again, because results of other teams and of earlier releases are stored only under
+// that digest. It returns the result with BLAKE3 digests.
 func (s *Server) renamed(ctx context.Context, who reader, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
 	view := s.config.Names.View(s.config.Blobs.View(q.Caller))
 	if status.Code(err) == codes.NotFound {
@@ -279,7 +292,7 @@ func (s *Server) renamed(ctx context.Context, who reader, q Query, r *repb.Actio
 	return r, nil
 }
 
-// view returns the store as a caller sees it, with the names that an action has.
+// view returns the store restricted to the caller's blobs, addressed by the same digest function as the action n.
 func (c *Config) view(caller build.ID, n name) cas.Store {
 	if n.blake3 {
 		return c.Names.View(c.Blobs.View(caller))
@@ -287,8 +300,8 @@ func (c *Config) view(caller build.ID, n name) cas.Store {
 	return c.Blobs.View(caller)
 }
 
-// UpdateActionResult implements ActionCache. It takes a client's result as an upload, whatever that says about itself.
-// From a proxy's pipeline it takes only a result that names the build which delivered it.
+// UpdateActionResult implements ActionCache. It stores a client's result as an unverified upload, whatever the result's
+// metadata claims. From a proxy's pipeline it accepts only a result that names the build that delivered it.
 func (s *Server) UpdateActionResult(ctx context.Context, in *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
 	q, err := s.about(ctx, in)
 	switch {

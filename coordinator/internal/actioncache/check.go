@@ -17,21 +17,22 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// checked is a result that a build has delivered.
+// checked is a result that has been compared with the build that delivered it, with the blobs that it refers to.
 type checked struct {
 	*pipeline.Prepared
 	result *repb.ActionResult // as it is kept
 	blobs  []blob             // of its outputs, in directories too
-	// streams are the blobs of standard output and standard error, which only the owner and the team get.
+	// streams are the blobs of standard output and standard error. Only the result's owner and its team may read them.
 	streams []blob
-	// public says that strangers may get the result if it is verified. They get none that lacks an output, because
-	// only the client that asked knows whether it may, and no reports.
+	// public is true if accounts outside the team may get the result once it is verified. It is false for test reports. It
+	// is also false if an output is missing, because only the requesting client knows whether that is acceptable.
 	public bool
 }
 
 var errOtherAction = errors.New("the build that the result refers to ran a different action")
 
-// said returns the fields of a result's metadata that are kept: no text that a client may choose.
+// said copies the worker and the timestamps from a result's metadata. It drops all other fields, because a client could
+// put any text in them.
 func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
 	return &repb.ExecutedActionMetadata{
 		Worker: m.GetWorker(), QueuedTimestamp: m.GetQueuedTimestamp(),
@@ -40,8 +41,8 @@ func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
 	}
 }
 
-// check returns a result if an account's build delivered exactly it for the action. p is nil if the caller has not
-// translated the action. row is the action's number if the build is a shift, or -1.
+// check verifies that the caller's build b delivered exactly the result r for the action d. p is the action translated
+// into the farm's format, or nil if check must translate it. row is the action's index if the build is a shift, or -1.
 func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
 	if b.Requester != caller || b.State != build.Settled && b.State != build.Pricing {
 		return nil, errors.New("the build that the result refers to is not yours, or has no result yet")
@@ -67,7 +68,8 @@ func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pi
 	return s.compare(ctx, caller, p, b, row, r)
 }
 
-// compare is check for one translation of the action.
+// compare verifies that build b delivered exactly the result r for p, which is one translation of the action into the
+// farm's format.
 func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
 	m, err := s.result(ctx, caller, b, p.Action, row)
 	if err != nil {
@@ -113,7 +115,7 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	return c, nil
 }
 
-// inlines reports whether a result has none or all of a stream's bytes within it.
+// inlines reports whether raw, the inline copy of an output stream, is either empty or the complete stream.
 func inlines(raw []byte, s annex.Stream) bool {
 	return len(raw) == 0 || cas.Of(raw) == s.Plain.Digest()
 }

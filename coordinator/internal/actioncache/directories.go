@@ -12,9 +12,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// withDirectories stores each Directory of a result's Trees as a blob, and adds these to the blobs that a hit shares.
-// Please names them as inputs of its next actions. REAPI does not promise them, so those of Trees that are too large or
-// cannot be read are left out. It fails only if the store does.
+// withDirectories stores each Directory message of a result's Trees as a separate blob, and adds those blobs to the
+// list that a hit shares. The build tool Please uses them as inputs of later actions. REAPI does not guarantee these
+// blobs, so Trees that are too large or unreadable are skipped. withDirectories fails only if the store fails.
 func (s entries) withDirectories(ctx context.Context, caller build.ID, r *repb.ActionResult, blobs []blob) ([]blob, error) {
 	if len(r.OutputDirectories) == 0 {
 		return blobs, nil

@@ -38,7 +38,7 @@ var actions = mirroredrows.Kind{
 	Volatile: func(content []byte) bool { return parseEntry(content).judgement().GetDiffers() == "" },
 }
 
-// Entries are the rows of a cache.
+// Entries is the database table that holds the entries of an action cache.
 type Entries = mirroredrows.Set
 
 // OpenEntries returns the entries in a store's engine, and mirrors them unless m is nil.
@@ -46,7 +46,8 @@ func OpenEntries(db *kv.DB, m *mirror.Mirror) *Entries {
 	return mirroredrows.Open(actions, rows.New(db, kv.Actions), m)
 }
 
-// Mirrored mirrors the cache in a directory of its own, and returns the shelf for Config.Copies.
+// Mirrored registers a cache that has a directory of its own with the mirror. It returns the shelf to use as
+// Config.Copies.
 func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf {
 	return m.Add(actions.Name, mirroredrows.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
 }
@@ -72,7 +73,8 @@ func parseEntry(raw []byte) *entry {
 	return nil
 }
 
-// read returns the content of a row whose loss costs one more build, or nil. It records a use at the given time.
+// read returns the content of a row, or nil, and records a use at the given time. A read error is only logged, so use
+// read only for rows whose loss costs no more than a rebuild.
 func (s entries) read(key string, used time.Time) []byte {
 	raw, err := s.set.Read(key, used)
 	if err != nil {
@@ -81,7 +83,7 @@ func (s entries) read(key string, used time.Time) []byte {
 	return raw
 }
 
-// use records that an entry is used.
+// use sets the last-use time of an entry to now.
 func (s entries) use(key string) { s.read(key, time.Now()) }
 
 // writeError logs a failed write, and returns the error for the client.
@@ -90,13 +92,14 @@ func (s entries) writeError(err error) error {
 	return cmp.Or(s.set.Copies.Failed(err), status.Error(codes.Internal, "the action cache cannot be written; ask the farm's operator"))
 }
 
-// Sweep removes the entries that were not used since a time.
+// Sweep removes the entries that were last used before the given time.
 func (s *Server) Sweep(ctx context.Context, before time.Time) error {
 	return s.set.Table.Sweep(ctx, before, nil)
 }
 
-// SweepLost removes the results that lack an output and were not used since a time, and the lists in which every upload
-// does. Judgements stay. has must not count as a use of a blob.
+// SweepLost removes entries that were last used before the given time and whose blobs are gone. A result is removed if
+// one of its outputs is missing. A list of uploads is removed if every upload misses an output. Judgements of uploads
+// are kept. `has` must not update a blob's last-use time.
 func (s entries) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
 	whole := func(blobs []blob) bool {
 		return !slices.ContainsFunc(digestsOf(blobs), func(d cas.Digest) bool { return d.Size > 0 && !has(d) })

@@ -9,7 +9,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// entry is a row of the cache as the releases have it. Its result names its build, which has the assurance.
+// entry is a row of the cache, in the format that earlier releases also read. Its result names a build, and that
+// build's record says how well the result was verified.
 type entry struct {
 	Owner    build.ID
 	Verified bool   // accounts of other teams may get it
@@ -46,13 +47,14 @@ func digestsOf(blobs []blob) (ds []cas.Digest) {
 	return ds
 }
 
-// wrapped returns a record in the form of entry.Result. It begins with a byte with which no protobuf begins. So a
-// coordinator of a release mirrors the entry and gives it to nobody.
+// wrapped encodes a record for storage in entry.Result. The encoding starts with a zero byte, which no protobuf message
+// does. So a coordinator of an earlier release still mirrors the entry, but never serves it.
 func wrapped(r wire.Record) []byte { return wire.Append([]byte{0}, r) }
 
 var errNotWrapped = errors.New("the cache entry's result lacks its prefix byte")
 
-// unwrap reads what wrapped has made.
+// unwrap decodes the record in e.Result into r. It returns errNotWrapped if the function wrapped did not encode that
+// field.
 func (e *entry) unwrap(r wire.Record) error {
 	raw, ok := bytes.CutPrefix(e.Result, []byte{0})
 	if !ok {
@@ -61,7 +63,7 @@ func (e *entry) unwrap(r wire.Record) error {
 	return wire.Decode(raw, r)
 }
 
-// kept is a result of the farm.
+// kept is a cached result that the farm built, as opposed to one that a client uploaded.
 type kept struct {
 	author
 	Result  []byte // repb.ActionResult
@@ -70,7 +72,8 @@ type kept struct {
 	placed
 }
 
-// placed is an action's platform at the time of a result.
+// placed is an action's platform properties, with the route (where to run) that they resolved to when the result was
+// stored.
 type placed struct {
 	Platform []byte // repb.Platform, as the client wrote it
 	route           // what it meant; zero if that is not known, as when a release has translated the action
@@ -96,7 +99,7 @@ func (k *kept) Code(c *wire.Coder) {
 	k.placed.Code(c)
 }
 
-// kept returns the result of the farm that an entry has.
+// kept decodes the farm-built result that an entry holds.
 func (e *entry) kept() (*kept, error) {
 	k := new(kept)
 	if err := e.unwrap(k); !errors.Is(err, errNotWrapped) {

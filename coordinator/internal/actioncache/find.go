@@ -19,7 +19,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Find returns a result of the farm that answers a caller's Execute under an order.
+// Find looks up a result for an Execute call. It returns only a result that the farm built and that meets the
+// verification requirement o.
 func (s *Server) Find(ctx context.Context, q Query, o assurance.Order) (*repb.ActionResult, error) {
 	q.origin = assured.Execute
 	r, err := s.find(ctx, s.config.readerOf(q.Caller), q, name{Digest: q.Action}, o)
@@ -30,7 +31,8 @@ func notFound(n name) error {
 	return status.Errorf(codes.NotFound, "there is no result of action %s that this account may use", n.Digest)
 }
 
-// find returns a result of the farm. If there is none, this machine has the newest lists of uploads afterwards.
+// find looks up a result that the farm built, first locally and then at the other coordinators. After a miss, this
+// machine also has the newest lists of uploads for the action.
 func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assurance.Order) (*repb.ActionResult, error) {
 	keys := s.places(who, n, q.Instance)
 	r, err := s.findIn(ctx, who, q, o, keys)
@@ -43,7 +45,8 @@ func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assura
 	return s.findIn(ctx, who, q, o, keys)
 }
 
-// places returns the rows in which a reader looks for a result of the farm. Those with streams come first.
+// places returns the keys of the rows in which a reader looks for a farm-built result. The rows of the reader and its
+// team come first, because they include standard output and standard error.
 func (s entries) places(who reader, n name, instance string) []string {
 	named, all := s.slots(who, n, instance, false), slots{}
 	if !n.blake3 {
@@ -53,7 +56,7 @@ func (s entries) places(who reader, n name, instance string) []string {
 	return slices.DeleteFunc(keys, func(key string) bool { return key == "" })
 }
 
-// findIn is find in this machine's rows.
+// findIn returns the first result under the given keys that the reader may use. It reads only this machine's rows.
 func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Order, keys []string) (*repb.ActionResult, error) {
 	for _, key := range keys {
 		e := parseEntry(s.read(key, time.Time{}))
@@ -72,7 +75,8 @@ func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Or
 	return nil, notFound(q.names()[0])
 }
 
-// give returns a result to a reader who may have it, if its blobs are still there.
+// give checks that a reader may use a cached result and that its blobs still exist. It then grants the reader access to
+// the blobs, and returns the result.
 func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
 	k, err := e.kept()
 	r := &repb.ActionResult{}
@@ -131,8 +135,8 @@ func (c *Config) requirePriced(ctx context.Context, id build.ID) error {
 
 func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }
 
-// placedNow returns what a platform means now, or nothing if the farm cannot say. A client that only uses the cache may
-// name any.
+// placedNow resolves platform properties with the farm's current settings. It returns the zero value if they cannot be
+// resolved, because a client that only uses the cache may name any platform.
 func (c *Config) placedNow(ctx context.Context, to reader, asked *repb.Platform) placed {
 	raw, err := proto.Marshal(asked)
 	if err != nil || len(raw) == 0 || c.Platforms == nil {
@@ -145,8 +149,8 @@ func (c *Config) placedNow(ctx context.Context, to reader, asked *repb.Platform)
 	return placed{raw, routeOf(at)}
 }
 
-// sameRoute returns nil if a result's platform still means what it meant. An image's tag may have moved, or the admin
-// may have changed the table of properties.
+// sameRoute returns nil if a result's platform properties still resolve as they did when the result was stored. They
+// may not, because an image's tag may have moved, or the admin may have changed the platform table.
 func (c *Config) sameRoute(ctx context.Context, to reader, k placed) error {
 	if k.route == (route{}) || c.Platforms == nil {
 		return nil

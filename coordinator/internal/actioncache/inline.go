@@ -10,10 +10,10 @@ import (
 	"gavel/cas"
 )
 
-// maxAnswerBytes is what an answer may grow to by inlining. gRPC's clients take 4 MiB unless they say otherwise.
+// maxAnswerBytes is the maximum size of a response with inlined contents. By default, gRPC clients accept 4 MiB.
 const maxAnswerBytes = 4<<20 - 64<<10
 
-// part is a content that a result may have inline.
+// part is an output file, standard output or standard error of a result. Its content may be inlined.
 type part struct {
 	name   string // for a person
 	raw    *[]byte
@@ -29,8 +29,8 @@ func partsOf(r *repb.ActionResult) []part {
 	return all
 }
 
-// inline adds the contents that a request asks for, as far as they fit and can be read. They are only a hint. Streams
-// that the entry has inline stay, because programs of the releases look only there.
+// inline adds the contents that a request wants inlined, if they fit and can be read. REAPI treats that wish only as a
+// hint. Output streams that are already inline stay so, because programs of earlier releases look for them only there.
 func inline(ctx context.Context, from cas.Store, in *repb.GetActionResultRequest, r *repb.ActionResult) {
 	const fieldBytes = 16 // for its tag, its length, and the longer length of its file
 	wanted, named := []bool{in.InlineStdout, in.InlineStderr}, map[string]bool{}

@@ -22,16 +22,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// outcome is what a build of the farm has made of an action.
+// outcome is the result that a farm build produced for an action, for comparison with uploaded results.
 type outcome struct {
 	result *repb.ActionResult // names the build
 	by     author
 	test   bool
 }
 
-// judge compares the uploads of an action with a result of the farm, if that is verified. It calls built only if an
-// upload waits for that; built may return nil. everywhere also looks at what other coordinators took. After a failure
-// the uploads stay unverified, and the next build or hit compares them.
+// judge compares the uploaded results of an action with a verified result of the farm, and confirms or withdraws them.
+// It calls `built` to get the farm's result only if an upload needs a verdict, and `built` may return nil. If
+// `everywhere` is set, uploads at other coordinators are included. After a failure the uploads stay unverified until
+// the next build or hit.
 func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool, built func() (*outcome, error)) {
 	for _, n := range q.names() {
 		open, err := s.unjudged(ctx, who, n, q.Instance, everywhere)
@@ -47,14 +48,16 @@ func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool
 	}
 }
 
-// waiting is an upload that a build may judge.
+// waiting is an uploaded result that still needs a verdict, or whose withdrawal is not fully announced yet.
 type waiting struct {
 	upload
-	// withdrawal is nil if no build has judged it yet. A withdrawn upload stays listed until all have heard of that.
+	// withdrawal is the verdict that withdrew the upload, or nil if no build has judged it yet. A withdrawn upload stays
+	// listed until all affected accounts have been notified.
 	withdrawal *gavelv1.UploadedResult
 }
 
-// unjudged returns the uploads that wait for a reader's build.
+// unjudged returns the uploads of an action that the reader's build can judge and that have no verdict yet. It also
+// returns withdrawn uploads that are still listed.
 func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]waiting, error) {
 	if s.config.Note == nil {
 		return nil, nil
@@ -84,7 +87,8 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 	return open, nil
 }
 
-// judgeBy confirms or withdraws uploads.
+// judgeBy compares each upload in `open` with the farm's result o, and confirms or withdraws the upload. It does
+// nothing unless o is verified.
 func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []waiting) error {
 	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
 	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
@@ -133,12 +137,12 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 	return nil
 }
 
-// copyVerdict gives an upload what a build has said about its content.
+// copyVerdict copies the fields that hold a build's verdict from one upload record to another.
 func copyVerdict(to, from *gavelv1.UploadedResult) {
 	to.Command, to.Build, to.Row, to.Differs, to.Wrong = from.Command, from.Build, from.Row, from.Differs, from.Wrong
 }
 
-// record stores a judgement. A withdrawal is on the disks of a majority when it returns.
+// record stores the verdict on an upload. When it returns, a withdrawal is on disk at a majority of the coordinators.
 func (s uploads) record(ctx context.Context, n name, j *gavelv1.UploadedResult) error {
 	raw, err := proto.Marshal(j)
 	if err != nil {
@@ -151,7 +155,7 @@ func (s uploads) record(ctx context.Context, n name, j *gavelv1.UploadedResult) 
 	return s.set.Spread(ctx, key)
 }
 
-// unlist takes an upload from its lists.
+// unlist removes an upload from the lists of its owner and its team.
 func (s uploads) unlist(ctx context.Context, n name, instance string, u *upload) error {
 	lists := s.lists(n, instance, slices.Compact([]build.ID{u.Owner, u.Circle})...)
 	err := s.set.Fetch(ctx, lists...)
@@ -159,15 +163,16 @@ func (s uploads) unlist(ctx context.Context, n name, instance string, u *upload)
 	return errors.Join(err, s.set.Spread(ctx, lists...))
 }
 
-// hasReport reports whether a result is a test's although its action was not built as one, as by a proxy of a release.
+// hasReport reports whether a result contains Bazel's test.xml. That identifies a test whose action was not marked as
+// one, for example by a proxy of an earlier release.
 func hasReport(r *repb.ActionResult) bool {
 	return slices.ContainsFunc(r.OutputFiles, func(f *repb.OutputFile) bool {
 		return path.Base(f.Path) == "test.xml" && strings.Contains(f.Path, "/testlogs/")
 	})
 }
 
-// difference says how an upload differs from the farm's result, or returns "" if they agree. Of a test only the exit
-// code counts. decided is false if neither can be said.
+// difference describes how an upload differs from the farm's result, or returns "" if they agree. For a test, only the
+// exit code is compared. decided is false if the comparison is inconclusive.
 func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listing, test bool) (differs string, decided bool) {
 	r := &repb.ActionResult{}
 	switch err := proto.Unmarshal(u.Result, r); {
@@ -186,11 +191,12 @@ func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listin
 	return differs, differs != ""
 }
 
-// gavel confirm follows so many files of an upload, and names each by so many bytes.
+// maxWrongFiles limits how many wrong files of a withdrawn upload are recorded for gavel confirm. maxWrongPathBytes
+// limits the length of each path.
 const maxWrongFiles, maxWrongPathBytes = 1000, 200
 
-// wrongFiles returns the files of an upload that the farm's result has under no path. Empty files say nothing. It
-// returns none if one of the upload's blobs is gone.
+// wrongFiles returns the files of an upload whose content appears nowhere in the farm's result. Empty files are
+// ignored. It returns nil if one of the upload's blobs is gone.
 func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listing) (wrong []*gavelv1.UploadedFile) {
 	r := &repb.ActionResult{}
 	if proto.Unmarshal(u.Result, r) != nil {
@@ -213,8 +219,8 @@ func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listin
 	return wrong
 }
 
-// announce tells the log, the uploader and those who asked for the build that an upload is withdrawn. Those who have
-// used it find the judgement by its id.
+// announce logs that an upload was withdrawn, and notifies the uploader and the accounts that requested the
+// contradicting build. Accounts that have used the upload find the verdict later by the upload's id.
 func (s uploads) announce(ctx context.Context, who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
 	s.config.Log.Warn("an uploaded result is withdrawn, because a verified build contradicts it", "action", j.Action, "instance", j.Instance,
 		"uploader", j.UploaderName, "outputs", j.Outputs, "build", fmt.Sprintf("%x", j.Build), "why", j.Differs)
@@ -247,7 +253,7 @@ func (s uploads) readJudgement(key string) (*gavelv1.UploadedResult, error) {
 	return parseEntry(raw).judgement(), err
 }
 
-// judgement returns nil if there is no entry, or if it is no judgement.
+// judgement decodes the verdict on an upload that e holds. It returns nil if e is nil or holds something else.
 func (e *entry) judgement() *gavelv1.UploadedResult {
 	var j judgement
 	out := &gavelv1.UploadedResult{}
@@ -257,7 +263,7 @@ func (e *entry) judgement() *gavelv1.UploadedResult {
 	return out
 }
 
-// Judged fills in what verified builds have said about uploads since they were used.
+// Judged adds to each upload the verdict that a verified build has given since the upload was used, if any.
 func (s uploads) Judged(ctx context.Context, all []*gavelv1.UploadedResult) error {
 	var keys []string
 	for _, u := range all {

@@ -19,9 +19,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Keep takes a caller's result of an action, if the build that it names delivered exactly that, and compares the uploads
-// of the action with it. prepared is the action as the farm builds it, or nil if the caller has not translated it.
-// A result with the exit code pipeline.Unkept only names a build to compare them with.
+// Keep caches a caller's result for an action, if the build that the result names delivered exactly that result. It
+// also compares the action's uploads with the result. prepared is the action in the farm's format, or nil if the caller
+// has not translated it. A result with the exit code pipeline.Unkept is not cached, and only names a build for the
+// comparison.
 func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared, r *repb.ActionResult) error {
 	id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker())
 	if err != nil {
@@ -67,8 +68,8 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 	return err
 }
 
-// builtAt returns nil if a build ran on the machines that its action's platform asks for. Its requester has chosen its
-// terms, and may have left the route out.
+// builtAt returns nil if a build ran in the pool and on the kind of machine that its action's platform requires. The
+// check is needed because the requester chose the build's terms, and may have left those requirements out.
 func builtAt(b *build.Build, at action.Place) error {
 	if at.Pool != "" && at.Pool != b.Terms.Pool || at.Kind != "" && at.Kind != b.Terms.Kind {
 		return errors.New("the build that the result refers to ran on machines that do not match the action's platform")
@@ -78,7 +79,8 @@ func builtAt(b *build.Build, at action.Place) error {
 
 var errDoNotCache = errors.New("the action sets do_not_cache, so its result is not kept")
 
-// unclaimed returns a query without a name by BLAKE3 that is not the action's.
+// unclaimed verifies the BLAKE3 digest that a caller claims for the action. It returns the query, with that digest
+// cleared if it is wrong.
 func (s uploads) unclaimed(ctx context.Context, q Query) Query {
 	if q.claimed {
 		if own, err := s.config.Names.View(s.config.Blobs.View(q.Caller)).Action(ctx, q.Blake3); err != nil || own != q.Action {
@@ -89,7 +91,8 @@ func (s uploads) unclaimed(ctx context.Context, q Query) Query {
 	return q
 }
 
-// store writes a result of the farm into the rows of all who may get it.
+// store writes a farm-built result into the rows of everyone who may use it: its owner, its team and, if it is verified
+// and public, all accounts.
 func (s entries) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
 	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, placed: placed{route: routeOf(c.Place)}}
 	var err, failed error
@@ -123,7 +126,8 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checked, ver
 	return s.set.Spread(ctx, all...)
 }
 
-// outcomeOf returns what an account's build has made of an action, although that is not kept. r names the build.
+// outcomeOf returns the result that an account's build produced for an action, for a result that is not cached. r only
+// names the build.
 func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*outcome, error) {
 	if b.Requester != who.account {
 		return nil, errors.New("the build belongs to another account")

@@ -14,13 +14,13 @@ import (
 // for an account, and these answer every instance name. All other ids are hashes of what a row is for. So all names
 // have the form that the mirrors of a release take.
 
-// name is an action as a client names it.
+// name is the digest by which a client refers to an action, either SHA-256 or BLAKE3.
 type name struct {
 	cas.Digest
 	blake3 bool
 }
 
-// names returns the names of the action that are known, the one by SHA-256 first.
+// names returns the known digests of the action, with the SHA-256 digest first.
 func (q Query) names() (all []name) {
 	for _, n := range []name{{q.Action, false}, {q.Blake3, true}} {
 		if n.Digest != (cas.Digest{}) {
@@ -30,7 +30,8 @@ func (q Query) names() (all []name) {
 	return all
 }
 
-// id returns the id of a row of some kind, for a circle: one owner, or a team.
+// id returns the id of the action's row of the given kind for a circle. A circle is the group that shares the row: one
+// owner, or a team.
 func (n name) id(kind, instance string, circle build.ID) build.ID {
 	function := "sha256"
 	if n.blake3 {
@@ -47,7 +48,7 @@ func keyOf(d cas.Digest, id *build.ID) string {
 	return d.Hash + "-" + hex.EncodeToString(id[:])
 }
 
-// reader is a caller with the team that its account has now.
+// reader is a caller of the cache, with its account's current team.
 type reader struct {
 	id, account build.ID
 	raftfsm.Teammate
@@ -60,8 +61,9 @@ func (c *Config) readerOf(caller build.ID) reader {
 
 func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
 
-// reads returns the circles whose uploads the reader reads. The customers of a team have a circle of their own. So their
-// uploads neither push out those of members, nor learn anything from a member's build that judges them.
+// reads returns the circles (the reader itself and its team) whose uploads the reader may use. A team's customers have
+// a separate circle. So their uploads cannot push out those of members, and a verdict on them reveals nothing about a
+// member's build.
 func (r reader) reads() []build.ID {
 	switch {
 	case r.Team == "":
@@ -72,7 +74,8 @@ func (r reader) reads() []build.ID {
 	return []build.ID{r.id, r.team()}
 }
 
-// writes returns those of them whose rows the reader writes.
+// writes returns the circles (the reader itself and its team) to which the reader's uploads go. An isolated reader
+// writes only to its own circle.
 func (r reader) writes() []build.ID {
 	if r.Isolated {
 		return []build.ID{r.id}
@@ -80,7 +83,7 @@ func (r reader) writes() []build.ID {
 	return r.reads()
 }
 
-// author is who has put something into the cache.
+// author identifies who added a result to the cache.
 type author struct {
 	Owner, Account build.ID
 	Rule           string // see raftfsm.Teammate
@@ -95,18 +98,20 @@ func (a *author) Code(c *wire.Coder) {
 	c.String(&a.Rule, build.MaxCITextBytes)
 }
 
-// inTeam reports whether an author is in the reader's team now. The users of one account stay apart.
+// inTeam reports whether an author is another account that is currently in the reader's team. Two users of the same
+// account do not count as teammates.
 func (c *Config) inTeam(r reader, a author) bool {
 	return r.Team != "" && a.Account != r.account && c.Teammate(a.Account, a.Rule).Team == r.Team
 }
 
-// sharesUpload reports whether a reader gets an upload as its author's teammate.
+// sharesUpload reports whether the reader may use an author's uploads because they are teammates.
 func (c *Config) sharesUpload(r reader, a author) bool {
 	return r.Uploads && a.Account != r.account && r.SharesUploads(c.Teammate(a.Account, a.Rule))
 }
 
-// slots are the rows that may have a result of the farm. A team has two, so that an unsampled result does not
-// replace a verified one. The keys of a team are empty without one, and public is empty for a name by BLAKE3.
+// slots holds the keys of the rows that may contain a farm-built result. A team has two rows, so that an unverified
+// result cannot replace a verified one. The team keys are empty if the reader has no team. The public key is empty for
+// a BLAKE3 digest.
 type slots struct{ own, teamVerified, team, public string }
 
 func (s entries) slots(who reader, n name, instance string, anyInstance bool) (out slots) {
@@ -130,12 +135,13 @@ func (s entries) slots(who reader, n name, instance string, anyInstance bool) (o
 	return out
 }
 
-// listMark begins the id of a list of uploads. Such a row changes, so mirrors compare its version.
+// listMark is the prefix of the row id of a list of uploads. Unlike other rows, a list changes, so mirrors compare its
+// version.
 const listMark = "0000000000000000"
 
 func isList(key string) bool { return strings.Contains(key, "-"+listMark) }
 
-// lists returns the rows with the uploads of some circles.
+// lists returns the keys of the rows that list an action's uploads, one for each circle (an owner or a team).
 func (s entries) lists(n name, instance string, circles ...build.ID) (keys []string) {
 	for _, circle := range circles {
 		id := n.id("uploads", instance, circle)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// maxListed is how many uploads of one action a circle keeps. Only the newest answers, but somebody may have used
-	// an earlier one, so a build is compared with all.
+	// maxListed is how many uploads of one action are listed per owner or team. Only the newest upload is served. But
+	// somebody may have used an earlier one, so a build is compared with all of them.
 	maxListed = 16
-	// maxUploadBytes bounds one upload, and those of a list together.
+	// maxUploadBytes limits the size of one upload, and also the total size of the uploads in one list.
 	maxUploadBytes = maxResultBytes - 1024
 )
 
@@ -47,14 +47,15 @@ func (u *upload) Code(c *wire.Coder) {
 	u.placed.Code(c)
 }
 
-// idIn returns the id of the upload's content in a circle. The row with that id has the judgement of a verified build.
-// That says nothing about the same content for another action, or in another image.
+// idIn returns the id of the upload's content within a circle (an owner or a team). The row with that id holds a
+// verified build's verdict on the upload. The id includes the action and the route, because the verdict does not apply
+// to the same content for another action or image.
 func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
 	return wire.NewHasher("upload").Text(n.Hash).Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).
 		Text(u.Root).Text(u.Pool).Text(u.Kind).Text(u.Silo).Sum()
 }
 
-// shown returns the upload as gavel confirm names it.
+// shown returns the description of the upload that gavel confirm receives.
 func (u *upload) shown(n name, instance string) *gavelv1.UploadedResult {
 	id := u.idIn(n, instance, u.Circle)
 	return &gavelv1.UploadedResult{
@@ -65,8 +66,8 @@ func (u *upload) shown(n name, instance string) *gavelv1.UploadedResult {
 // same reports whether two uploads have one owner and one content.
 func (u *upload) same(o upload) bool { return u.Owner == o.Owner && u.Content == o.Content }
 
-// list is a circle's uploads of one action, the newest first. If two coordinators change it at once, the later change
-// stays. That may lose an upload, but no withdrawal: a judgement is a row of its own.
+// list holds the uploads of one action by one owner or team, the newest first. If two coordinators change a list at
+// once, the later change wins. That may lose an upload, but never a withdrawal, because each verdict has its own row.
 type list struct {
 	Version uint64 // a wall time in microseconds, or more
 	Uploads []upload
@@ -119,7 +120,7 @@ func (s entries) changeLists(keys []string, change func(*list)) error {
 	})
 }
 
-// listed returns the uploads of some rows, the newest first.
+// listed returns the distinct uploads in the lists with the given keys, the newest first.
 func (s entries) listed(keys []string) (all []upload) {
 	for _, key := range keys {
 		for _, u := range parseList(s.read(key, time.Time{})).Uploads {

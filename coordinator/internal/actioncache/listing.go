@@ -24,8 +24,8 @@ import (
 // maxListingBytes bounds the trees of one result together, and all its paths.
 const maxListingBytes = 64 << 20
 
-// listing is what counts when two results are compared: the exit code, the files and the links. Clients differ in empty
-// directories, so these do not count.
+// listing holds the parts of a result that are compared with another result: the exit code, the files and the symlinks.
+// Empty directories are left out, because clients treat them differently.
 type listing struct {
 	exitCode int32
 	leaves   map[string]leaf // by path
@@ -33,16 +33,16 @@ type listing struct {
 	blobs    []blob          // all that it needs, by SHA-256
 }
 
-// leaf is a file, by SHA-256, or a link.
+// leaf is a file with its SHA-256 digest, or a symlink with its target.
 type leaf struct {
 	file       cas.Digest
 	executable bool // false if it does not count; see ofBazel
 	target     string
 }
 
-// ofBazel reports whether a path is that of an output of Bazel, whose executable bit says nothing. Bazel sets it on
-// every output before it uses one. Newer versions upload every output with it. Older ones upload the real bit, but send
-// every input with it, so a copy of a source has it only on the farm.
+// ofBazel reports whether a path is a Bazel output. The executable bit of such a file is ignored, because Bazel sets
+// the bit on every output before using it. Newer Bazel versions upload every output with the bit set. Older versions
+// upload the real bit but set it on every input, so a copied source file has the bit only on the farm.
 func ofBazel(p string) bool { return strings.Contains("/"+p, "/bazel-out/") }
 
 func (l *listing) sum() build.ID {
@@ -54,8 +54,8 @@ func (l *listing) sum() build.ID {
 	return h.Sum()
 }
 
-// followed reports whether an upload's client may have followed a link of the farm's result to a path. Then nothing
-// says that the two differ there.
+// followed reports whether path p is at or below a symlink in the farm's result that is not a symlink in the upload l.
+// The uploading client may have followed that symlink, so a difference at p proves nothing.
 func (l *listing) followed(p string, farm *listing) bool {
 	for ; p != "." && p != "/" && path.Base(p) != ".."; p = path.Dir(p) {
 		if farm.leaves[p].target != "" && l.leaves[p].target == "" {
@@ -105,8 +105,8 @@ func parseDigest(p *repb.Digest, blake3 bool) (d cas.Digest, err error) {
 	return d, cas.Malformed(err)
 }
 
-// listingOf reads a result with the rights of a caller. If that cannot read a blob, the error is a *names.MissingError.
-// Other errors of the result wrap cas.ErrMalformed or cas.ErrTooLarge.
+// listingOf lists the files and symlinks of a result, reading its blobs with the caller's rights. If the caller cannot
+// read a blob, the error is a *names.MissingError. Other faults in the result wrap cas.ErrMalformed or cas.ErrTooLarge.
 func (s uploads) listingOf(ctx context.Context, caller build.ID, blake3 bool, r *repb.ActionResult) (*listing, error) {
 	w := &walk{ctx: ctx, from: s.config.view(caller, name{blake3: blake3}), blake3: blake3, listing: listing{exitCode: r.ExitCode, leaves: map[string]leaf{}}}
 	if err := w.result(r); err != nil {
@@ -138,7 +138,7 @@ func (s uploads) listingOf(ctx context.Context, caller build.ID, blake3 bool, r 
 	return &w.listing, nil
 }
 
-// walk makes the listing of a result, with the client's names for blobs.
+// walk holds the state for building a result's listing. It refers to blobs by the client's digest function.
 type walk struct {
 	listing
 	ctx     context.Context
@@ -189,7 +189,7 @@ func (w *walk) result(r *repb.ActionResult) error {
 	return nil
 }
 
-// need notes a blob that the store must have.
+// need parses a digest, and adds it to the blobs that the store must have.
 func (w *walk) need(p *repb.Digest) (cas.Digest, error) {
 	d, err := parseDigest(p, w.blake3)
 	if err == nil {
@@ -198,7 +198,8 @@ func (w *walk) need(p *repb.Digest) (cas.Digest, error) {
 	return d, err
 }
 
-// count ends a walk that grows too large. A small tree can name the same directory very often.
+// count adds one entry of the given size to the walk's totals, and fails if they exceed the limits. Limits are needed
+// because a small tree can refer to the same directory very many times.
 func (w *walk) count(bytes int64) error {
 	if w.entries++; w.entries > 2*build.MaxOutputs || bytes > maxListingBytes-w.bytes {
 		return fmt.Errorf("%w: more than %d paths, or %d bytes of trees and paths", cas.ErrTooLarge, 2*build.MaxOutputs, maxListingBytes)
@@ -285,7 +286,8 @@ func (w *walk) output(p string, d *repb.OutputDirectory) error {
 	return w.directory(p, root, 0, w.read)
 }
 
-// split returns the directories of a Tree as they are encoded, because their digests are of those bytes.
+// split returns the encoded Directory messages of an encoded Tree. It does not decode them, because their digests are
+// computed over those exact bytes.
 func (w *walk) split(raw []byte) (root []byte, children map[cas.Digest][]byte, _ error) {
 	const rootField, childField = 1, 2
 	children = map[cas.Digest][]byte{}

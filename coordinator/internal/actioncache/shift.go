@@ -12,14 +12,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// shift is what the cache must know of a shift, to check the results of its rows one by one.
+// shift holds the actions and results of a shift (one build of many actions), so that the cache can check each action's
+// result separately.
 type shift struct {
 	actions []build.ID
 	results []*build.Manifest
 	runs    []annex.Run // nil if it has no annex
 }
 
-// shifts remembers the last shifts, because the results of a shift's rows come together.
+// shifts caches recently read shifts, because the results of one shift's actions arrive together.
 type shifts struct {
 	mu    sync.Mutex
 	known map[build.ID]*shift
@@ -43,8 +44,8 @@ func (s *shifts) put(id build.ID, of *shift) {
 	s.known[id] = of
 }
 
-// result returns the manifest of an action that an account's build delivered. row is its number if
-// the build is a shift, or -1.
+// result returns the output manifest that an account's build delivered for an action. row is the action's index if the
+// build is a shift, or -1.
 func (s *Server) result(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*build.Manifest, error) {
 	i := int(b.Uploader)
 	if i >= len(b.Attempts) || !b.Attempts[i].Stored {
@@ -99,7 +100,8 @@ func (s *Server) readShift(ctx context.Context, caller build.ID, b *build.Build,
 	return of, err
 }
 
-// annexRun returns one action's record from the annex of an account's build, or nil if the action has no annex.
+// annexRun returns one action's record from a build's annex, which holds side outputs such as standard output. It
+// returns nil if the action has no annex.
 func (s *Server) annexRun(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*annex.Run, error) {
 	if !a.Annexed {
 		return nil, nil
@@ -115,7 +117,7 @@ func (s *Server) annexRun(ctx context.Context, caller build.ID, b *build.Build, 
 	return &runs[row], nil
 }
 
-// runs reads the annex of a build, which must have at least so many runs.
+// runs reads the per-action records from a build's annex (its side outputs). It fails if there are fewer than `least`.
 func (s *Server) runs(ctx context.Context, caller build.ID, b *build.Build, least int) ([]annex.Run, error) {
 	named := b.DeliveredAnnex()
 	if named == nil {

@@ -25,13 +25,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// uploadPrefix begins the name of the worker in an upload. No build has such a name.
+// uploadPrefix starts the worker name in the metadata of an uploaded result. No result that the farm built has such a
+// name.
 const uploadPrefix = "unverified upload of "
 
-// uploads is the tier of results that clients have made.
+// uploads is the part of the cache that holds the results that clients built and uploaded themselves.
 type uploads struct{ entries }
 
-// take stores a client's result as an upload, and returns it as it is kept.
+// take stores a client's result as an upload, and returns the result in its stored form.
 func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb.ActionResult, error) {
 	leave, err := s.enter(ctx)
 	if err != nil {
@@ -74,7 +75,8 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	return r, nil
 }
 
-// examine returns a client's result as it is kept, if it has the form that REAPI demands and the client can read all its blobs.
+// examine checks that a client's result is well-formed REAPI and that the client can read all its blobs. It returns the
+// result in the form in which it is stored.
 func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
 	if r == nil {
 		return nil, nil, cas.Malformed(errors.New("the request has no result"))
@@ -124,7 +126,7 @@ func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r
 	return u, r, nil
 }
 
-// outline moves the contents that a result has inline into the store.
+// outline moves a result's inlined contents into the store, and replaces them with their digests.
 func outline(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) error {
 	for _, p := range partsOf(r) {
 		if len(*p.raw) == 0 {
@@ -142,7 +144,7 @@ func outline(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) er
 	return nil
 }
 
-// refusal returns the status for an upload that is not taken.
+// refusal returns the gRPC status for a rejected upload.
 func (s uploads) refusal(ctx context.Context, n name, err error) error {
 	missing, lacks := errors.AsType[*names.MissingError](err)
 	switch {
@@ -162,14 +164,15 @@ func (s uploads) refusal(ctx context.Context, n name, err error) error {
 	return s.writeError(err)
 }
 
-// description is what an action says about itself.
+// description holds the fields of an action and its command that matter for an upload.
 type description struct {
 	doNotCache bool
 	command    []string // its beginning
 	platform   *repb.Platform
 }
 
-// describe reads an action as far as the store has it. REAPI wants it there before its result, but Please never uploads it.
+// describe reads an action and its command, and leaves fields empty if the store does not have them. REAPI requires
+// clients to upload the action before its result, but the build tool Please never does.
 func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out description) {
 	view := s.config.view(caller, n)
 	decode := func(d cas.Digest, most int64, m proto.Message) bool {
@@ -191,10 +194,11 @@ func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out des
 	return out
 }
 
-// An upload is named by so many of its outputs, and by so many bytes of these and of its command.
+// maxShownOutputs limits how many output paths describe an upload to users. maxShownBytes limits the length of those
+// paths together, and the length of the command.
 const maxShownOutputs, maxShownBytes = 4, 1024
 
-// beginning cuts a list of words to maxShownBytes.
+// beginning truncates a list of words to maxShownBytes in total.
 func beginning(words []string) (out []string) {
 	room := maxShownBytes - len("…")
 	for _, w := range words {
@@ -206,8 +210,9 @@ func beginning(words []string) (out []string) {
 	return out
 }
 
-// uploaded returns the newest upload that a reader may use, and records that. It answers every order: a client that
-// only uses the cache must get its hits, and gavel confirm --strict is the check.
+// uploaded returns the newest upload that a reader may use, and records the use. It ignores the caller's verification
+// requirements, because a client that only uses the cache must get its hits. gavel confirm --strict checks those hits
+// afterwards.
 func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
 	lists := s.lists(n, q.Instance, who.reads()...)
 	for _, u := range s.listed(lists) {

@@ -1,6 +1,8 @@
-// Package answers knows which results an account was given, for gavel confirm. The account's own builds are
-// in the farm state and the log. Cache hits and answers before their verdict are in neither, so each coordinator
-// records its own in a book. The answers of each invocation are also copied to a majority. The package judges no result, and fails whenever its list may lack one.
+// Package answers records which results each account has received, for gavel confirm. An account's own builds are in
+// the farm state and the transparency log. Cache hits and results served before their verdict are in neither, so each
+// coordinator records those that it served in a database, the Book. The answers of each Bazel invocation are also
+// copied to a majority of the coordinators. The package judges no result. It returns an error whenever a list might be
+// incomplete.
 package answers
 
 import (
@@ -20,27 +22,27 @@ import (
 )
 
 const (
-	// keptMillis is how long a record stays.
+	// keptMillis is how long a record of an answer is kept.
 	keptMillis = 30 * 24 * hourMillis
 	hourMillis = 3_600_000
-	// slackMillis is how much older than the last answer a record's time may be. The hits of one shift then cost
-	// one write.
+	// slackMillis is how far a record's time may lag behind the latest answer. With this slack, all hits on one shift need
+	// only one write.
 	slackMillis = 1000
 	// lockTimeout is how long to wait for another process to close the book.
 	lockTimeout = time.Second
 )
 
-// How says what an account was given of a build. It is a set of bits, which are stored.
+// How is a set of flags that describe how an account received a build's result. The values are stored on disk.
 type How uint8
 
 const (
-	// Cached is a hit of the action cache.
+	// Cached marks a result that came from the action cache.
 	Cached How = 1 << iota
 	// Unconfirmed marks a hit whose result no other machine has confirmed.
 	Unconfirmed
-	// Early is the builder's result, before the verdict.
+	// Early marks a builder's result that was served before the verdict.
 	Early
-	// Withheld says that the account's front end has kept a contradicted result back.
+	// Withheld marks a contradicted result that the account's front end did not pass on.
 	Withheld
 )
 
@@ -48,8 +50,8 @@ const (
 // 8 bytes, big-endian. The bucket's sequence is the time before which records were dropped.
 var bucketGiven = []byte("given")
 
-// bucketBegun is empty. Its sequence is the wall time in milliseconds at which the record began, if its
-// coordinator had run before, and else 0.
+// bucketBegun has no keys. Its sequence number is the wall time in milliseconds at which recording began, if the
+// coordinator had run before that time. Otherwise the number is 0.
 var bucketBegun = []byte("begun")
 
 type key [8 + 32 + 32]byte
@@ -60,7 +62,7 @@ type record struct {
 	rows   [build.MaxRows/8 + 1]byte // a bit for each row plus 1; records of releases have none
 }
 
-// with returns a record that covers both.
+// with returns the union of two records, with the later of their times.
 func (r record) with(o record) record {
 	for i, bits := range o.rows {
 		r.rows[i] |= bits
@@ -80,7 +82,8 @@ func hourOf(wallMillis int64) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(max(0, wallMillis)/hourMillis))
 }
 
-// Book is a coordinator's file of the cache hits and the answers before their verdict that it gave.
+// Book is a coordinator's database of the cache hits that it served, and of the results that it served before their
+// verdict.
 type Book struct {
 	Synced func()           // unless nil, it is called after each flush that writes; set it before the first use
 	Uptime *uptime.Clock    // set it before the first use too
@@ -101,8 +104,8 @@ type Book struct {
 	provisional
 }
 
-// Open opens the file at path and creates it if necessary. ranBefore says that its coordinator may have given
-// results already, which a new file lacks.
+// Open opens the database at path, and creates it if necessary. ranBefore is true if the coordinator may already have
+// served results, which a new database would not list.
 func Open(path string, ranBefore bool) (*Book, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
 	if err != nil {
@@ -132,12 +135,12 @@ func Open(path string, ranBefore bool) (*Book, error) {
 	return b, nil
 }
 
-// Covers reports whether the record has all that its coordinator gave in the last while.
+// Covers reports whether the book has recorded everything that its coordinator served during the last `window`.
 func (b *Book) Covers(window time.Duration) bool {
 	return b.begun.IsZero() || time.Since(b.begun) >= window
 }
 
-// Close writes what is pending and closes the file.
+// Close writes the pending records and closes the file.
 func (b *Book) Close() error { return errors.Join(b.flush(), b.invocations.close(), b.db.Close()) }
 
 func (b *Book) synced() {
@@ -166,21 +169,22 @@ func keyOf(account, of build.ID, wallMillis int64) key {
 	return key(bytes.Join([][]byte{hourOf(wallMillis), account[:], of[:]}, nil))
 }
 
-// add makes a record pending. b.mu is held.
+// add queues a record for the next write. The caller must hold b.mu.
 func (b *Book) add(account, of build.ID, how How, wallMillis int64) {
 	k := keyOf(account, of, wallMillis)
 	b.pending[k] = b.pending[k].with(record{millis: wallMillis, how: how})
 	b.flushSoon()
 }
 
-// flushSoon has what is pending written within a second. b.mu is held.
+// flushSoon schedules a write of the pending records within a second. The caller must hold b.mu.
 func (b *Book) flushSoon() {
 	if b.later == nil {
 		b.later = time.AfterFunc(time.Second, func() { _ = b.flush() }) // what it cannot write stays pending
 	}
 }
 
-// has reports whether the disk has a record that covers r.
+// has reports whether the stored record under k already has r's flags and a recent enough time, so that r need not be
+// written.
 func (b *Book) has(k key, r record) (has bool) {
 	err := b.db.View(func(tx *bbolt.Tx) error {
 		old, ok := decode(tx.Bucket(bucketGiven).Get(k[:]))
@@ -238,7 +242,8 @@ func put(given *bbolt.Bucket, all map[key]record, ageMillis int64) error {
 	return dropOld(given, now-ageMillis)
 }
 
-// dropOld deletes the records from before a wall time. Each begins with its own.
+// dropOld deletes a bucket's records from before the given wall time. Each value must start with the record's own wall
+// time.
 func dropOld(from *bbolt.Bucket, before int64) error {
 	kept, c := hourOf(before), from.Cursor()
 	for k, v := c.First(); k != nil && bytes.Compare(k, kept) < 0; k, v = c.First() {
@@ -253,10 +258,10 @@ func dropOld(from *bbolt.Bucket, before int64) error {
 	return nil
 }
 
-// errForgotten says that records since the time asked for were dropped.
+// errForgotten means that some records in the requested period have already been deleted.
 var errForgotten = errors.New("answers are recorded for only 30 days: give a shorter --since")
 
-// Since returns the builds of which an account was given a result since a wall time.
+// Since returns the builds whose results an account has received since the given wall time.
 func (b *Book) Since(account build.ID, wallMillis int64) (map[build.ID]How, error) {
 	out := map[build.ID]How{}
 	return out, b.scan(account, wallMillis, func(id build.ID, r record) { out[id] |= r.how })

@@ -11,20 +11,20 @@ import (
 )
 
 const (
-	// sampleEvery is how often the farm's time is looked at while it goes on.
+	// sampleEvery is how often farm time is sampled while it advances.
 	sampleEvery = 500 * time.Millisecond
 	// maxSamples bounds a clock's memory. Beyond it, older samples are thinned out.
 	maxSamples = 8192
 )
 
-// clock knows what the farm's time was at earlier moments of this process. Farm time runs slower while a
-// farm is idle or down, so an hour of it may reach back for days.
+// clock maps past wall times of this process to farm time. Farm time runs slower while a farm is idle or down, so one
+// hour of farm time may span days.
 type clock struct {
 	mu      sync.Mutex
 	samples []sample // the oldest first
 }
 
-// sample says that the farm's time had reached farmMillis at a moment.
+// sample records the farm time that had been reached at one wall time.
 type sample struct {
 	at         time.Time
 	farmMillis int64
@@ -45,7 +45,7 @@ func (c *clock) add(s sample) {
 	c.samples = append(c.samples, s)
 }
 
-// reached returns a farm time that had been reached at a moment, or 0 if the clock does not go back so far.
+// reached returns a farm time that had already been reached at the given wall time, or 0 if no sample is that old.
 func (c *clock) reached(at time.Time) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +56,7 @@ func (c *clock) reached(at time.Time) int64 {
 	return c.samples[i-1].farmMillis
 }
 
-// Run follows the farm's time and deletes old records of invocations, until ctx ends.
+// Run samples farm time and deletes old records of invocations, until ctx ends.
 func (s *Server) Run(ctx context.Context) {
 	var forgetting sync.WaitGroup
 	defer forgetting.Wait()

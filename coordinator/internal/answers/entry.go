@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// entry is what the book has about one answer before its verdict.
+// entry is the stored record of one result that was served before its verdict.
 type entry struct {
 	number         uint64 // its key; not encoded
 	givenMillis    int64  // farm time
@@ -26,7 +26,7 @@ type entry struct {
 	ordered
 }
 
-// ordered is the end of an entry, which formats 8 and 9 lack. It is that of Order.
+// ordered holds the last fields of an entry, which come from its Order. Data formats 8 and 9 do not have them.
 type ordered struct {
 	order  build.ID
 	logKey []byte

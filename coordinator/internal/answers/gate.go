@@ -18,11 +18,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// restPatience is how long the other coordinators may take once a majority has answered. Only the coordinator that gave a
-// direct answer knows whether it is still confirming it.
+// restPatience is how long to wait for the remaining coordinators after a majority has answered. They are worth waiting
+// for, because only the coordinator that gave a direct answer knows whether that answer is still being confirmed.
 const restPatience = time.Second
 
-// report is one coordinator's record of an invocation, or why there is none.
+// report is one coordinator's record of an invocation, or the error that it returned.
 type report struct {
 	name   string
 	counts bool // for a majority
@@ -103,8 +103,8 @@ func askRecord(ctx context.Context, p members.Peer, in *gavelv1.InvocationReques
 	return r
 }
 
-// merge returns all answers of the reports. It fails unless a majority of them is whole: each answer is on a
-// majority, so one of those then has it. needed is the size of a majority.
+// merge combines the answers from all coordinators' reports. It fails unless `needed` coordinators, a majority, have a
+// complete record. Each answer is stored on a majority, so one of those records then contains it.
 func merge(reports []report, needed int) (*gavelv1.InvocationRecord, error) {
 	all, began := new(gavelv1.InvocationRecord), time.Now()
 	for _, r := range reports {
@@ -160,7 +160,8 @@ func (s *Server) InvocationHere(in *gavelv1.InvocationRequest, out grpc.ServerSt
 	return sendRecord(out.Send, r)
 }
 
-// recordHere reads the open answers first, because an answer is noted with its step before it is closed.
+// recordHere returns this coordinator's record of an invocation. It reads the unconfirmed answers first. An answer is
+// added to the record before it stops being unconfirmed, so this order misses none.
 func (s *Server) recordHere(account build.ID, invocation string) (*gavelv1.InvocationRecord, error) {
 	open := s.Book.openDirect(account)
 	r, err := s.Book.invocations.read(invocationKey(account, invocation))

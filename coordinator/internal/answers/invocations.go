@@ -20,27 +20,30 @@ import (
 )
 
 const (
-	// invocationsFor is how long an invocation can be confirmed. Its record stays a day longer, so that no coordinator
-	// has dropped its part while the others' parts are read.
+	// invocationsFor is how long after its start an invocation can be confirmed. Its record is kept a day longer, so that
+	// no coordinator deletes its part while the other parts are being read.
 	invocationsFor  = 3 * 24 * time.Hour
 	invocationsKept = invocationsFor + 24*time.Hour
-	// writeAfter is how long answers wait in memory. An invocation that gets none for so long is marked as whole.
+	// writeAfter is how long answers are buffered in memory. If an invocation gets no answer for that long, its record is
+	// marked as complete.
 	writeAfter = time.Second
 )
 
 var (
-	// bucketInvocations maps the key of an invocation to its head. Its sequence is the wall time at which it was made.
+	// bucketInvocations maps the key of an invocation to its head. The bucket's sequence number is the wall time at which
+	// the bucket was created.
 	bucketInvocations = []byte("invocations")
-	// bucketParts maps that key ‖ a number of 8 bytes, big-endian, to a gavelv1.InvocationRecord.
+	// bucketParts maps an invocation's key, followed by an 8-byte big-endian number, to a gavelv1.InvocationRecord.
 	bucketParts = []byte("invocationparts")
 )
 
-// invocationKey ignores case, because Bazel writes an id in lower case, and uuidgen of macOS in upper case.
+// invocationKey returns the database key of an account's invocation. It ignores the case of the id, because Bazel
+// writes ids in lower case, and uuidgen on macOS writes them in upper case.
 func invocationKey(account build.ID, id string) build.ID {
 	return wire.NewHasher("invocation").Fixed(account).Text(strings.ToLower(id)).Sum()
 }
 
-// head is what the disk says about an invocation.
+// head is the stored summary of an invocation's record.
 type head struct {
 	firstMillis, lastMillis int64 // wall times of its parts
 	sizeBytes               int64 // of all parts that it was given
@@ -55,8 +58,8 @@ func (h *head) Code(c *wire.Coder) {
 	c.Bool(&h.writing)
 }
 
-// invocations is the part of a book that lists the answers of each invocation. Only the first answer after a pause
-// waits for the disk. A crash can lose later ones, and the record then says so.
+// invocations is the part of a Book that lists the answers of each Bazel invocation. Only the first answer after a
+// pause waits for a disk write. A crash can lose later answers, and the record is then marked as torn (incomplete).
 type invocations struct {
 	db     *bbolt.DB
 	synced func()
@@ -70,7 +73,7 @@ type invocations struct {
 	closed  bool
 }
 
-// open prepares the buckets, and marks the records as torn that the last process was writing.
+// open creates the buckets. It marks the records that the previous process was still writing as torn (incomplete).
 func (v *invocations) open(tx *bbolt.Tx, synced func()) error {
 	v.db, v.synced, v.pending, v.writing = tx.DB(), synced, map[build.ID]*gavelv1.InvocationRecord{}, map[build.ID]bool{}
 	heads, err := tx.CreateBucketIfNotExists(bucketInvocations)
@@ -86,7 +89,7 @@ func (v *invocations) open(tx *bbolt.Tx, synced func()) error {
 	return err
 }
 
-// headOf reads a head. A damaged one counts as being written.
+// headOf decodes an invocation's head. A damaged head is treated as still being written.
 func headOf(raw []byte) (h head) {
 	if raw != nil && wire.Decode(raw, &h) != nil {
 		return head{writing: true}
@@ -126,7 +129,8 @@ func putPart(tx *bbolt.Tx, k build.ID, part *gavelv1.InvocationRecord, writing b
 	return parts.Put(binary.BigEndian.AppendUint64(slices.Clone(k[:]), number), raw)
 }
 
-// add adds parts to the records that their keys name. After a crash each record has its part, or is torn.
+// add appends each part to the invocation record that its key names. After a crash, each record either contains its
+// part or is marked as torn (incomplete).
 func (v *invocations) add(parts ...*gavelv1.InvocationRecord) error {
 	v.mu.Lock()
 	if v.closed {
@@ -152,14 +156,15 @@ func (v *invocations) add(parts ...*gavelv1.InvocationRecord) error {
 	return nil
 }
 
-// writeSoon starts the timer. v.mu is held.
+// writeSoon schedules a write of the pending parts. The caller must hold v.mu.
 func (v *invocations) writeSoon() {
 	if v.later == nil && !v.closed {
 		v.later = time.AfterFunc(writeAfter, func() { _ = v.write(true) }) // a failure tears the records
 	}
 }
 
-// write writes the pending parts. If timed is set, it also marks the invocations without new parts as whole.
+// write writes the pending parts. If timed is set, it also marks the records of invocations without new parts as
+// complete.
 func (v *invocations) write(timed bool) error {
 	v.disk.Lock()
 	defer v.disk.Unlock()
@@ -204,7 +209,7 @@ func (v *invocations) write(timed bool) error {
 	return err
 }
 
-// close writes what is pending, and marks all records as whole.
+// close writes the pending parts, and marks all records as complete.
 func (v *invocations) close() error {
 	v.mu.Lock()
 	v.closed = true
@@ -268,8 +273,8 @@ func (v *invocations) forget(age time.Duration) error {
 // forgetInvocations is how many records forget deletes in one transaction, so that answers need not wait.
 const forgetInvocations = 32
 
-// dropInvocations deletes these records from the copy of a book. A farm that is restored from the copy would lack the
-// later answers of the invocations that were running.
+// dropInvocations deletes the records of invocations from a copy of a Book. A farm that is restored from the copy would
+// otherwise miss the later answers of invocations that were still running.
 func dropInvocations(path string) error {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
 	if err != nil {

@@ -21,18 +21,20 @@ import (
 const (
 	// distrustFor is how long a worker is not asked after a direct answer that was refuted.
 	distrustFor = 24 * time.Hour
-	// adoptTimeout is how long after its start a coordinator may take to go on with the answers of earlier processes.
+	// adoptTimeout is how long a restarted coordinator may take to resume confirming the answers that its earlier processes
+	// gave.
 	adoptTimeout = time.Minute
 )
 
-// bucketProvisional has the answers without a verdict, and the direct answers that did not hold. Their numbers are
-// the keys, 8 bytes big-endian.
+// bucketProvisional holds the answers that have no verdict yet, and the direct answers that were not confirmed. Each
+// key is an answer's number, as 8 bytes big-endian.
 var bucketProvisional = []byte("provisional")
 
-// bucketDirect exists if the coordinator has ever given direct answers. Formats 8 and 9 have their records in it.
+// bucketDirect exists if the coordinator has ever given direct answers. Data formats 8 and 9 store the records of those
+// answers in it.
 var bucketDirect = []byte("answers")
 
-// provisional is the part of a book that has the answers before their verdict. Book.mu guards it.
+// provisional is the part of a Book that holds the answers that were served before their verdict. Book.mu guards it.
 type provisional struct {
 	last      uint64 // the highest number
 	open      map[uint64]*entry
@@ -44,7 +46,7 @@ type provisional struct {
 	overdue   time.Time     // when the orphans should have been adopted
 }
 
-// read loads the answers, after it has moved those of earlier formats.
+// read migrates the answers of earlier data formats, and then loads all provisional answers.
 func (p *provisional) read(tx *bbolt.Tx) error {
 	*p = provisional{open: map[uint64]*entry{}, orphans: map[uint64]bool{}, distrust: map[build.ID]time.Time{}, changed: make(chan struct{}), overdue: time.Now().Add(adoptTimeout)}
 	all, err := tx.CreateBucketIfNotExists(bucketProvisional)
@@ -101,13 +103,14 @@ func (p *provisional) noteFallen(e *entry) {
 	}
 }
 
-// Order says under what answers were given. The zero ID stands for the programs of the coordinator's machine.
+// Order identifies the account and the standing order under which answers were given. A zero ID means the keyless
+// programs on the coordinator's machine.
 type Order struct {
 	Account, ID build.ID
 	LogKey      string // the private key of a standing order, which a later process cannot derive
 }
 
-// Orphaned returns the orders that have open answers of earlier processes.
+// Orphaned returns the orders under which an earlier process gave answers that nobody is confirming yet.
 func (b *Book) Orphaned() (out []Order) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -131,24 +134,24 @@ func (b *Book) openDirect(account build.ID) (actions [][]byte) {
 	return actions
 }
 
-// Distrusts reports whether the farm has refuted a direct answer of a worker lately.
+// Distrusts reports whether the farm has recently refuted one of the worker's direct answers.
 func (b *Book) Distrusts(worker build.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return time.Now().Before(b.distrust[worker])
 }
 
-// Of returns the record of an order. farm tells the time.
+// Of returns the record in which a pipeline tracks the provisional answers of one order. farm supplies the farm time.
 func (b *Book) Of(o Order, farm *raftfsm.FSM) pipeline.Record { return scoped{b, o, farm} }
 
-// scoped implements pipeline.Record.
+// scoped is a Book restricted to one order. It implements pipeline.Record.
 type scoped struct {
 	*Book
 	order Order
 	farm  *raftfsm.FSM
 }
 
-// Open implements pipeline.Record. Answers that come together share one write.
+// Open implements pipeline.Record. Concurrent calls share one disk write.
 func (s scoped) Open(_ context.Context, g *pipeline.Given) error {
 	e := &entry{
 		account: s.order.Account, client: g.Client, action: g.Action, worker: g.Worker, workerName: g.WorkerName, manifest: *g.Manifest, signature: g.Signature,
@@ -170,8 +173,9 @@ func (s scoped) Open(_ context.Context, g *pipeline.Given) error {
 	return err
 }
 
-// Close implements pipeline.Record. Only a direct answer that did not hold stays: the log has the others' builds. If a
-// crash loses the end of one that held, it is confirmed once more.
+// Close implements pipeline.Record. It deletes the answer's entry, unless it is a direct answer that was not confirmed.
+// The builds of all other answers are in the transparency log. If a crash loses the deletion, the answer is confirmed a
+// second time.
 func (s scoped) Close(g *pipeline.Given, o pipeline.Outcome) error {
 	s.mu.Lock()
 	was, ok := s.open[g.Record]

@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// dailyBytes bounds the records that one account makes through one coordinator in a day. That is some five million
-	// cache hits. Each part counts with partBytes more, because it may begin a record.
+	// dailyBytes limits the records that one account may create through one coordinator in a day. That is about five
+	// million cache hits. Each part is charged partBytes extra, because it may start a new record.
 	dailyBytes = 1 << 30
 	partBytes  = 128
-	// invocationBytes bounds the record of one invocation, which is read whole. Beyond it the record is torn.
+	// invocationBytes limits the record of one invocation, because it is read into memory in one piece. A larger record is
+	// marked as torn (incomplete).
 	invocationBytes = 128 << 20
 )
 
-// quota keeps an account from filling the coordinators' disks with records. A restart begins it anew.
+// quota keeps an account from filling the coordinators' disks with records. A restart resets it.
 type quota struct {
 	mu   sync.Mutex // guards what follows
 	day  time.Time

@@ -108,8 +108,9 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 	return members.Patiently(ctx, func() error { return s.copyOnce(ctx, parts, false) })
 }
 
-// withRequest returns a part, and a copy for the record of Bazel's build request id. That id stays the same when Bazel tries a build again.
-// recorded is false while a coordinator of an earlier release may give answers. The copy then only says that its record is not whole.
+// withRequest returns the part, and a copy of it for the record of Bazel's build request id. That id stays the same
+// when Bazel retries a build. recorded is false while a coordinator of an earlier release may still give answers. The
+// copy then only marks its record as incomplete.
 func withRequest(part *gavelv1.InvocationRecord, account build.ID, request string, recorded bool) []*gavelv1.InvocationRecord {
 	key := invocationKey(account, request)
 	switch {

@@ -12,14 +12,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxFallen is how many answers that did not hold are returned, the newest ones. More would not fit into a message.
+// maxFallen limits how many unconfirmed direct answers Fallen returns. It returns the newest ones. More would not fit
+// into a message.
 const maxFallen = 1000
 
-// ErrUntended says that nobody has the answers of an earlier process confirmed.
+// ErrUntended means that an earlier process gave provisional answers, and nothing has resumed confirming them.
 var ErrUntended = errors.New("the provisional answers from before the restart are not being confirmed")
 
-// Fallen waits until the answers have their verdicts that an account was given since a farm time. It returns the
-// direct ones that did not hold.
+// Fallen waits for the verdicts on all answers that an account has received since the given farm time. It returns the
+// direct answers among them that the farm did not confirm.
 func (b *Book) Fallen(ctx context.Context, account build.ID, since int64) (*gavelv1.FallenAnswers, error) {
 	other := func(e *entry) bool { return e.account != account || e.givenMillis < since }
 	b.mu.Lock()

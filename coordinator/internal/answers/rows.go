@@ -11,11 +11,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// bucketRows has the cache hits on builds of other accounts: account ‖ build ‖ row → the wall time of the last one.
-// Numbers have 8 bytes, big-endian. A hit lets the account prove the result later.
+// bucketRows records cache hits on other accounts' builds. It maps account ‖ build ‖ row to the wall time of the
+// last hit. Numbers have 8 bytes, big-endian. A recorded hit lets the account prove the result later.
 var bucketRows = []byte("rows")
 
-// Row is an action of a build. Its number is -1 unless the build is a shift.
+// Row identifies one action of a build. Its index is -1 unless the build is a shift, which has many actions.
 type Row struct {
 	Build build.ID
 	Row   int
@@ -27,7 +27,8 @@ func (r Row) key(account build.ID) rowKey {
 	return rowKey(binary.BigEndian.AppendUint64(slices.Concat(account[:], r.Build[:]), uint64(r.Row)))
 }
 
-// noteRow records within a second that the cache gives an account the result of a row.
+// noteRow records that the cache has served an account the result of another account's action. The record is written
+// within a second.
 func (b *Book) noteRow(account build.ID, r Row, wallMillis int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -35,7 +36,8 @@ func (b *Book) noteRow(account build.ID, r Row, wallMillis int64) {
 	b.flushSoon()
 }
 
-// noteHit adds a row to the record of Note within a second.
+// noteHit adds the action that was hit to the account's record for that build (see Note). The record is written within
+// a second.
 func (b *Book) noteHit(account build.ID, hit Row, wallMillis int64) {
 	r, bit := record{millis: wallMillis, how: Cached}, min(max(hit.Row+1, 0), build.MaxRows)
 	r.rows[bit/8] = 1 << (bit % 8)
@@ -46,8 +48,9 @@ func (b *Book) noteHit(account build.ID, hit Row, wallMillis int64) {
 	b.flushSoon()
 }
 
-// hitsSince returns the rows that a cache gave an account since a wall time. It adds the earlier rows of the same build
-// and hour, and may list a row once for each hour.
+// hitsSince returns the actions whose results a cache has served to an account since the given wall time. Records are
+// kept per build and hour. So the list may include earlier hits from the same hour, and may repeat an action once per
+// hour.
 func (b *Book) hitsSince(account build.ID, wallMillis int64) (hits []lineage.Step, _ error) {
 	err := b.scan(account, wallMillis, func(id build.ID, r record) {
 		for bit := range 8 * len(r.rows) {
@@ -59,7 +62,8 @@ func (b *Book) hitsSince(account build.ID, wallMillis int64) (hits []lineage.Ste
 	return hits, err
 }
 
-// putRows skips a hit on the same day as the last one, so that most builds write nothing.
+// putRows stores the time of the last hit for each row. It skips a row that already has a hit on the same day, so that
+// most builds cause no write.
 func putRows(in *bbolt.Bucket, rows map[rowKey]int64) error {
 	keys := make([]rowKey, 0, len(rows))
 	for k, millis := range rows {
@@ -76,7 +80,8 @@ func putRows(in *bbolt.Bucket, rows map[rowKey]int64) error {
 	return nil
 }
 
-// GivenRows returns those rows of other accounts whose results the cache has given an account.
+// GivenRows returns those of the given rows whose results the cache has served to the account. It knows only rows of
+// other accounts' builds.
 func (b *Book) GivenRows(account build.ID, rows []Row) (given []Row, err error) {
 	if len(rows) == 0 {
 		return nil, nil
@@ -95,7 +100,8 @@ func (b *Book) GivenRows(account build.ID, rows []Row) (given []Row, err error) 
 	return given, err
 }
 
-// ForgetRows deletes the records of GivenRows that are old. It reads some at a time, so that answers need not wait.
+// ForgetRows deletes old records of the hits that GivenRows reports. It works in small transactions, so that new
+// answers need not wait.
 func (b *Book) ForgetRows(old func(account build.ID, wallMillis int64) bool) error {
 	for from := []byte{0}; from != nil; {
 		err := b.db.Update(func(tx *bbolt.Tx) error {
@@ -126,7 +132,7 @@ func (b *Book) ForgetRows(old func(account build.ID, wallMillis int64) bool) err
 // forgetRows is how many records ForgetRows looks at in one transaction.
 const forgetRows = 10_000
 
-// Answer is an answer that has no verdict yet, or a direct one that did not hold.
+// Answer is a served result that has no verdict yet, or a direct answer that the farm did not confirm.
 type Answer struct {
 	Account   build.ID
 	Action    cas.Digest // as the farm builds it
@@ -137,7 +143,8 @@ type Answer struct {
 	Instead   Row // that has another result; its build is zero if the farm could not build the action
 }
 
-// Provisional returns these answers of all accounts. The caller must not change them.
+// Provisional returns, for all accounts, the answers that have no verdict yet and the direct answers that were not
+// confirmed. The caller must not modify them.
 func (b *Book) Provisional() (out []Answer) {
 	add := func(e *entry) {
 		a := Answer{Account: e.account, Action: e.action, Manifest: &e.manifest, Worker: e.worker, Signature: e.signature, Fallen: e.fallen, Instead: Row{Row: int(e.row)}}

@@ -36,9 +36,9 @@ type Server struct {
 	gavelv1.UnimplementedAnswersServer
 	Farm *service.Server
 	Book *Book
-	// Keyless returns the account of the programs without a key, if a call comes from their machine.
+	// Keyless returns the account for programs without a key, if the call comes from the coordinator's own machine.
 	Keyless func(context.Context) (account build.ID, ok bool)
-	// Judged fills in what verified builds have said about uploads.
+	// Judged adds the verdicts of verified builds to a list of uploaded results.
 	Judged func(context.Context, []*gavelv1.UploadedResult) error
 	// Refuted reports whether a verified run has refuted a result for an account.
 	Refuted func(ctx context.Context, account build.ID, s lineage.Step) (bool, error)
@@ -48,8 +48,8 @@ type Server struct {
 	outboxes sync.Map // of *outbox, by the id of a coordinator
 }
 
-// Release returns nil if the action cache may give an account a result of a build under an order. It records
-// the hit. row is the result's number in a shift, or -1.
+// Release returns nil if a build's result meets the given verification requirement, so that the action cache may serve
+// it to the account. It also records the hit. row is the action's index in a shift, or -1.
 func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o assurance.Order) error {
 	b, err := s.Farm.FindHere(ctx, id)
 	if err != nil {
@@ -70,7 +70,8 @@ func (s *Server) Release(ctx context.Context, account, id build.ID, row int, o a
 	return s.Hit(ctx, account, b, row)
 }
 
-// Hit records that a cache gives an account a result. It returns service.ErrRefuted if no cache may.
+// Hit records that a cache serves a result to an account. It returns service.ErrRefuted if the result was refuted and
+// must not be served.
 func (s *Server) Hit(ctx context.Context, account build.ID, b *build.Build, row int) error {
 	how := Cached
 	if !confirmed(b, row) {
@@ -186,7 +187,7 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	return out.Send(about)
 }
 
-// listing is what an account was given.
+// listing collects the results that an account has received in a period.
 type listing struct {
 	builds   map[build.ID]How // to look at: hits whose results are confirmed and stand are left out
 	uploads  []*gavelv1.UploadedResult
@@ -221,7 +222,7 @@ func (l *listing) send(to func(*gavelv1.GivenBuilds) error) error {
 	return sendUploads(to, l.uploads)
 }
 
-// windowOf returns how far a request looks back, at most a century.
+// windowOf returns the length of the period that a request asks about, capped at a century.
 func windowOf(in *gavelv1.GivenRequest) time.Duration {
 	return time.Duration(min(max(0, in.WindowMillis), 100*365*24*hourMillis)) * time.Millisecond
 }
@@ -298,7 +299,7 @@ func (s *Server) listLocal(account build.ID, from time.Time, withdrawn bool) (*l
 	return &listing{builds: builds, uploads: uploads, hits: remote.StepMessages(hits), partial: !s.Book.Covers(time.Since(from))}, err
 }
 
-// silent is the error for a coordinator whose record is missing.
+// silent returns the error to report when a coordinator did not send its record of served results.
 func silent(name string, err error) error {
 	switch status.Code(err) {
 	case codes.FailedPrecondition:

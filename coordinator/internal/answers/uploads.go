@@ -23,8 +23,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// bucketUploads maps hour ‖ account ‖ the id of an upload to the last wall time in that hour ‖ gavelv1.UploadedResult.
-// The account has made or used the upload, or must hear that it was withdrawn. Its sequence is that of bucketGiven.
+// bucketUploads records the uploads that an account has made or used, or whose withdrawal it must be told about. It
+// maps hour ‖ account ‖ upload id to the last wall time in that hour ‖ gavelv1.UploadedResult. As in bucketGiven,
+// the sequence number is the time before which records were dropped.
 var bucketUploads = []byte("uploads")
 
 // NoteUpload records an upload for an account. The record is on the disk when it returns.
@@ -55,7 +56,7 @@ func putUploads(to *bbolt.Bucket, all map[key][]byte, ageMillis int64) error {
 	return dropOld(to, now-ageMillis)
 }
 
-// UploadsSince returns the uploads that were recorded since a wall time, and that wanted takes for their account.
+// UploadsSince returns the uploads that were recorded since the given wall time and for which `wanted` returns true.
 func (b *Book) UploadsSince(wallMillis int64, wanted func(account build.ID, u *gavelv1.UploadedResult) bool) (all []*gavelv1.UploadedResult, _ error) {
 	err := b.db.View(func(tx *bbolt.Tx) error {
 		uploads := tx.Bucket(bucketUploads)
@@ -77,7 +78,7 @@ func (b *Book) UploadsSince(wallMillis int64, wanted func(account build.ID, u *g
 	return all, err
 }
 
-// NoteUpload records that an account has used an upload, or must hear that it was withdrawn.
+// NoteUpload records that an account has used an uploaded result, or must be told that the result was withdrawn.
 func (s *Server) NoteUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error {
 	if err := s.Book.NoteUpload(account, u, time.Now().UnixMilli()); err != nil {
 		s.Farm.Log.Error("an upload cannot be recorded", "error", err)
@@ -89,8 +90,8 @@ func (s *Server) NoteUpload(ctx context.Context, account build.ID, u *gavelv1.Up
 	return s.shareUpload(ctx, account, u, false)
 }
 
-// NoteOwnUpload records that the caller's invocation has made a result itself, and uploads it. The invocation uses that
-// result, so the account's record gets it too.
+// NoteOwnUpload records that the caller's invocation has built a result itself and uploaded it. The invocation also
+// uses that result, so it is added to the account's record too.
 func (s *Server) NoteOwnUpload(ctx context.Context, account build.ID, u *gavelv1.UploadedResult) error {
 	if assured.MetadataOf(ctx).GetToolInvocationId() == "" {
 		return nil
@@ -111,7 +112,8 @@ func (s *Server) shareUpload(ctx context.Context, account build.ID, u *gavelv1.U
 	return s.share(ctx, account, m.GetToolInvocationId(), &gavelv1.InvocationRecord{Uploads: []*gavelv1.UploadedResult{u}}, false)
 }
 
-// uploadsHere returns an account's uploads in this coordinator's book. withdrawn asks for all that it may see withdrawn.
+// uploadsHere returns the uploads that this coordinator has recorded for an account. If withdrawn is set, it returns
+// all withdrawn uploads that the account may see instead.
 func (s *Server) uploadsHere(account build.ID, from time.Time, withdrawn bool) ([]*gavelv1.UploadedResult, error) {
 	team, admin := s.teamOf(account)
 	var customer bool
@@ -133,7 +135,7 @@ func (s *Server) uploadsHere(account build.ID, from time.Time, withdrawn bool) (
 	return all, nil
 }
 
-// teamOf returns the team whose affairs an account may see, and whether it is the admin.
+// teamOf returns the team whose records an account may see, and reports whether the account is the admin.
 func (s *Server) teamOf(account build.ID) (team string, admin bool) {
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
 		if m := st.Teammate(account, ""); !m.Isolated {
@@ -145,7 +147,7 @@ func (s *Server) teamOf(account build.ID) (team string, admin bool) {
 	return team, admin
 }
 
-// sortUploads returns each upload once. It sets apart those that a verified build has confirmed.
+// sortUploads removes duplicate uploads, and separates the uploads that a verified build has confirmed from the rest.
 func (s *Server) sortUploads(ctx context.Context, all []*gavelv1.UploadedResult) (doubted, confirmed []*gavelv1.UploadedResult, _ error) {
 	once := map[string]*gavelv1.UploadedResult{}
 	for _, u := range all {
@@ -171,7 +173,8 @@ func (s *Server) sortUploads(ctx context.Context, all []*gavelv1.UploadedResult)
 	return doubted, confirmed, nil
 }
 
-// partUploadBytes is the size from which a message names no further upload. One has less than 512 KiB.
+// partUploadBytes is the message size at which no further upload is added to the message. One upload takes less than
+// 512 KiB.
 const partUploadBytes = 1 << 20
 
 func sendUploads(send func(*gavelv1.GivenBuilds) error, all []*gavelv1.UploadedResult) error {

@@ -1,6 +1,6 @@
-// Package asset serves the Remote Asset API at a coordinator: it finds blobs by their checksum, and by the names under
-// which they were pushed. It never fetches from the network, and it stores only hashes of URIs and qualifiers, which may
-// have passwords. A caller gets only what it can read, or what a member of its team has pushed and can read.
+// Package asset serves the Remote Asset API at a coordinator. It finds blobs by their checksum, and by the names under
+// which they were pushed. It never fetches from the network. It stores only hashes of URIs and qualifiers, because they
+// may contain passwords. A caller gets only blobs that it can read, or that a teammate has pushed and can read.
 package asset
 
 import (
@@ -23,20 +23,20 @@ import (
 
 // Blobs is the farm's store. service.Blobs implements it.
 type Blobs interface {
-	// View returns the store as a reader sees it.
+	// View returns the store restricted to the blobs that a reader may read.
 	View(reader build.ID) cas.Store
-	// Share lets a reader read blobs.
+	// Share grants a reader read access to blobs.
 	Share(ctx context.Context, reader build.ID, ds []cas.Digest) error
 	AccountOf(reader build.ID) build.ID
 	Access() scope.Access
 }
 
-// Config is what New needs. A reader is an account, or a user of one.
+// Config holds the arguments of New. In its fields, a reader is an account or one user of an account.
 type Config struct {
 	Records *Records
 	Blobs   Blobs
 	Blake3  *names.Table
-	// Caller returns the reader of a call, or why it has none.
+	// Caller authenticates a call, and returns its reader.
 	Caller func(context.Context) (build.ID, error)
 	// Teammate returns the team of an account, as raftfsm.State.Teammate does.
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
@@ -52,7 +52,7 @@ type Server struct {
 	config Config
 }
 
-// New makes a server.
+// New returns a Remote Asset API server with the given configuration.
 func New(c Config) *Server { return &Server{config: c} }
 
 // Register adds both services to a gRPC server.
@@ -61,7 +61,7 @@ func (s *Server) Register(to grpc.ServiceRegistrar) {
 	rapb.RegisterPushServer(to, s)
 }
 
-// caller is who makes a call.
+// caller is the authenticated sender of a call.
 type caller struct {
 	reader, account build.ID
 	raftfsm.Teammate
@@ -76,8 +76,8 @@ func (s *Server) caller(ctx context.Context) (caller, error) {
 	return caller{reader, account, s.config.Teammate(account, "")}, nil
 }
 
-// spaces returns whose names a caller reads or writes: its own, and its team's. A team's customers have names of
-// their own, so that they replace none of the members'.
+// spaces returns the namespaces that a caller reads or, if writes is set, writes: its own and its team's. A team's
+// customers have a separate namespace, so that they cannot replace the members' names.
 func (c caller) spaces(writes bool) []build.ID {
 	spaces := []build.ID{wire.NewHasher("assets of a reader").Fixed(c.reader).Sum()}
 	if c.Team != "" && !(writes && c.Isolated) {

@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// fetchRequest is what both requests of Fetch have in common.
+// fetchRequest has the methods that FetchBlobRequest and FetchDirectoryRequest share.
 type fetchRequest interface {
 	request
 	GetOldestContentAccepted() *timestamppb.Timestamp
@@ -32,8 +32,8 @@ type found struct {
 	reader  build.ID
 }
 
-// FetchBlob implements rapb.FetchServer. A miss is the status of the call and not of the answer, because Please and
-// Bazel 4 do not look at the answer's.
+// FetchBlob implements rapb.FetchServer. It reports a miss as the call's gRPC status, because Please and Bazel 4 ignore
+// the status field in the response.
 func (s *Server) FetchBlob(ctx context.Context, q *rapb.FetchBlobRequest) (*rapb.FetchBlobResponse, error) {
 	f, err := s.fetch(ctx, q, false)
 	if err != nil {
@@ -65,7 +65,8 @@ type candidate struct {
 	uri string
 }
 
-// fetch looks among the pushed assets first, because they bring their references, and then among the caller's blobs.
+// fetch finds the asset that a request asks for. It searches the pushed assets first, because they come with the blobs
+// that they reference. It then searches the caller's own blobs by checksum.
 func (s *Server) fetch(ctx context.Context, q fetchRequest, directory bool) (found, error) {
 	who, err := s.caller(ctx)
 	if err != nil {
@@ -104,7 +105,7 @@ func (s *Server) fetch(ctx context.Context, q fetchRequest, directory bool) (fou
 	return found{}, miss(about, why)
 }
 
-// candidates returns the records of a subject that count for a caller, the newest first.
+// candidates returns the unexpired records for an asset that the caller or a teammate has pushed, the newest first.
 func (s *Server) candidates(ctx context.Context, who caller, about subject) (all []candidate, _ error) {
 	var names []build.ID
 	uris := slices.Clone(about.uris)
@@ -129,7 +130,8 @@ func (s *Server) candidates(ctx context.Context, who caller, about subject) (all
 	return slices.CompactFunc(all, func(a, b candidate) bool { return a.pushedMicros == b.pushedMicros && a.content == b.content }), err
 }
 
-// hand lets a caller read what a record leads to, if that is the subject and its pusher can read it.
+// hand grants the caller read access to a record's blobs. It does so only if the content matches the requested
+// checksums, and the record's pusher can still read the blobs.
 func (s *Server) hand(ctx context.Context, who caller, about subject, r *record) (ok bool, _ error) {
 	view := s.config.Blobs.View(r.pusher)
 	all, err := reachableBlobs(ctx, view, r, about.directory)
@@ -142,7 +144,7 @@ func (s *Server) hand(ctx context.Context, who caller, about subject, r *record)
 	return ok && err == nil, err
 }
 
-// bySum finds a blob that a reader can read.
+// bySum returns the digest of the blob with a SHA-256 checksum, if the reader can read that blob.
 func (s *Server) bySum(ctx context.Context, reader build.ID, sum [32]byte) (d cas.Digest, ok bool, err error) {
 	if d = cas.OfSum(sum, 0); d == cas.Empty {
 		return d, true, nil
@@ -154,7 +156,7 @@ func (s *Server) bySum(ctx context.Context, reader build.ID, sum [32]byte) (d ca
 	return d, err == nil && len(missing) == 0, err
 }
 
-// miss says why an asset is not found, and what to do.
+// miss returns the NotFound error for an asset. The error gives the reason, and says how to push the asset.
 func miss(about subject, why string) error {
 	uri := about.uris[0]
 	if u, err := url.Parse(uri); err == nil {

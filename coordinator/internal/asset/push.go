@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// pushRequest is what both requests of Push have in common.
+// pushRequest has the methods that PushBlobRequest and PushDirectoryRequest share.
 type pushRequest interface {
 	request
 	GetExpireAt() *timestamppb.Timestamp
@@ -70,7 +70,7 @@ func (s *Server) push(ctx context.Context, q pushRequest, content *repb.Digest, 
 	return s.config.Records.put(ctx, keysOf(who.spaces(true), names), r)
 }
 
-// recordOf returns the record that a request asks for.
+// recordOf builds the record that a push request wants stored.
 func recordOf(q pushRequest, content *repb.Digest, who caller) (*record, error) {
 	blobs := q.GetReferencesBlobs()
 	all := slices.Concat([]*repb.Digest{content}, blobs, q.GetReferencesDirectories())

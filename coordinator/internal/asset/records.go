@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	// maxReferences bounds the blobs and directories that a push names beside its content.
+	// maxReferences limits how many blobs and directories a push may reference in addition to its content.
 	maxReferences = 1000
-	// maxRecordBytes is more than a record with that many references has.
+	// maxRecordBytes limits the size of a record. It is more than a record with maxReferences references needs.
 	maxRecordBytes = 64 << 10
 	// maxPerShard bounds the records of a reader or a team, which are spread over 256 shards.
 	maxPerShard = 1000
-	// shardBytes of a key name its shard: the space and one byte of the name.
+	// shardBytes is the length of the key prefix that identifies a shard: the namespace and one byte of the name.
 	shardBytes = len(build.ID{}) + 1
 )
 
-// record says what was pushed under a name.
+// record describes the content that was pushed under a name.
 type record struct {
 	pusher, account    build.ID
 	rule               string // of the pusher, if it is a CI job
@@ -69,7 +69,7 @@ func codeDigest(c *wire.Coder, d *cas.Digest) {
 	}
 }
 
-// keysOf returns the keys of all names in the first space, then in the next.
+// keysOf returns the row key of each name in each namespace, grouped by namespace.
 func keysOf(spaces, names []build.ID) (keys []string) {
 	for _, space := range spaces {
 		for _, name := range names {
@@ -97,7 +97,7 @@ var assets = mirroredrows.Kind{
 	},
 }
 
-// Records are the pushed names, a row for each.
+// Records is the table of pushed assets, with one row for each name.
 type Records struct{ set *mirroredrows.Set }
 
 // OpenRecords returns the records in a store's engine, and mirrors them unless m is nil.
@@ -121,7 +121,8 @@ func (rs *Records) get(ctx context.Context, keys []string) ([]*record, error) {
 	return records, nil
 }
 
-// put stores a record under keys. It replaces what they have, also if another machine's clock was ahead.
+// put stores a record under each of the keys. The record always replaces an existing one, even if that was written by a
+// machine whose clock was ahead.
 func (rs *Records) put(ctx context.Context, keys []string, r *record) error {
 	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
 	old, err := rs.get(ctx, keys)
@@ -153,7 +154,7 @@ func (rs *Records) hasRoom(ctx context.Context, key string) error {
 	})
 }
 
-// Sweep removes the records that were not used since a time. Their blobs were used when they were.
+// Sweep removes the records that were last used before the given time. Using a record also marks its blobs as used.
 func (rs *Records) Sweep(ctx context.Context, before time.Time) error {
 	return rs.set.Table.Sweep(ctx, before, nil)
 }

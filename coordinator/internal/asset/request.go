@@ -25,10 +25,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxURIs and maxChecksums bound a request. Each costs a look at the store, and a file has a few mirrors.
+// maxURIs and maxChecksums limit the URIs and checksums in a request. Each costs a look-up in the store, and a file
+// usually has only a few mirrors.
 const maxURIs, maxChecksums = 100, 32
 
-// Qualifiers with a meaning here. Any other is a part of the name.
+// These are the qualifiers that this server interprets. Any other qualifier becomes part of the asset's name.
 const checksumQualifier, typeQualifier = "checksum.sri", "resource_type"
 
 // aboutDownload reports whether a qualifier says how Bazel would download a file, and not which one. Such a qualifier
@@ -37,7 +38,7 @@ func aboutDownload(name string) bool {
 	return name == "bazel.canonical_id" || name == "bazel.auth_headers" || strings.HasPrefix(name, "http_header:") || strings.HasPrefix(name, "http_header_url:")
 }
 
-// request is what the four requests have in common.
+// request has the methods that all fetch and push requests share.
 type request interface {
 	GetInstanceName() string
 	GetUris() []string
@@ -58,8 +59,8 @@ func invalid(format string, args ...any) error {
 	return status.Errorf(codes.InvalidArgument, format, args...)
 }
 
-// subjectOf reads a request. A blob's checksum is checked against its content, and a directory's is a part of its
-// name, because it is that of an archive.
+// subjectOf parses a request. For a blob, the checksum is later checked against the content. For a directory, the
+// checksum is that of an archive, so it only becomes part of the name.
 func subjectOf(q request, directory bool) (s subject, err error) {
 	s = subject{instance: q.GetInstanceName(), directory: directory, uris: q.GetUris(), qualifiers: map[string]string{}}
 	if len(s.uris) == 0 || len(s.uris) > maxURIs || slices.Contains(s.uris, "") {
@@ -99,11 +100,12 @@ func (s subject) name(uri string) build.ID {
 	return h.Sum()
 }
 
-// nameOfSum returns the name under which a pushed blob is recorded too. All instances share it, as they share blobs.
+// nameOfSum returns the additional name, derived from its checksum, under which a pushed blob is recorded. This name is
+// the same in all REAPI instances, because they share their blobs.
 func nameOfSum(sum [32]byte) build.ID { return wire.NewHasher("blob by SHA-256").Fixed(sum).Sum() }
 
-// sums returns the SHA-256 checksums by which the subject can be found without a name. There are none if a qualifier
-// asks for something that a checksum does not show.
+// sums returns the SHA-256 checksums by which the asset can be found without a name. It returns none if the request has
+// a qualifier that a checksum cannot vouch for.
 func (s subject) sums() (sums [][32]byte) {
 	for name := range s.qualifiers {
 		if name != typeQualifier {
@@ -126,7 +128,8 @@ type checksum struct {
 
 var functions = map[string]crypto.Hash{"sha1": crypto.SHA1, "sha256": crypto.SHA256, "sha384": crypto.SHA384, "sha512": crypto.SHA512}
 
-// parseChecksums reads a Subresource Integrity value. It skips items of unknown functions, but not all items.
+// parseChecksums parses a Subresource Integrity value. It skips items with an unknown hash function, and fails if no
+// item remains.
 func parseChecksums(sri string) (all []checksum, err error) {
 	for item := range strings.FieldsSeq(sri) {
 		name, text, _ := strings.Cut(item, "-")

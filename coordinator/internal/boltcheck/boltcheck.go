@@ -1,6 +1,7 @@
 // Package boltcheck checks the structure of a bbolt file before bbolt opens it. bbolt trusts its pages, so a damaged
-// one makes it panic, fault or loop, also in its own Tx.Check. Pages have no checksums: damage within a value passes.
-// In a file without a list of free pages, a page number that now points to another well-formed page may pass too.
+// page makes it panic, fault or loop, even in its own Tx.Check. Pages have no checksums, so damage within a value is
+// not detected. In a file without a free list, a page number that wrongly points to another well-formed page may also
+// go undetected.
 package boltcheck
 
 import (
@@ -25,8 +26,9 @@ const (
 
 var u16, u32, u64 = binary.NativeEndian.Uint16, binary.NativeEndian.Uint32, binary.NativeEndian.Uint64
 
-// File returns why a file is damaged, or nil. A file that is absent or empty counts as damaged only if it must exist.
-// One that cannot be opened or locked passes, because bbolt then says why.
+// File returns an error if the bbolt file at path is damaged. A missing or empty file counts as damaged only if
+// mustExist is set. A file that cannot be opened or locked is not checked, because bbolt will report that problem
+// itself.
 func File(path string, mustExist bool) error {
 	var why error
 	if info, err := os.Stat(path); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
@@ -51,7 +53,8 @@ type checker struct {
 	seen      []bool // for each page
 }
 
-// check demands both meta pages. With only one, bbolt may undo the last transaction in silence.
+// check verifies the structure of a bbolt file. It requires both meta pages to be valid, because with only one, bbolt
+// may silently undo the last transaction.
 func check(file io.ReaderAt, size uint64) error {
 	c, meta := checker{file: file}, make([]byte, metaBytes)
 	for page := range uint64(2) {
@@ -77,7 +80,7 @@ func check(file io.ReaderAt, size uint64) error {
 	return c.freelist(freelist)
 }
 
-// claim reports whether a page exists and has no other use.
+// claim marks a page as in use. It returns false if the page does not exist or is already in use.
 func (c *checker) claim(id uint64) bool {
 	if id < 2 || id >= uint64(len(c.seen)) || c.seen[id] {
 		return false
@@ -86,7 +89,7 @@ func (c *checker) claim(id uint64) bool {
 	return true
 }
 
-// read returns a page with those into which it overflows.
+// read returns a page together with its overflow pages.
 func (c *checker) read(id uint64) (page []byte, err error) {
 	for n := uint64(0); n == 0 || n <= uint64(u32(page[12:])); n++ {
 		if !c.claim(id + n) {
@@ -111,8 +114,8 @@ func (c *checker) tree(id uint64, low, high []byte, top bool) error {
 	return c.node(id, page, low, high, top)
 }
 
-// node checks a page and all below it. Its keys must ascend from low to before high, which is nil if there is no bound.
-// top is true in the file's top bucket, which holds only buckets.
+// node checks a page and all pages below it. Its keys must be ascending, at least low, and less than high. A nil high
+// means no upper bound. top is true in the file's root bucket, which holds only buckets.
 func (c *checker) node(id uint64, page, low, high []byte, top bool) error {
 	wrong := fmt.Errorf("page %d is malformed", id)
 	kind, count := u16(page[8:]), uint64(u16(page[10:]))

@@ -16,7 +16,7 @@ const (
 	entryBytes  = 256
 )
 
-// memory has the content of the small blobs that were last read or written.
+// memory caches the contents of recently read or written small blobs.
 type memory struct {
 	mu    sync.Mutex // guards what follows
 	blobs *simplelru.LRU[cas.Digest, []byte]

@@ -8,8 +8,8 @@ import (
 	"gavel/cas"
 )
 
-// sameWrite is the time in which equal writes are one. R2 and GCS refuse a second write to a key within a second,
-// and the jobs of one run all upload the same files.
+// sameWrite is the period within which identical writes are merged into one. R2 and GCS refuse a second write to a key
+// within a second, and the jobs of one run all upload the same files.
 const sameWrite = time.Minute
 
 // write is a write to the bucket that is under way. Its other fields are set when done is closed.
@@ -19,8 +19,9 @@ type write struct {
 	abandoned bool // its caller has given up, so err says nothing about the bucket
 }
 
-// once calls do, which writes a blob or its use, and renews the blob's row. It does nothing if this process has made
-// the same write within sameWrite, and the row stands. A young row alone may only record a use. Callers with the same name share one call.
+// once calls do, which writes a blob or records its use in the bucket, and then updates the blob's row. It skips the
+// call if this process made the same write within sameWrite and the row is still valid. A recent row alone is not
+// enough, because it may only record a use. Concurrent callers with the same name share one call.
 func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() error) error {
 	w := &write{done: make(chan struct{})}
 	for {
@@ -52,7 +53,8 @@ func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() erro
 	return w.err
 }
 
-// maxWrote is how many writes are remembered. A forgotten one is only repeated.
+// maxWrote is how many recent writes are remembered. Forgetting a write is harmless, because the write is then only
+// repeated.
 const maxWrote = 1 << 14
 
 // ownWrite is this process's last write for a blob.

@@ -19,18 +19,20 @@ import (
 // A coordinator asks its peers before it asks the bucket. They answer from their rows and their memory alone.
 
 const (
-	// ShelfName is the mirror's shelf for these questions. A key is askNote or askContent, and then a digest.
+	// ShelfName is the name of the mirror shelf through which coordinators ask each other about blobs in the bucket. A key
+	// is askNote or askContent, followed by a digest.
 	ShelfName  = "bucket"
 	askNote    = "n"
 	askContent = "c"
 	// A peer that has not answered within peerTimeout is not asked for peerRest.
 	peerTimeout = time.Second
 	peerRest    = 30 * time.Second
-	// askedAtOnce is how many keys one call has.
+	// askedAtOnce is the maximum number of keys in one call to a peer.
 	askedAtOnce = 1024
 )
 
-// Shelf returns what the peers may ask. It lists nothing, so no comparison of the mirrors copies it.
+// Shelf returns the view through which peers query this coordinator's knowledge of the bucket. The view lists no keys,
+// so the mirrors never copy it when they compare their stores.
 func (s *Store) Shelf() mirror.Local { return peerView{s} }
 
 type peerView struct{ of *Store }
@@ -56,8 +58,8 @@ func (h peerView) Open(_ context.Context, asked string, _ uint64) (io.ReadCloser
 	return mirror.Bytes(slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(max(0, time.Since(r.Time)))), r.Content, content))
 }
 
-// learn takes over what the peers know of some blobs. It returns when one of them knows all, or all have answered.
-// A failure is ignored, because the bucket is asked next.
+// learn asks the peers about some blobs, and stores their answers. It returns when one peer has answered for all blobs,
+// or when all peers have replied. Errors are ignored, because the bucket is asked next.
 func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
 	if len(ds) == 0 {
 		return
@@ -98,8 +100,9 @@ func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
 	calls.Wait()
 }
 
-// take reads a peer's answer to a call that began at a time, and reports whether it had what was asked. It refuses a row
-// that is older than this coordinator's last sign that the blob may have vanished.
+// take stores a peer's answer about a blob, and reports whether the answer had the requested information. began is when
+// the call started. A row is rejected if it is older than this coordinator's last evidence that the blob may have
+// vanished.
 func (s *Store) take(d cas.Digest, answer []byte, began time.Time, kind string) bool {
 	if len(answer) < 8 {
 		return false

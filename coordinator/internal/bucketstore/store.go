@@ -1,6 +1,7 @@
-// Package bucketstore saves requests to an S3 bucket, which bills each one. The engine has a row for each blob whose last use
-// the bucket has recorded lately. Such a blob is present without a request, because no sweep may remove it yet. The rows
-// are only a cache: the bucket alone says what a sweep may remove, so a restore, a join or a lost engine loses no blob.
+// Package bucketstore reduces the requests to an S3 bucket, because each request costs money. The local database has a
+// row for each blob whose use was recently recorded in the bucket. No sweep may remove such a blob yet, so it is known
+// to be present without a request. The rows are only a cache. Only the bucket's own times decide what a sweep may
+// remove, so a restore, a join or a lost database loses no blob.
 package bucketstore
 
 import (
@@ -30,14 +31,16 @@ import (
 )
 
 const (
-	// NoUses is the recordUse for s3.Open with which a bucket records no use by itself, and can still be swept.
+	// NoUses is the value to pass as recordUse to s3.Open. With it, the bucket never updates last-use times by itself, but
+	// can still be swept.
 	NoUses = 200 * 365 * 24 * time.Hour
-	// A recorded use is trusted for one part in trustsPerRetain of the retention, and at most for longestTrust.
+	// A recorded use proves that a blob is present for 1/trustsPerRetain of the retention period, but for at most
+	// longestTrust.
 	trustsPerRetain = 8
 	longestTrust    = 4 * 24 * time.Hour
 )
 
-// Bucket is what s3.Open returns.
+// Bucket is an S3 bucket, as s3.Open returns it.
 type Bucket interface {
 	remote.Service
 	retention.Store
@@ -49,10 +52,10 @@ type Bucket interface {
 	Size(ctx context.Context) (bytes int64, err error)
 }
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Bucket Bucket
-	// Place names the bucket. Rows of another place do not count.
+	// Place identifies the bucket. Rows that were written for a different Place are ignored.
 	Place    string
 	DB       *kv.DB
 	Retained func() keeping.Periods
@@ -62,10 +65,11 @@ type Config struct {
 	Peers func() map[build.ID]gavelv1.MirrorClient
 }
 
-// Store is a bucket with what this coordinator knows of it. It is safe for concurrent use.
+// Store is a bucket with a local cache of which blobs it contains. It is safe for concurrent use.
 type Store struct {
 	Config
-	// known has a blob's sum as key, its size and Place as content, and the last use that the bucket has as time.
+	// known has a row for each blob that is known to be in the bucket. The key is the blob's hash, the content is its size
+	// and Place, and the time is the last use recorded in the bucket.
 	known  *rows.Table
 	small  *memory
 	writes sync.Map // the *write under way, by a blob's digest, or by its hash for a use
@@ -93,8 +97,9 @@ func New(c Config) *Store {
 // Close implements remote.Service.
 func (s *Store) Close() error { return s.Bucket.Close() }
 
-// trust returns how old the bucket's record of a use may get. A coordinator of an earlier release may sweep with the
-// shortest retention, and does not allow for more than an eighth of it.
+// trust returns how old a blob's last-use time in the bucket may get before it must be renewed. While the farm's
+// retention is unknown, it assumes the shortest one. A coordinator of an earlier release may sweep with that retention,
+// and tolerates a lag of only an eighth of it.
 func (s *Store) trust() time.Duration {
 	switch p := s.Retained(); {
 	case !p.Known:
@@ -113,7 +118,8 @@ func key(hash string) []byte {
 
 func (s *Store) content(d cas.Digest) []byte { return fmt.Appendf(nil, "%d %s", d.Size, s.Place) }
 
-// trusted returns the content of a blob's row, unless that is too old. If the engine fails, the bucket is asked.
+// trusted returns the content of a blob's row, or nil if the row is missing or too old. A database error also gives
+// nil, so that the caller asks the bucket.
 func (s *Store) trusted(hash string) []byte {
 	if r, _ := s.known.Get(key(hash)); r != nil && time.Since(r.Time).Abs() < s.trust() {
 		return r.Content
@@ -123,8 +129,9 @@ func (s *Store) trusted(hash string) []byte {
 
 func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.trusted(d.Hash), s.content(d)) }
 
-// found records the use of a blob that was written at a time. Routine work is no use. A failure is ignored, because a full
-// bucket or disk must stay readable. The blob then has no trusted row, so the next use tries again.
+// found records that a blob was accessed. `written` is the blob's last write time in the bucket, which is renewed if it
+// is old. Reads for maintenance do not renew it. Errors are ignored, because a full bucket or disk must stay readable.
+// The blob then has no fresh row, so the next access tries again.
 func (s *Store) found(ctx context.Context, d cas.Digest, written time.Time) {
 	if time.Since(written) <= s.trust()/2 {
 		s.note(d, written)
@@ -138,7 +145,8 @@ func (s *Store) note(d cas.Digest, used time.Time) {
 	_ = s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: used})
 }
 
-// doubt drops all rows, because somebody else has removed a blob from the bucket, and may have removed more.
+// doubt deletes all cached rows. Call it when somebody else has removed a blob from the bucket, because more blobs may
+// be gone.
 func (s *Store) doubt(ctx context.Context) {
 	s.doubting.Lock()
 	defer s.doubting.Unlock()
@@ -146,7 +154,8 @@ func (s *Store) doubt(ctx context.Context) {
 	_ = s.known.Sweep(context.WithoutCancel(ctx), time.Now().Add(NoUses), nil) // an engine that fails answers no lookup either
 }
 
-// lacks passes on the error of a read, and doubts if it contradicts a row.
+// lacks returns the error of a read unchanged. If the error says that a blob with a cached row is missing, lacks first
+// deletes all cached rows.
 func (s *Store) lacks(ctx context.Context, d cas.Digest, err error) error {
 	if errors.Is(err, cas.ErrNotFound) && s.has(d) {
 		s.doubt(ctx)
@@ -206,7 +215,8 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(content)), nil
 }
 
-// download is a large blob, which the bucket removes if it turns out to be damaged.
+// download reads a large blob from the bucket, and passes read errors to `failed`. The bucket removes a blob that turns
+// out to be damaged.
 type download struct {
 	io.ReadCloser
 	failed func(error) error
@@ -217,7 +227,8 @@ func (d download) Read(p []byte) (int, error) {
 	return n, d.failed(err)
 }
 
-// Put implements remote.Service. It also writes a known blob whose row is older than sameWrite, so a later upload mends the bucket.
+// Put implements remote.Service. It writes even a known blob if the blob's row is older than sameWrite, so that a later
+// upload repairs a lost or damaged copy in the bucket.
 func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) (err error) {
 	var content []byte
 	if d.Size <= bulk.MaxBytes {
@@ -239,7 +250,8 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) (err error) 
 	return err
 }
 
-// Probed returns the bucket for health.Watch.Run. If the probe's blob is gone, others may be gone too.
+// Probed returns the bucket for the health check, health.Watch.Run. If the check finds its probe blob missing, the
+// cached rows are dropped, because other blobs may be gone too.
 func (s *Store) Probed() cas.Store { return probed{s.Bucket, s} }
 
 type probed struct {

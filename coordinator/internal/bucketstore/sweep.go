@@ -10,15 +10,16 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// A bucket bills a request for each thousand blobs that it lists. So sweeps list it at most once in listEvery, or as often
-// as a use is recorded. The size is measured once in measureEvery, and when this coordinator has added one part in measureShare.
+// Listing a bucket costs one request per thousand blobs. So sweeps list it at most once per listEvery, or once per
+// interval at which uses are recorded if that is shorter. The bucket's size is measured once per measureEvery, and
+// whenever this coordinator has added 1/measureShare of it.
 const (
 	listEvery    = 24 * time.Hour
 	measureEvery = 6 * time.Hour
 	measureShare = 16
 )
 
-// listing has the first bytes of the sums of all blobs that were in the bucket at a time, ascending.
+// listing holds the sorted hash prefixes of all blobs that were in the bucket when it was last listed.
 type listing struct {
 	began time.Time
 	sums  []uint64
@@ -32,8 +33,8 @@ func (l *listing) has(sum []byte) bool {
 // ListNext makes the next sweep list the bucket, however recent the last listing is.
 func (s *Store) ListNext() { s.relist.Store(true) }
 
-// Sweep implements retention.Store. Only the coordinator that leads removes blobs. Each one drops its rows of blobs that
-// are gone. It writes no object.
+// Sweep implements retention.Store. Only the leader removes blobs. Every coordinator drops its cached rows of blobs
+// that are gone. Sweep writes no object to the bucket.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	l, trust := &listing{began: time.Now()}, s.trust()
 	if last := s.listing.Load(); !s.relist.Swap(false) && last != nil && time.Since(last.began) < min(listEvery, trust) {
@@ -59,13 +60,14 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	return blobs, bytes, s.known.Sweep(ctx, l.began, func(r rows.Row) bool { return time.Since(r.Time) > trust || !l.has(r.Key) })
 }
 
-// Lacked reports whether a blob was absent in a listing after a time, and has not been seen since.
+// Lacked reports whether a blob was missing from a listing of the bucket that began after the given time, and has not
+// been seen since.
 func (s *Store) Lacked(d cas.Digest, after time.Time) bool {
 	l := s.listing.Load()
 	return l != nil && l.began.After(after) && !l.has(key(d.Hash)) && !s.has(d)
 }
 
-// Size returns the size of all blobs, when they were last measured.
+// Size returns the total size of the bucket's blobs at the last measurement.
 func (s *Store) Size(ctx context.Context) (bytes int64, err error) {
 	s.measuring.Lock()
 	defer s.measuring.Unlock()

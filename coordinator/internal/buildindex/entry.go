@@ -9,7 +9,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// entry tells a search whether a build is worth reading. It has no command and no path.
+// entry is the index record of one build. A search uses it to decide whether to read the build. It contains no command
+// and no path.
 type entry struct {
 	Build build.ID
 	// Older is the cursor of the build before it in the log, or 0 if there is none.
@@ -17,11 +18,11 @@ type entry struct {
 	DateMillis, SettledMillis int64
 	Requester                 build.ID
 	RequesterName             string
-	// Outcome is what the requester sees, and PublicOutcome what others see.
+	// Outcome is the build's outcome as its requester sees it. PublicOutcome is the outcome that other accounts see.
 	Outcome, PublicOutcome string
 	Workers                prefixes
-	// Digests are those that the log shows: that of the action, then those of the outputs. Private are those of a
-	// shift's rows, and the commits.
+	// Digests holds prefixes of the digests that are public in the log: first the action's, then the outputs'. Private
+	// holds prefixes of the digests of a shift's actions and of the commits.
 	Digests, Private prefixes
 	Text             trigrams
 	// Partial says that Outcome or the digests may be incomplete, because files were missing or there were too many outputs.
@@ -44,7 +45,7 @@ func (e *entry) Code(c *wire.Coder) {
 	c.Bool(&e.Partial)
 }
 
-// prefixes has the first prefixBytes of some digests or ids.
+// prefixes holds the first prefixBytes bytes of several digests or ids, concatenated.
 type prefixes []byte
 
 const prefixBytes = 4
@@ -55,7 +56,8 @@ func (p *prefixes) add(digest []byte) {
 	}
 }
 
-// mayHave returns false only if none of the digests begins with so many hexadecimal digits of this one.
+// mayHave reports whether one of the prefixes matches the first `digits` hexadecimal digits of digest. It may give a
+// false positive, but never a false negative.
 func (p prefixes) mayHave(digest []byte, digits int) bool {
 	for ; len(p) >= prefixBytes; p = p[prefixBytes:] {
 		if begins(p, digest, min(digits, 2*prefixBytes)) {
@@ -65,7 +67,7 @@ func (p prefixes) mayHave(digest []byte, digits int) bool {
 	return false
 }
 
-// begins reports whether a digest has the same first hexadecimal digits as another.
+// begins reports whether two digests agree in their first `digits` hexadecimal digits.
 func begins(digest, other []byte, digits int) bool {
 	whole := digits / 2
 	return 2*len(digest) >= digits && string(digest[:whole]) == string(other[:whole]) && (digits%2 == 0 || digest[whole]>>4 == other[whole]>>4)

@@ -17,13 +17,13 @@ import (
 	"gavel/verify/evidence"
 )
 
-// facts is a build as one reader sees it.
+// facts holds the details of a build that one reader is allowed to see.
 type facts struct {
 	*overview.Facts
 	store cas.Opener // nil if the reader may not read the build's files
 }
 
-// readFacts fails only if the store does. Files that are gone or malformed are left out.
+// readFacts loads the details of a build. It skips missing or malformed files, and fails only if the store fails.
 func readFacts(ctx context.Context, b *gavelv1.Build, store cas.Opener) (f facts, err error) {
 	f = facts{&overview.Facts{Build: b}, store}
 	if store != nil {
@@ -51,7 +51,7 @@ func (f facts) actions(ctx context.Context) ([]*action.Action, error) {
 	return rows, storeFailure(ctx, err)
 }
 
-// Dated gives an overview without a date that of the build's settlement.
+// Dated returns o, after setting its date to the time at which the build settled if it has no date.
 func Dated(o *overview.Overview, t *build.Transcript) *overview.Overview {
 	if o.Date.IsZero() {
 		o.Date = time.UnixMilli(t.WallMillis).UTC()

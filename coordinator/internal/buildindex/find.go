@@ -15,7 +15,7 @@ type Found struct {
 	Hits []*Hit // the newest first
 	// Older is the cursor with which the search goes on, or 0 if no older build can match.
 	Older uint64
-	// Searched counts the builds that were looked at, and Reached is when the oldest of them settled.
+	// Searched counts the builds that the search examined. Reached is the time at which the oldest of them settled.
 	Searched int
 	Reached  time.Time
 }
@@ -75,8 +75,8 @@ func (x *Index) readOne(ctx context.Context, q *Query, before uint64, out *Found
 	return older, err
 }
 
-// span narrows a search by the counts of workers and hours. It returns the cursor at which the search begins, and
-// the one at which it ends.
+// span returns the log cursors at which a search begins and ends. It narrows the range with the index's records of
+// workers and hours.
 func (x *Index) span(ctx context.Context, q *Query, before uint64) (begin, end uint64, _ error) {
 	if q.Worker != (build.ID{}) && x.Current(ctx) {
 		w, err := x.Worker(q.Worker)

@@ -32,16 +32,16 @@ const (
 // layout changes with the encoding of any row. An index of another layout is made again.
 const layout = 4
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Farm  *service.Server
 	Files *tlog.Dir
 
-	// Without DB there are no rows, and the other fields are not used.
+	// DB stores the index. If DB is nil, nothing is indexed, and the fields after it are not used.
 	DB     *kv.DB
 	Logged func(from, to uint64) ([]publish.LoggedBuild, error) // publish.Publisher.LoggedBuilds
 	Store  cas.Opener                                           // with the blobs of all accounts
-	// BudgetBytes is the room of this coordinator's whole store; 0 if it has no budget.
+	// BudgetBytes is the size limit of this coordinator's whole store, or 0 if it has no limit.
 	BudgetBytes int64
 	// Full, if set, reports whether the disk or the store takes no writes. The index then waits.
 	Full func() bool
@@ -57,10 +57,11 @@ type Index struct {
 // New returns an index. Its rows are written by Run.
 func New(c Config) *Index { return &Index{c, make(chan chan bool), make(chan struct{}, maxSearches)} }
 
-// state says how far the index is. It is written with each batch of rows, so a crash leaves both or neither.
+// state records the indexer's progress. It is written together with each batch of rows, so a crash leaves both or
+// neither.
 type state struct {
 	Layout uint8
-	// Next is the item of the newest indexed build plus 1, and Newest is that build.
+	// Next is the log position after the newest indexed build. Newest is that build's id.
 	Next   uint64
 	Newest build.ID
 	// Block is the first block of entries that was not removed, and Bytes is the size of all entries.
@@ -146,7 +147,7 @@ func (x *Index) Current(ctx context.Context) bool {
 	}
 }
 
-// follow indexes the builds that the log has now.
+// follow indexes the builds that were added to the log since its last call.
 func (x *Index) follow(ctx context.Context) error {
 	s, err := x.resume(ctx)
 	for err == nil {
@@ -162,8 +163,8 @@ func (x *Index) follow(ctx context.Context) error {
 	return err
 }
 
-// resume returns the state. It empties an index that has another layout, or that belongs to another log, as after
-// a restore.
+// resume loads the indexer's progress. It first clears an index that has a different layout, or that belongs to a
+// different log, as happens after a restore.
 func (x *Index) resume(ctx context.Context) (*state, error) {
 	s := new(state)
 	found, err := x.get([]byte{stateKey}, s)
@@ -217,7 +218,7 @@ func (x *Index) add(ctx context.Context, s *state, builds []publish.LoggedBuild)
 	return x.DB.Note(&b)
 }
 
-// counts has the records that a batch changes.
+// counts holds the worker records and hourly totals that the current batch modifies.
 type counts struct {
 	*Index
 	workers map[build.ID]*Worker

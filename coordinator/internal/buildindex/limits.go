@@ -3,11 +3,12 @@ package buildindex
 import "time"
 
 const (
-	// maxBytes bounds the entries of all builds. A store with a budget gives them at most one part in budgetShare.
+	// maxBytes limits the total size of all entries. In a store with a size limit, they may use at most 1/budgetShare of
+	// that limit.
 	maxBytes    = 256 << 20
 	budgetShare = 50
-	// blockItems is how many items of the log have their entries read or removed together. They differ in the
-	// last byte of their keys.
+	// blockItems is the number of log items in a block. The entries of a block are read and removed together, and their
+	// keys differ only in the last byte.
 	blockItems = 256
 	// maxWorkers bounds the records of workers. Those that built longest ago are removed first.
 	maxWorkers = 10_000
@@ -16,14 +17,15 @@ const (
 	// maxHours bounds the totals of hours. The longest trend is a year.
 	maxHours = 400 * 24
 
-	// An entry has so many bytes of trigrams and so many digests of outputs for each action. A build that needs more
-	// is read by every search of its requester.
+	// These limit the bytes of trigrams and the number of output digests that an entry stores per action. If a build
+	// exceeds them, every search by its requester must read the build.
 	gramBytesEach = 128
 	outputsEach   = 16
 	// minDigits is the shortest text that is also compared with digests.
 	minDigits = 4
 
-	// One search looks at maxScanned entries, reads maxRead builds from the log, and takes about searchTime.
+	// One search examines at most maxScanned entries, reads at most maxRead builds from the log, and stops after about
+	// searchTime.
 	maxScanned = 100_000
 	maxRead    = 1000
 	searchTime = 2 * time.Second
@@ -32,8 +34,8 @@ const (
 	// maxHitActions is how many actions of one shift a hit lists.
 	maxHitActions = 3
 
-	// followPause is the time between two looks at the log while no page asks, and tidyPause the time between two
-	// removals of old hours and workers.
+	// followPause is the interval at which the log is checked for new builds while no web page is waiting. tidyPause is the
+	// interval at which old hours and workers are removed.
 	followPause = 10 * time.Second
 	tidyPause   = time.Hour
 	// pagePatience is how long a page waits for the newest builds to be indexed.

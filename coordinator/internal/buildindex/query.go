@@ -14,11 +14,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Text is what somebody searches for.
+// Text is a parsed search text.
 type Text struct {
-	// Words are in lower case. A name must have all of them.
+	// Words are the search words, in lower case. A name matches if it contains all of them.
 	Words []string
-	// Digits is the text as the beginning of a digest, or empty if it cannot be one.
+	// Digits is the text as a hexadecimal digest prefix, or empty if the text cannot be one.
 	Digits string
 
 	digest []byte // Digits, decoded with a zero after an odd number of them
@@ -38,13 +38,13 @@ func ParseText(text string) Text {
 	return t
 }
 
-// Whole returns the text as a whole SHA-256.
+// Whole returns the text as a complete SHA-256 digest, and reports whether it is one.
 func (t Text) Whole() (sum [32]byte, ok bool) {
 	copy(sum[:], t.digest)
 	return sum, len(t.Digits) == 2*len(sum)
 }
 
-// In reports whether a name has all words, in any case.
+// In reports whether a name contains all search words, ignoring case.
 func (t Text) In(name string) bool {
 	name = strings.ToLower(name)
 	return !slices.ContainsFunc(t.Words, func(word string) bool { return !strings.Contains(name, word) })
@@ -57,8 +57,8 @@ func (t Text) Begins(digest []byte) bool {
 
 // Query selects builds. A field with its zero value selects all.
 type Query struct {
-	// Readers are the accounts of the login that searches, each with its view of the store. Only their builds are
-	// found by their commands, their commits, or the beginning of an output's digest.
+	// Readers maps the accounts of the logged-in user to their views of the store. Only builds of these accounts can be
+	// found by command, by commit, or by a prefix of an output's digest.
 	Readers map[build.ID]cas.Opener
 
 	Text    Text
@@ -67,7 +67,7 @@ type Query struct {
 	Account   string
 	AccountID build.ID
 	Worker    build.ID
-	// The date of a build is From or later, and before Until.
+	// From and Until select the builds whose date is at or after From, and before Until.
 	From, Until time.Time
 }
 
@@ -75,7 +75,8 @@ type Query struct {
 type Hit struct {
 	Build    *gavelv1.Build
 	Overview *overview.Overview
-	// By says which digest the text matched, such as "the digest of an output". It is empty for a name or the build's id.
+	// By describes which digest the text matched, such as "the digest of an output". It is empty if the text matched a name
+	// or the build's id.
 	By string
 	// Actions are the first rows of a shift that match the text, and MoreActions counts the others.
 	Actions     []HitAction
@@ -93,8 +94,9 @@ func (q *Query) Within(date time.Time) bool {
 	return (q.From.IsZero() || !date.Before(q.From)) && (q.Until.IsZero() || date.Before(q.Until))
 }
 
-// mayMatch returns false only if Match would not select the build of an entry. The length of a search shows which
-// builds it has read, so the answer depends on private fields only for the requester.
+// mayMatch reports whether Match might select the build of an index entry. It never gives a false negative. A search's
+// duration reveals which builds it has read, so private fields affect the result only if the searcher is the build's
+// requester.
 func (q *Query) mayMatch(e *entry, withdrawn func(build.ID) bool) bool {
 	_, own := q.Readers[e.Requester]
 	switch {
@@ -139,7 +141,8 @@ func (x *Index) Match(ctx context.Context, q *Query, t *build.Transcript) (*Hit,
 	return q.matchText(ctx, h, f, func() ([]build.Output, error) { return x.outputsOf(ctx, b) })
 }
 
-// MatchLive is Match for a build that has not settled. It has no outputs yet, and its date is now.
+// MatchLive is like Match, for a build that has not settled. Such a build has no outputs yet, and its date is the
+// current time.
 func (q *Query) MatchLive(ctx context.Context, b *gavelv1.Build, now time.Time) (*Hit, error) {
 	if q.Worker != (build.ID{}) && !slices.ContainsFunc(b.Attempts, func(a *gavelv1.Attempt) bool { return build.ID(a.WorkerId) == q.Worker }) {
 		return nil, nil
@@ -161,7 +164,7 @@ func (q *Query) filters(h *Hit, requester string) bool {
 		(q.Account == "" || q.Account == requester || q.AccountID == build.ID(h.Build.Requester))
 }
 
-// matchText completes a hit, or returns nil if the text does not match.
+// matchText fills in where the search text matches a build, and returns h. It returns nil if the text does not match.
 func (q *Query) matchText(ctx context.Context, h *Hit, f facts, readOutputs func() ([]build.Output, error)) (*Hit, error) {
 	t := q.Text
 	if len(t.Words) == 0 || t.Begins(h.Build.Id) {

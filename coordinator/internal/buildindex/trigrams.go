@@ -12,8 +12,8 @@ func textOf(a *action.Action) string {
 	return strings.ToLower(strings.Join(a.Argv, " ") + " " + strings.Join(a.Outputs, " ") + " " + strings.Join(a.Reports, " "))
 }
 
-// trigrams is a Bloom filter of all sequences of three bytes in some texts. Its length is a power of two. An empty
-// one may have any text.
+// trigrams is a Bloom filter of all three-byte sequences in some texts. Its length is a power of two. An empty filter
+// matches every text.
 type trigrams []byte
 
 // gramBytes is the length of a filter before it is folded.
@@ -46,7 +46,8 @@ func trigramsOf(texts []string, limit int) trigrams {
 	return t
 }
 
-// mayHave returns false only if none of the texts has a word.
+// mayHave reports whether one of the filter's texts might contain the word. It may give a false positive, but never a
+// false negative.
 func (t trigrams) mayHave(word string) bool {
 	for ; len(t) > 0 && len(word) >= 3; word = word[1:] {
 		if i, mask := t.bitOf(word); t[i]&mask == 0 {

@@ -14,20 +14,20 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Worker is what the log says about a worker. It stays after the worker has left the farm.
+// Worker summarises a worker's builds in the transparency log. The record stays after the worker has left the farm.
 type Worker struct {
 	ID build.ID // not encoded
-	// Name, Operator and Pool are those of its last build.
+	// Name, Operator and Pool are taken from the worker's last build.
 	Name, Operator, Pool string
-	// Builds counts the builds in which it had a part. It was convicted or outvoted in some of them, or a challenge
-	// refuted its result later.
+	// Builds counts the builds in which the worker took part. Convicted and Outvoted count the builds that rejected its
+	// result in those ways. Refuted counts its results that a later challenge refuted.
 	Builds, Convicted, Outvoted, Refuted uint64
-	// Lost is all that it paid in the builds with a rejected result.
+	// Lost is the total that the worker paid in builds that rejected its result.
 	Lost escrow.Credits
-	// Earned is all that builds have paid it, and Fined is all that it has paid in them.
+	// Earned is the total that builds paid the worker. Fined is the total that the worker paid in them.
 	Earned, Fined escrow.Credits
 	LastMillis    int64
-	// Rejections are the newest ones, the newest first.
+	// Rejections lists the most recent builds that rejected the worker's result, the newest first.
 	Rejections []Rejection
 
 	first, last uint64 // items of the log
@@ -51,7 +51,7 @@ const (
 // Date returns when the build settled.
 func (r Rejection) Date() time.Time { return time.UnixMilli(r.WallMillis) }
 
-// Last returns when its last build settled.
+// Last returns the time at which the worker's last build settled.
 func (w *Worker) Last() time.Time { return time.UnixMilli(w.LastMillis) }
 
 // Code implements wire.Record.
@@ -97,7 +97,7 @@ func (x *Index) Workers(ctx context.Context) (all []*Worker, _ error) {
 	return all, err
 }
 
-// worker returns the record that the batch writes.
+// worker returns a worker's record for the current batch to modify and write.
 func (c *counts) worker(id build.ID) (w *Worker, err error) {
 	if w = c.workers[id]; w == nil {
 		w, err = c.Worker(id)
@@ -141,7 +141,8 @@ func (c *counts) addRuns(item uint64, t *build.Transcript, view *gavelv1.Build) 
 	return nil
 }
 
-// addRefuted counts a challenge that has won against the workers that got the old result. They had no part in it.
+// addRefuted counts a successful challenge against each worker that agreed with the refuted result. Those workers took
+// no part in the challenge itself.
 func (c *counts) addRefuted(challenge *build.Build) error {
 	if challenge.Contest == nil || challenge.Verdict != build.Refuted {
 		return nil

@@ -1,5 +1,6 @@
-// Package charge says who holds a blob of a full store. A charge is a grant to an id in an account's scope.Family that no
-// key and no user has. So it is mirrored, saved and swept as all grants are. docs/spec/STORAGE.md has the rules.
+// Package charge decides which account a blob is charged to when the store is full. A charge is stored as a grant (a
+// right to read the blob) to a special id in the account's scope.Family. No key and no user has that id. So charges are
+// mirrored, saved and swept like all other grants. docs/spec/STORAGE.md has the rules.
 package charge
 
 import (
@@ -10,31 +11,34 @@ import (
 	"gavel/cas/scope"
 )
 
-// Kind is the end of a charge's id.
+// Kind is the type of a charge. It is stored at the end of the charge's id.
 type Kind uint64
 
 const (
-	// Report charges a blob to the account's reports.
+	// Report charges a blob to the account's reports, which are counted apart from its other blobs.
 	Report Kind = 0
-	// OnlyReport does that too, and keeps the account's other grants of the blob from counting.
+	// OnlyReport charges a blob to the account's reports, and stops the account's other grants for that blob from being
+	// counted.
 	OnlyReport Kind = 1
-	// Own charges a blob to the account, as a right to read it does.
+	// Own charges a blob to the account itself, just as a right to read the blob does.
 	Own Kind = math.MaxUint64
 )
 
-// ID returns the id that is granted an account's charges of this kind.
+// ID returns the id to which an account's charges of this kind are granted.
 func (k Kind) ID(account [32]byte) [32]byte {
 	binary.BigEndian.PutUint64(account[len(scope.Family{}):], uint64(k))
 	return account
 }
 
-// Reports returns the holder of an account's annexes whose size no other worker confirms.
+// Reports returns the holder to which an account's reports are charged. Reports are the side outputs (annexes) whose
+// size no second worker confirms.
 func Reports(of scope.Family) scope.Family {
 	of[0] = ^of[0]
 	return of
 }
 
-// Count returns a function that takes grants in the order of their ids, and visits one holder after the other.
+// Count returns a function that must be called with all grants, sorted by id. That function calls visit with each blob
+// and the holder to which the blob is charged.
 func Count(visit func(scope.Family, cas.Digest)) func(id [32]byte, d cas.Digest) {
 	var family scope.Family
 	moved := map[cas.Digest]bool{}

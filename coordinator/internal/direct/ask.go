@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// answerTimeout is how long a worker may take for an answer. Only actions that usually take less than half
-	// a second are sent. After that time the action takes the usual way.
+	// answerTimeout is how long a worker may take for a direct answer. After the timeout, the action is built in the usual
+	// way. Only actions that usually take less than half a second are sent for a direct answer.
 	answerTimeout = 2 * time.Second
 	// uploadTimeout bounds the upload of outputs that did not come with an answer.
 	uploadTimeout = time.Minute
 )
 
-// For returns the direct answers of an account that builds in a pool with so many validators.
+// For returns the source of direct answers for an account that builds in a pool with the given number of validators.
 func (d *Workers) For(account build.ID, pool string, validators uint32) pipeline.Direct {
 	return asker{d, account, pool, validators}
 }
@@ -94,7 +94,8 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	return g, nil
 }
 
-// readAnswer decodes the manifest of an answer, which must be that of a success of the action, and signed by the worker.
+// readAnswer decodes the manifest of a worker's answer. The manifest must describe a successful run of the action, and
+// must be signed by that worker.
 func (w candidate) readAnswer(said *gavelv1.DirectAnswer, cluster build.ID, a *action.Action, m *build.Manifest) error {
 	if err := wire.VerifySignature(w.key, api.DirectAnswerBytes(cluster, w.worker, a.Digest.Sum(), cas.Of(said.Manifest).Sum()), said.Signature); err != nil {
 		return err
@@ -112,7 +113,8 @@ func (w candidate) readAnswer(said *gavelv1.DirectAnswer, cluster build.ID, a *a
 	return err
 }
 
-// readRun decodes the annex of an answer, and returns its only run too.
+// readRun decodes the annex (the side outputs) of an answer, which must describe exactly one run. It returns the annex
+// and that run.
 func readRun(raw []byte, a *action.Action, m *build.Manifest) (*annex.Annex, *annex.Run, error) {
 	x, err := annex.Decode(raw)
 	if err != nil {

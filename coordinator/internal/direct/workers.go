@@ -1,6 +1,6 @@
-// Package direct gets direct answers: it has an idle worker of a private pool run a short action at once, without
-// Raft, and takes the worker's signed result. The pipeline records the answer, and submits the action afterwards with
-// that worker as its builder. A worker whose answer was refuted is not asked again for a day.
+// Package direct implements direct answers. It sends a short action straight to an idle worker of a private pool,
+// without Raft, and receives the worker's signed result. The pipeline records the answer, and afterwards submits the
+// action with that worker as its builder. A worker whose answer was refuted is not asked again for a day.
 package direct
 
 import (
@@ -22,7 +22,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Workers implements the service Direct. It knows the workers that offer themselves to this coordinator.
+// Workers implements the gRPC service Direct. It tracks the workers that are connected to this coordinator to give
+// direct answers.
 type Workers struct {
 	gavelv1.UnimplementedDirectServer
 	farm *service.Server
@@ -32,10 +33,10 @@ type Workers struct {
 	hands []*hand // the one that has answered last comes first, as its caches are warm; guarded by mu
 }
 
-// New makes the service of a coordinator.
+// New returns a coordinator's Direct service.
 func New(farm *service.Server, book *answers.Book) *Workers { return &Workers{farm: farm, book: book} }
 
-// hand is a worker's stream.
+// hand is the open gRPC stream of a worker that gives direct answers.
 type hand struct {
 	worker  build.ID
 	calls   chan *gavelv1.DirectCall
@@ -77,7 +78,7 @@ func (d *Workers) Serve(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, ga
 	}
 }
 
-// add makes a worker known, in place of an earlier stream of it.
+// add registers a worker's stream, and closes any earlier stream of the same worker.
 func (d *Workers) add(h *hand) (remove func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -109,8 +110,8 @@ func (h *hand) receive(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gav
 	}
 }
 
-// call sends a call and returns its answer. If there is none, the stream ends, so that a late answer is not
-// taken for that of the next call.
+// call sends a request to the worker, and returns its answer. If no answer arrives, call closes the stream, so that a
+// late answer cannot be mistaken for the answer to the next request.
 func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Duration) (*gavelv1.DirectAnswer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the worker has not answered in %v", limit))
 	defer cancel()
@@ -130,7 +131,7 @@ func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Du
 	}
 }
 
-// candidate is a worker that may be asked.
+// candidate is a worker that can be asked for a direct answer.
 type candidate struct {
 	*hand
 	name    string
@@ -165,7 +166,8 @@ func (d *Workers) find(pool string, account build.ID, root string, validators ui
 	return found, ok
 }
 
-// release ends a worker's turn. One that has answered is asked first the next time, and any other last.
+// release marks a worker as no longer busy. If the worker answered, it is asked first the next time. Otherwise it is
+// asked last.
 func (d *Workers) release(h *hand, answered bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

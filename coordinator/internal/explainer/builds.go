@@ -20,7 +20,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ofAnyBuild explains a build of gavel submit, or the actions that Bazel had in a build.
+// ofAnyBuild explains why a build ran. For a build of gavel submit it explains the build itself, and otherwise the
+// Bazel actions that the build contained.
 func (s *Server) ofAnyBuild(ctx context.Context, caller build.ID, in *gavelv1.ExplainRequest) (*gavelv1.Explanation, error) {
 	b, err := s.farm.Find(ctx, build.ID(in.Build))
 	if err != nil {
@@ -60,7 +61,8 @@ func (s *Server) actionOf(ctx context.Context, b *build.Build) *action.Action {
 	return a
 }
 
-// mayBeSubmitted is Submitted as far as the farm state knows it.
+// mayBeSubmitted reports whether a build could have come from gavel submit or gavel run, judging only by its record in
+// the farm state. Submitted gives the exact answer.
 func mayBeSubmitted(b *build.Build) bool {
 	return b.Contest == nil && b.Order == (build.ID{}) && b.Terms.Size.Rows == 0
 }
@@ -74,7 +76,8 @@ func (s *Server) Submitted(ctx context.Context, b *build.Build) bool {
 	return a == nil || a.Rows() == 0 && (!a.Annexed || a.LaterInputs || a.Source != "")
 }
 
-// buildsOf returns an account's builds in the farm state, newest first. Unless before is nil, they are older than it.
+// buildsOf returns an account's builds in the farm state that may have come from gavel submit or gavel run, newest
+// first. If `before` is not nil, it returns only builds that are older than that build.
 func (s *Server) buildsOf(account build.ID, before *build.Build) (list []*build.Build) {
 	s.farm.FSM.Read(func(st *raftfsm.State) {
 		for _, b := range st.Builds() {

@@ -1,6 +1,7 @@
-// Package explainer is the service Explainer of a coordinator, which the window also calls. It finds the earlier runs
-// that a caller may see, and never changes the farm. It reads an action with the rights of the account that ran it,
-// and gives values only to a caller that can read the action itself.
+// Package explainer implements a coordinator's Explainer service, which says why an action ran again. The farm's web
+// pages call it too. It compares an action with earlier runs that the caller may see, and never changes the farm. It
+// reads an action with the rights of the account that ran it, but reveals values only to a caller that can read the
+// action itself.
 package explainer
 
 import (
@@ -25,12 +26,12 @@ import (
 )
 
 const (
-	// PagePatience bounds the comparisons for a page, and callPatience those for a command.
+	// PagePatience limits the time spent on comparisons for a web page. callPatience is the limit for a command.
 	PagePatience = 2 * time.Second
 	callPatience = 20 * time.Second
-	// maxAtOnce bounds the questions that a Server works on. Each may hold the notes of many invocations.
+	// maxAtOnce limits the requests that a Server handles at once. Each may hold the notes of many invocations in memory.
 	maxAtOnce = 2
-	// keptFor is how long an answer is given again. A live page asks every few seconds.
+	// keptFor is how long an explanation is cached. A live web page asks for it every few seconds.
 	keptFor = time.Minute
 
 	// These bound the search for earlier runs. A note has about 400 bytes in memory.
@@ -38,13 +39,13 @@ const (
 	maxEarlierNotes  = 200_000
 	maxEarlierBuilds = 500
 
-	// minPrefix is how many characters of its id name an invocation.
+	// minPrefix is the minimum length of an id prefix that can identify an invocation.
 	minPrefix = 8
-	// dateForm sorts as text.
+	// dateForm is a date layout whose text sorts in time order.
 	dateForm = "2006-01-02T15:04:05.000Z"
 )
 
-// Server answers why actions ran again. It is safe for concurrent use.
+// Server explains why actions ran again. It is safe for concurrent use.
 type Server struct {
 	gavelv1.UnimplementedExplainerServer
 	farm    *service.Server
@@ -52,14 +53,14 @@ type Server struct {
 	answers *recent.Answers[question, *gavelv1.Explanation]
 }
 
-// question names an answer that may be given again.
+// question is the key under which an explanation is cached.
 type question struct {
 	caller, account build.ID
 	run             string
 	notes           int // a running invocation gets more
 }
 
-// New makes a server.
+// New returns a coordinator's Explainer service.
 func New(farm *service.Server) *Server {
 	return &Server{farm: farm, turns: make(chan struct{}, maxAtOnce), answers: recent.New[question, *gavelv1.Explanation](keptFor)}
 }
@@ -221,7 +222,8 @@ func (s *Server) earlierRuns(r *invocation.Run, newestFirst []*invocation.Run) f
 	}
 }
 
-// trace answers a question for the caller, when it is its turn. It waits no longer than its patience.
+// trace runs the comparisons for a question with the caller's rights. It first waits for a free slot, for at most
+// q.Patience.
 func (s *Server) trace(ctx context.Context, q explain.Question) (*gavelv1.Explanation, error) {
 	caller, err := s.farm.Caller(ctx)
 	if err != nil {

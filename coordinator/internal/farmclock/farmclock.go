@@ -10,13 +10,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Near is the distance from which on a deadline gets regular ticks.
+// Near is the threshold for regular ticks: the leader sends them once the next deadline is at most this far away.
 const Near = 10 * time.Second
 
-// Due returns the farm time until the state needs a tick. pending is false if the state needs none.
+// Due returns the farm time until the state needs its next tick. pending is false if the state needs none.
 //
-// Dispatch and the reasons of a wait depend on a build's age, and not all of those steps have a deadline. So a
-// state with live builds needs a tick after half the age of the youngest.
+// Dispatching a build, and the reason given for its wait, depend on the build's age, and not all of those steps have a
+// deadline. So a state with live builds needs a tick after half the age of the youngest build.
 func Due(s *raftfsm.State) (left time.Duration, pending bool) {
 	at, pending := s.NextDeadline()
 	millis := min(at-s.Now(), (24 * time.Hour).Milliseconds())
@@ -31,7 +31,8 @@ func Due(s *raftfsm.State) (left time.Duration, pending bool) {
 	return time.Duration(millis) * time.Millisecond, pending
 }
 
-// Clock follows the entries that one coordinator applies. A nil Clock gives the time in the state.
+// Clock estimates the current farm time from the entries that one coordinator applies. A nil Clock returns the time
+// stored in the state.
 type Clock struct {
 	// Led reports whether the farm has a leader. Farm time stands still without one.
 	Led     func() bool
@@ -44,8 +45,8 @@ func (c *Clock) Applied() { c.applied.Store(new(time.Now())) }
 // Now returns the farm time that a command would see now. Use it for expiries, deadlines and ages.
 func (c *Clock) Now(s *raftfsm.State) int64 { return s.Now() + c.UnwrittenMillis(s) }
 
-// UnwrittenMillis returns the farm time that the leader has counted and the state lacks. The leader puts a tick
-// before every entry that ends a quiet time, so that is the age of the last entry.
+// UnwrittenMillis estimates the farm time that the leader has counted but not yet written in a tick. The estimate is
+// the age of the last applied entry, because the leader proposes a tick before any entry that ends an idle period.
 func (c *Clock) UnwrittenMillis(s *raftfsm.State) int64 {
 	if c == nil || c.applied.Load() == nil {
 		return 0

@@ -25,7 +25,8 @@ import (
 	"gavel/sandbox/image"
 )
 
-// Manifests returns the digests of those documents that name an image on this farm.
+// Manifests returns the digests of those OCI manifests and indexes among `documents` that resolve to the image `root`
+// on this farm's architecture.
 func Manifests(root string, documents [][]byte, by [32]byte) (out []images.Manifest) {
 	for _, raw := range ociimage.Naming(digest.Digest(root), runtime.GOARCH, documents) {
 		out = append(out, images.Manifest{Digest: digest.FromBytes(raw).String(), By: by})
@@ -33,7 +34,7 @@ func Manifests(root string, documents [][]byte, by [32]byte) (out []images.Manif
 	return out
 }
 
-// run does a pull. Its error has a gRPC status.
+// run performs a pull. Its error carries a gRPC status.
 func (f *Finder) run(life context.Context, p *pull) (platform.Image, error) {
 	ctx, cancel := context.WithTimeout(life, f.limits.time)
 	defer cancel()
@@ -59,7 +60,7 @@ func (f *Finder) run(life context.Context, p *pull) (platform.Image, error) {
 	return platform.Image{}, status.Errorf(codes.FailedPrecondition, "the farm cannot pull image %s: %s. You can add it from your own machine with `%s`", p.ref, why, p.ref.AddCommand())
 }
 
-// fetch asks the registry what the pull's reference names, and downloads that unless the farm has it.
+// fetch resolves the pull's reference at the registry, and downloads the image unless the farm already has it.
 func (f *Finder) fetch(ctx context.Context, p *pull) (*images.Image, error) {
 	prefixes, err := f.allowing(p.ref)
 	if err != nil {
@@ -98,7 +99,7 @@ func (f *Finder) fetch(ctx context.Context, p *pull) (*images.Image, error) {
 	})
 }
 
-// allowing returns the allowed registries, if an image is in one of them.
+// allowing returns the list of allowed registries. It fails if the image's registry is not on that list.
 func (f *Finder) allowing(ref ociimage.Reference) ([]string, error) {
 	prefixes, err := f.Registry.Allowed()
 	if err == nil && !ref.Under(prefixes) {

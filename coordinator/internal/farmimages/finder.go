@@ -1,6 +1,6 @@
-// Package farmimages finds the image that a client names among a farm's images, and pulls it from a registry that the
-// admin allows. It never unpacks an image and asks no other registry. A digest names only the image that its own
-// bytes lead to, and a coordinator pulls an image once for all who wait.
+// Package farmimages resolves the image name that a client gives to one of the farm's images. It pulls missing images,
+// but only from registries that the admin allows. It never unpacks an image. A digest resolves only to the image that
+// the digested bytes refer to. Clients that wait for the same image share one pull per coordinator.
 package farmimages
 
 import (
@@ -21,7 +21,7 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Registry *images.Registry
 	Blobs    cas.Store // of the images
@@ -49,13 +49,13 @@ type question struct {
 	strict  bool // it fails if the other coordinators cannot be asked
 }
 
-// match is what the farm has for a name.
+// match is the result of looking up an image name in the farm's store.
 type match struct {
 	platform.Image      // without Root if it has nothing
 	pulls          bool // the registry has the last word: the image is missing, or its tag was pulled
 }
 
-// New makes a Finder. Close it.
+// New returns a Finder. The caller must close it.
 func New(c Config) *Finder {
 	f := &Finder{Config: c, limits: usualLimits, found: recent.New[question, match](platform.ImagesRemembered)}
 	f.pulls.init()
@@ -69,7 +69,8 @@ func (f *Finder) Changed() {
 	f.pulls.forgetFailures()
 }
 
-// Find is platform.Images for an account. It waits for a pull, which goes on if ctx ends.
+// Find resolves an image name for an account, as platform.Images requires. If the image must be pulled, Find waits for
+// the pull. The pull continues even if ctx ends.
 func (f *Finder) Find(ctx context.Context, account [32]byte, name string) (platform.Image, error) {
 	ref, m, err := f.match(ctx, question{account, name, true})
 	if err != nil || !m.pulls {
@@ -90,9 +91,9 @@ func (f *Finder) Find(ctx context.Context, account [32]byte, name string) (platf
 	}
 }
 
-// Known is Find for look-ups in the cache. It needs no other coordinator, and neither pulls an unknown image nor waits
-// for a download. It does have a pulled tag looked up again, or a build that is all in the cache would never see that
-// the tag has moved.
+// Known is like Find, for look-ups in the action cache. It works without other coordinators, never pulls an unknown
+// image, and never waits for a download. It does ask the registry again about a tag that was pulled before. Otherwise a
+// fully cached build would never notice that the tag has moved.
 func (f *Finder) Known(ctx context.Context, account [32]byte, name string) (platform.Image, error) {
 	ref, m, err := f.match(ctx, question{account, name, false})
 	if err != nil || !m.pulls {

@@ -8,7 +8,7 @@ import (
 	"gavel/internal/ociimage"
 )
 
-// Stored is the image of the store that a name means for an account.
+// Stored is the image in the farm's store to which a name resolves for an account.
 type Stored struct {
 	*images.Image
 	// OtherOwner is the name of the account that owns the image's name, if that is neither the asking account nor a member.
@@ -17,8 +17,8 @@ type Stored struct {
 	pulls bool // as in match
 }
 
-// Stored returns the image of the store that a name means for an account, or an error that wraps images.ErrNotFound.
-// The caller refreshes the registry.
+// Stored returns the image in the farm's store to which a name resolves for an account, or an error that wraps
+// images.ErrNotFound. The caller must refresh the registry first.
 func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (Stored, error) {
 	prefixes, err := f.Registry.Allowed()
 	if err != nil {
@@ -32,8 +32,9 @@ func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (Stored, error
 	return Stored{Image: img, pulls: allowed && img == nil}, err
 }
 
-// byTag chooses among the images of a tag. First come those of the account, the admin and members, then the registry's,
-// and last those of other accounts. allowed says whether the farm may pull the tag.
+// byTag chooses among the stored images that have a tag as their name. It prefers images of the account itself, the
+// admin and members. Next comes the image pulled from the registry, and last the images of other accounts. allowed is
+// true if the farm may pull the tag.
 func (f *Finder) byTag(account [32]byte, ref ociimage.Reference, allowed bool) (Stored, error) {
 	all, err := f.Registry.Tagged(ref)
 	if err != nil {

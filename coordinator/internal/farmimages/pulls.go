@@ -33,11 +33,11 @@ var usualLimits = limits{
 const (
 	// downloadsAtOnce bounds the temporary files of a coordinator, together with limits.bytes.
 	downloadsAtOnce = 2
-	// maxEnded bounds the ended pulls that are remembered: as many as a farm has names.
+	// maxEnded limits how many finished pulls are remembered. It equals the maximum number of image names in a farm.
 	maxEnded = 4096
 )
 
-// pull is one question to a registry, and the download that may follow.
+// pull is one look-up of an image at its registry, and the download that may follow.
 type pull struct {
 	ref     ociimage.Reference
 	account [32]byte // that asked first
@@ -53,7 +53,8 @@ type pull struct {
 
 func (p *pull) ended() bool { return closed(p.done) }
 
-// hasMoved reports whether the tag names another image now. It waits for the registry only in the pull's first moment.
+// hasMoved reports whether the pull found that the tag points to a different image. It waits for the registry's answer
+// only until `moment` after the pull began.
 func (p *pull) hasMoved(ctx context.Context, moment time.Duration) bool {
 	select {
 	case <-p.moved:
@@ -73,7 +74,7 @@ func closed(c chan struct{}) bool {
 	}
 }
 
-// pulls are those that run, and those that have ended lately, by their sources.
+// pulls tracks the running and recently finished pulls, keyed by image source.
 type pulls struct {
 	life  context.Context
 	stop  context.CancelFunc
@@ -112,8 +113,8 @@ func (f *Finder) Close() error {
 	return nil
 }
 
-// pull returns the pull of an image that runs or has ended lately, or starts one. has is the root that the farm has
-// for it, if any.
+// pull returns the running or recently finished pull of an image, or starts a new one. has is the digest of the image
+// that the farm already stores for ref, if any.
 func (f *Finder) pull(ref ociimage.Reference, account [32]byte, has string) (*pull, error) {
 	t, source := &f.pulls, ref.Source()
 	t.mu.Lock()

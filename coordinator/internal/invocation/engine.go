@@ -28,11 +28,11 @@ var rowKind = mirroredrows.Kind{
 	},
 }
 
-// engine is a table in a store's engine.
+// engine implements table with the store's key-value database.
 type engine struct{ set *mirroredrows.Set }
 
-// openEngine returns the table of s, which m mirrors unless it is nil. The mirror is told of no expiry, because a run
-// expires by the times in its heads.
+// openEngine returns the database table for s. If m is not nil, the table is mirrored. The mirror is given no retention
+// period, because a run expires by the times in its head rows.
 func openEngine(s *Store, db *kv.DB, m *mirror.Mirror) engine {
 	here := mirroredrows.Open(rowKind, rows.New(db, kv.Invocations), nil)
 	if m != nil {
@@ -41,7 +41,8 @@ func openEngine(s *Store, db *kv.DB, m *mirror.Mirror) engine {
 	return engine{here}
 }
 
-// copies takes the rows of other coordinators, which count against the limit as this one's own do.
+// copies receives the rows that the mirror copies from other coordinators, and counts them against the size limit like
+// local rows.
 type copies struct {
 	*mirroredrows.Set
 	store *Store

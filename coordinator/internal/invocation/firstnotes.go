@@ -16,8 +16,8 @@ var testShard = regexp.MustCompile(`shard_\d+_of_\d+`)
 // ShardOf names the shard of a test that a note is about. It is empty for a test without shards.
 func ShardOf(n *gavelv1.InvocationNote) string { return testShard.FindString(n.Output) }
 
-// firstNotes keeps the first notes of one kind. Tests have room of their own, and each says the same thing only once,
-// so that a test with many runs hides no other trouble.
+// firstNotes collects the first notes of one kind, up to a limit. Notes about tests have a separate limit and are
+// deduplicated, so that a test with many runs does not hide other problems.
 type firstNotes struct {
 	notes         []*gavelv1.InvocationNote
 	tests, others int

@@ -3,25 +3,28 @@ package invocation
 import "time"
 
 const (
-	// maxBytes bounds all runs. A store with a budget gives them at most one part in budgetShare.
+	// maxBytes limits the total size of all stored runs. In a store with a size limit, they may use at most 1/budgetShare
+	// of that limit.
 	maxBytes    = 256 << 20
 	budgetShare = 20
-	// maxMemoryBytes bounds all runs of a store without an engine.
+	// maxMemoryBytes limits the total size of all runs in a Store that has no database.
 	maxMemoryBytes = 32 << 20
-	// minRunBytes is the least that a run counts for. It bounds their number, because a list reads all heads.
+	// minRunBytes is the minimum size charged for a run. It limits the number of runs, because listing them reads the head
+	// row of each.
 	minRunBytes = 32 << 10
-	// rowBytes is what a row takes beside its notes.
+	// rowBytes is the overhead of a row, in addition to its notes.
 	rowBytes = 128
 
-	// maxRunBytes bounds what one coordinator stores of a run. Half of it holds some 20,000 actions. In a small
-	// store a run gets at most one part in runShare, so that it does not displace itself.
+	// maxRunBytes limits the bytes that one coordinator stores for one run. Half of it holds about 20,000 actions. In a
+	// small store a run may use at most 1/runShare of the total, so that it is not evicted because of its own size.
 	maxRunBytes = 8 << 20
 	runShare    = 4
 	// maxTextBytes bounds a text in a head. Notes have shorter ones.
 	maxTextBytes = 1 << 10
 	// maxSingledOut bounds the lists of the slowest, failed and differing actions.
 	maxSingledOut = 10
-	// maxSingledOutTests bounds the tests in the lists of troubles. A flaky one has a note for each worker that it outvoted.
+	// maxSingledOutTests limits the notes about tests in each list of problems. A flaky test has a note for each worker
+	// that was outvoted in it.
 	maxSingledOutTests = 100
 
 	// tidyEvery is how often expired runs are removed.

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// memory is a table that ends with its process.
+// memory implements table in memory. Its rows are lost when the process ends.
 type memory struct {
 	mu   sync.Mutex
 	rows []memoryRow // sorted by key; guarded by mu

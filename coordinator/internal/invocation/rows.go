@@ -11,17 +11,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// A run has two kinds of rows, and each row has one writer, so copies never conflict. A batch is the notes of one
-// call, and never changes. A head is the sum of the batches that one coordinator took.
+// A run is stored in two kinds of rows. A batch row holds the notes of one call, and never changes. A head row
+// summarises the batches that one coordinator received. Each row has only one writer, so copies never conflict.
 //
-// A key is the kind, a hash of the run's id, the account, and 8 bytes that name the coordinator or the batch.
+// A key consists of the kind, a hash of the run's id, the account, and 8 bytes that identify the coordinator or the
+// batch.
 const (
 	headRow  = 0
 	batchRow = 1
 
 	idBytes  = 16
 	keyBytes = 1 + idBytes + 32 + 8
-	// timeBytes is the time with which a batch begins.
+	// timeBytes is the length of the timestamp at the start of a batch row.
 	timeBytes = 8
 )
 
@@ -40,7 +41,7 @@ func (k runKey) prefix(kind byte) []byte { return append([]byte{kind}, k[:]...) 
 
 func (k runKey) row(kind byte, last []byte) []byte { return append(k.prefix(kind), last...) }
 
-// head is what one coordinator was told about a run.
+// head summarises the notes about a run that one coordinator has received.
 type head struct {
 	Teller
 	Batches                              uint64 // the row's version
@@ -84,8 +85,9 @@ func readHead(content []byte) *head {
 	return new(head)
 }
 
-// count adds a note to the head, and reports whether a batch should have it too. What has passed may fill half of
-// a run's room, and the console a further quarter. The rest is for trouble.
+// count updates the head with a note, and reports whether the note should also be stored in a batch row. room is the
+// run's size limit. Notes about successes may fill half of it, and console output another quarter. The rest is reserved
+// for failures.
 func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	switch n.Kind {
 	case gavelv1.InvocationNote_KIND_STATE:
@@ -124,7 +126,8 @@ func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	return h.Bytes < room/2 || Bad(n) && h.Bytes < room
 }
 
-// take adds a batch to the head, and returns the content of its row: the time, and the notes that have room.
+// take updates the head with a batch of notes. It returns the content of the batch's row: a timestamp, and the notes
+// that fit into the run's size limit.
 func (h *head) take(notes []*gavelv1.InvocationNote, nowMillis, room int64) ([]byte, error) {
 	if h.Batches == 0 {
 		h.FirstMillis = nowMillis

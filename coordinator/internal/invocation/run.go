@@ -1,5 +1,6 @@
-// Package invocation stores what accounts have told the farm about runs of Bazel, and reads it back for the window.
-// It believes every note, and decides nothing about who may see one. All runs together stay within a number of bytes.
+// Package invocation stores the notes that accounts send about their runs of Bazel, and reads them back for the farm's
+// web pages. It does not verify notes, and does not decide who may see them. The total size of all stored runs is
+// limited.
 package invocation
 
 import (
@@ -14,14 +15,14 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// Teller is the account whose notes these are.
+// Teller is the account that sent a run's notes.
 type Teller struct {
 	Account [32]byte
 	Name    string
 	Rule    string // that has let it in, if it is a CI job's
 }
 
-// Run is one run of Bazel, as its account told it.
+// Run is one run of Bazel, as its account reported it.
 type Run struct {
 	Teller
 	ID string
@@ -29,22 +30,24 @@ type Run struct {
 	State, Command, Branch, Commit string
 	TookMillis                     int64
 	First, Last                    time.Time // of its notes
-	// How many actions there were of each kind. One that differs is also counted as built or failed.
+	// Cached, Built, Failed and Differing count the actions of each kind. An action whose results differ is also counted as
+	// built or failed.
 	Cached, Built, Failed, Differing int
-	// Caught counts the actions of which a result was rejected.
+	// Caught counts the actions for which a worker's result was rejected.
 	Caught int
 	// Incomplete says that events or notes were dropped. It is final after Store.Load.
 	Incomplete bool
 
 	// Project is the name that a gavel run has given its project. Store.Load sets it.
 	Project string
-	// Store.Load fills the lists.
+	// Actions and the other lists of notes are empty until Store.Load fills them.
 	Actions                                 []*gavelv1.InvocationNote // in the order of their answers
 	Slowest, Failures, Differences, Catches []*gavelv1.InvocationNote // the first ones; a test that repeats itself is listed once
 	Targets, Tests                          []*gavelv1.InvocationNote // those that failed first, then by name
 	Console                                 []*gavelv1.InvocationNote // in order
 	Refutations                             []*gavelv1.InvocationNote // all wrong results that Bazel was given; they fail the run
-	// Store.Load counts the failures of tests that Failures has already, and the runs of tests that did not reproduce.
+	// RepeatedFailures counts the test failures that duplicate an entry of Failures. DifferingTests counts the test runs
+	// that did not reproduce. Store.Load sets both.
 	RepeatedFailures, DifferingTests int
 
 	verified map[uint64]*gavelv1.ActionTimes // of early answers, by their steps
@@ -91,12 +94,12 @@ func refutes(n *gavelv1.InvocationNote) bool {
 	return n.Kind == gavelv1.InvocationNote_KIND_DIFFERS && n.Detail == buildevents.NotConfirmed
 }
 
-// final reports whether Bazel has said how a run ended. Only a refuted answer changes that.
+// final reports whether a state is one with which Bazel ends a run. Only a refuted answer can change such a state.
 func final(state string) bool {
 	return state == buildevents.Succeeded || state == buildevents.Failed || state == buildevents.Cancelled
 }
 
-// add counts what one coordinator was told.
+// add merges one coordinator's summary of the run into r.
 func (r *Run) add(h *head) {
 	first, last, stateAt := time.UnixMilli(h.FirstMillis), time.UnixMilli(h.LastMillis), time.UnixMilli(h.StateMillis)
 	if r.ID == "" || first.Before(r.First) {
@@ -116,7 +119,8 @@ func (r *Run) add(h *head) {
 	r.Caught, r.bytes = r.Caught+int(h.Caught), r.bytes+h.Bytes
 }
 
-// list sorts notes into the lists. Bazel sends events again after a broken connection, and these count once.
+// list sorts notes into the run's lists. Bazel resends events after a broken connection, and such duplicates are
+// counted once.
 func (r *Run) list(notes []*gavelv1.InvocationNote) {
 	targets, tests, console := map[string]*gavelv1.InvocationNote{}, map[string]*gavelv1.InvocationNote{}, map[int64]*gavelv1.InvocationNote{}
 	var failures, differences, catches firstNotes

@@ -17,27 +17,28 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// table has the rows of a store. It is safe for concurrent use.
+// table stores the rows of a Store. It is safe for concurrent use.
 type table interface {
 	// put stores all rows or none.
 	put(keys, contents [][]byte) error
-	// spread sends rows to the other coordinators, as far as they answer.
+	// spread sends rows to those other coordinators that answer.
 	spread(ctx context.Context, keys [][]byte)
 	// scan calls visit for the rows whose keys have a prefix. visit may keep its arguments, and must not use the table.
 	scan(ctx context.Context, prefix []byte, visit func(key, content []byte)) error
 	remove(keys [][]byte) error
 }
 
-// Config is what Open needs.
+// Config holds the arguments of Open.
 type Config struct {
 	DB          *kv.DB         // nil keeps the runs in memory
 	Mirror      *mirror.Mirror // copies the runs in DB between coordinators; may be nil
 	BudgetBytes int64          // of this coordinator's whole store; 0 if it has none
-	// Retain returns how long a run stays after its last note. With nil or 0 it stays as long as there is room.
+	// Retain returns how long a run is kept after its last note. If Retain is nil or returns 0, runs are kept as long as
+	// there is room.
 	Retain func() time.Duration
 }
 
-// Store has the runs of all accounts. It is safe for concurrent use.
+// Store holds the Bazel runs of all accounts. It is safe for concurrent use.
 type Store struct {
 	table  table
 	limit  int64 // of all runs, in bytes
@@ -66,8 +67,9 @@ func (s *Store) Mirrored() bool {
 	return !alone
 }
 
-// Take stores a batch of bounded notes that a coordinator was given. It changes the notes. A batch that comes twice
-// counts once. Take goes on when ctx ends, because nobody sends notes again.
+// Take stores a batch of notes that a coordinator has received. The caller must have limited their size, and Take
+// modifies them. A batch that arrives twice is counted once. Take continues even if ctx ends, because notes are never
+// sent again.
 func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, batch *gavelv1.InvocationNotes, now time.Time) error {
 	byRun := map[string][]*gavelv1.InvocationNote{}
 	for _, n := range batch.Notes {
@@ -96,7 +98,7 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 	return nil
 }
 
-// room returns what this coordinator stores of one run.
+// room returns the maximum number of bytes that this coordinator stores for one run.
 func (s *Store) room() int64 { return min(maxRunBytes, s.limit/runShare) }
 
 func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) {
@@ -104,8 +106,8 @@ func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) 
 	return found, err
 }
 
-// write replaces the head at keys[0] and stores the batch at keys[1], in one step, and returns the keys that it
-// has written; s.mu is held.
+// write atomically replaces the head row at keys[0] and stores the batch row at keys[1]. It returns the keys that it
+// has written. The caller must hold s.mu.
 func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string, notes []*gavelv1.InvocationNote, now time.Time) ([][]byte, error) {
 	if had, err := s.read(ctx, keys[1]); had != nil || err != nil {
 		return nil, err
@@ -129,7 +131,8 @@ func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string
 	return keys, s.grew(ctx, minRunBytes+len(batch), now)
 }
 
-// List returns the runs with an id, or all runs if id is empty, without their lists. The newest comes first.
+// List returns the runs with the given id, or all runs if id is empty, the newest first. It does not fill in their
+// lists of notes.
 func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 	prefix := []byte{headRow}
 	if id != "" {

@@ -10,7 +10,8 @@ import (
 // maxMillis bounds every time of a note, so that no sum overflows. It is about 300 years.
 const maxMillis = 1e13
 
-// Phases divides the time from a request to its answer. Queue is the time that the other three leave.
+// Phases splits the time from an action's request to its answer. QueueMillis is the remainder after the other three
+// phases.
 type Phases struct{ QueueMillis, FetchMillis, RunMillis, VerifyMillis int64 }
 
 // Millis returns the sum.
@@ -38,19 +39,21 @@ type Step struct {
 // EndMillis returns when Bazel got the answer.
 func (s *Step) EndMillis() int64 { return s.BeganMillis + s.Millis() }
 
-// Timing says where the time of a run went.
+// Timing breaks down the duration of a run.
 type Timing struct {
 	Steps []*Step // in the order of their requests
 	// Chain is the critical path: the longest sequence of steps of which each waited for an output of the one before.
 	Chain       []*Step
 	ChainPhases Phases
-	// SpanMillis is the time from the first request to the last answer. For BusyMillis of it the farm had a step.
+	// SpanMillis is the time from the first request to the last answer. BusyMillis is the part of that time in which the
+	// farm was working on at least one step.
 	SpanMillis, BusyMillis int64
 }
 
 func clamp(millis, most int64) int64 { return max(0, min(millis, most)) }
 
-// phasesOf fits the measured times into the time of the answer. They come from three clocks, so they may exceed it.
+// phasesOf splits an action's answer time into phases. The phases are measured by three different clocks, so it cuts
+// them to fit into the total.
 func phasesOf(n *gavelv1.InvocationNote) (p Phases) {
 	left := clamp(n.AnswerMillis, maxMillis)
 	take := func(millis int64) int64 {

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// slack is how far below the limit a trim goes, and how much may be written before the next one.
+// slack returns how many bytes below the size limit a trim goes. That many bytes may be written before the next trim.
 func (s *Store) slack() int64 { return s.limit / 8 }
 
-// grew counts written bytes, and trims when they may have used up the slack; s.mu is held.
+// grew counts written bytes, and trims the store once they may have used up the slack. The caller must hold s.mu.
 func (s *Store) grew(ctx context.Context, bytes int, now time.Time) error {
 	if s.written += int64(bytes); s.written <= s.slack() {
 		return nil
@@ -30,8 +30,8 @@ func (s *Store) Run(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// tidy trims, and removes the batches that have no head. The mirror brings a run's heads first, so a trim may
-// remove them before the batches arrive.
+// tidy trims the store, and removes batch rows whose run has no head row. Such rows occur because the mirror copies a
+// run's heads first, and a trim may remove the heads before the batches arrive.
 func (s *Store) tidy(ctx context.Context, now time.Time) error {
 	headless := map[runKey]bool{}
 	err := s.table.scan(ctx, []byte{batchRow}, func(key, _ []byte) {
@@ -59,8 +59,8 @@ func (s *Store) tidy(ctx context.Context, now time.Time) error {
 	return s.trim(ctx, now)
 }
 
-// trim removes the runs that do not stay; s.mu is held. Coordinators that have the same runs choose alike, so a
-// run that the mirror has copied back goes again.
+// trim removes expired runs, and old runs beyond the size limit. Coordinators with the same runs make the same choice,
+// so a run that the mirror copies back is removed again. The caller must hold s.mu.
 func (s *Store) trim(ctx context.Context, now time.Time) error {
 	runs, err := s.List(ctx, "")
 	if err != nil {
@@ -89,8 +89,9 @@ func (s *Store) remove(ctx context.Context, run runKey) error {
 	return s.table.remove(keys)
 }
 
-// staying chooses among runs, the newest first. When they are too large, the account that holds most loses its
-// oldest run, so no account displaces a smaller one. All jobs of a CI rule count as one account.
+// staying selects the runs to keep from a list that is sorted newest first. While the runs are too large in total, the
+// account that uses the most space loses its oldest run. So no account can push out a smaller one. All jobs of a CI
+// rule count as one account.
 func (s *Store) staying(runs []*Run, now time.Time) map[runKey]bool {
 	type holder struct {
 		runs  []*Run

@@ -1,6 +1,7 @@
-// Package keeping knows how long the farm keeps what it stores. It deletes nothing. Under build.RuleRetention it copies the
-// record of the farm state. Under older rules each coordinator applies the others' statements to a record of its own. The
-// record is in the store's engine, so a start and a restore find it before Raft runs. A copy in a file outlasts the engine.
+// Package keeping tracks the farm's retention periods: how long blobs, proofs and logs are kept. It deletes nothing.
+// Under build.RuleRetention it copies the periods from the farm state. Under older rules, each coordinator merges the
+// other coordinators' settings into a record of its own. The record is stored in the store's database, so it is
+// available after a start or a restore before Raft runs. A copy in a file survives the loss of the database.
 package keeping
 
 import (
@@ -27,7 +28,7 @@ import (
 // rowKey is the only key of kv.Retention. The row's content is a build.Retention, and its time is Periods.Shortened.
 var rowKey = []byte("farm")
 
-// Keeper is one coordinator's knowledge of the retention. It is safe for concurrent use.
+// Keeper holds one coordinator's view of the farm's retention periods. It is safe for concurrent use.
 type Keeper struct {
 	self    build.ID
 	keys    build.Periods
@@ -42,18 +43,19 @@ type Keeper struct {
 	saved     []byte
 }
 
-// New returns a keeper that knows only its own keys. Call Load next.
+// New returns a Keeper that knows only this coordinator's own retention settings. Call Load next.
 func New(self build.ID, keys build.Periods, members func() []members.Member) *Keeper {
 	k := &Keeper{self: self, keys: keys, members: members}
 	k.now.Store(new(periodsOf(keys, false)))
 	return k
 }
 
-// Now returns the periods in force.
+// Now returns the retention periods that currently apply.
 func (k *Keeper) Now() Periods { return *k.now.Load() }
 
-// Load reads the record from the engine, or else from its copy in a file. Without one, a newcomer asks only for its keys.
-// Any other coordinator has so far applied the defaults in place of keys that it lacks, so these count too.
+// Load reads the retention record from the database, or else from its copy in a file. If neither exists, a new
+// coordinator requests only the periods that it has configured. Any other coordinator also requests the defaults for
+// its unset periods, because it has been applying them so far.
 func (k *Keeper) Load(db *kv.DB, file string, newcomer bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -90,15 +92,15 @@ func withSum(raw []byte) []byte {
 	return slices.Concat(raw, sum[:])
 }
 
-// Record returns what Hear takes at other coordinators.
+// Record returns this coordinator's encoded retention record, which other coordinators pass to Hear.
 func (k *Keeper) Record() []byte {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return wire.Encode(&k.record)
 }
 
-// Hear takes the records of other coordinators, under rules that have none in the farm state. A coordinator of an earlier
-// release sends none, and so stays unknown.
+// Hear merges the retention records of other coordinators. It is used under rules whose farm state has no retention
+// record. A coordinator of an earlier release sends no record, so its settings stay unknown.
 func (k *Keeper) Hear(records map[build.ID][]byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -116,7 +118,8 @@ func (k *Keeper) Hear(records map[build.ID][]byte) error {
 	return k.apply(newest, said)
 }
 
-// Follow takes the record of the farm state. If that lacks this coordinator's keys, it returns the statement to propose.
+// Follow adopts the retention record of the farm state. If that record does not have this coordinator's current
+// settings, Follow instead returns the command that proposes them.
 func (k *Keeper) Follow(agreed build.Retention) (*build.Retain, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -136,7 +139,8 @@ func (k *Keeper) Follow(agreed build.Retention) (*build.Retain, error) {
 	return nil, k.apply(agreed, said)
 }
 
-// apply puts a record in force, after this coordinator's statement and those of others. It needs mu.
+// apply adds this coordinator's settings and those in `said` to the record r, and then makes r the current record and
+// saves it. The caller must hold k.mu.
 func (k *Keeper) apply(r build.Retention, said map[build.ID]*build.Retain) error {
 	all := k.members()
 	stays := func(id build.ID) bool {

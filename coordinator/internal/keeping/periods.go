@@ -18,13 +18,13 @@ const (
 	day     = 24 * time.Hour
 )
 
-// names are the keys of a configuration, in the order of build.Periods.
+// names lists the configuration keys of the retention periods, in the order of build.Periods.
 var names = [...]string{"retain", "retain_proofs", "retain_logs", "store_lease"}
 
-// defaults hold in a farm whose founders have no keys.
+// defaults are the retention periods of a farm whose founding coordinators configured none.
 var defaults = build.Periods{retention.Default.Milliseconds(), (365 * day).Milliseconds(), forever, budget.DefaultLease.Milliseconds()}
 
-// ParseKeys reads the keys of a configuration. An empty one is not set.
+// ParseKeys parses the retention settings of a configuration. An empty string means that the setting is not set.
 func ParseKeys(retain, proofs, logs, lease string) (keys build.Periods, _ error) {
 	for i, text := range []string{retain, proofs, logs, lease} {
 		if strings.TrimSpace(text) == "" {
@@ -43,11 +43,12 @@ func ParseKeys(retain, proofs, logs, lease string) (keys build.Periods, _ error)
 	return keys, nil
 }
 
-// Periods are what a coordinator applies. 0 is for ever.
+// Periods holds the retention periods that a coordinator applies. A period of 0 means forever.
 type Periods struct {
 	Blobs, Proofs, Logs time.Duration
 	Lease               time.Duration // is never 0
-	// Known is false until every member has stated its keys. All but the lease are then for ever.
+	// Known is false until every member has reported its retention settings. Until then, all periods except Lease are
+	// forever.
 	Known bool
 	// Shortened is when Blobs last got shorter, as far as this coordinator knows.
 	Shortened time.Time
@@ -67,7 +68,7 @@ func periodsOf(inForce build.Periods, known bool) Periods {
 	return p
 }
 
-// Texts returns the periods by their keys, as people write them.
+// Texts returns the periods in human-readable form, by their configuration keys.
 func (p Periods) Texts() map[string]string {
 	texts := map[string]string{}
 	for i, d := range []time.Duration{p.Blobs, p.Proofs, p.Logs, p.Lease} {
