@@ -28,14 +28,15 @@ type Checker struct {
 	sites map[string]*site // by issuer
 }
 
-// Check returns the job that a token allows for a key, without vouches, and its rule. Whether the token
-// is reserved or used is for the farm state to say.
+// Check verifies a CI job's token for a key. It returns the command that starts the job, still without the
+// coordinators' signatures, and the rule that matched. Check does not know whether the token is reserved or already
+// used. The farm state decides that.
 func (c *Checker) Check(ctx context.Context, cluster build.ID, rules []*build.CIRule, token string, key []byte, now time.Time) (*build.StartJob, *build.CIRule, error) {
 	job, rule, _, err := c.CheckRun(ctx, cluster, rules, token, key, now)
 	return job, rule, err
 }
 
-// CheckRun is Check, and also returns what the token proves about the job.
+// CheckRun is like Check, but also returns the facts that the token proves about the job.
 func (c *Checker) CheckRun(ctx context.Context, cluster build.ID, rules []*build.CIRule, token string, key []byte, now time.Time) (*build.StartJob, *build.CIRule, *cirun.Run, error) {
 	claims, err := openid.Read(token)
 	if err != nil {
@@ -68,8 +69,8 @@ func (c *Checker) CheckRun(ctx context.Context, cluster build.ID, rules []*build
 	return job, rule, claims.Run(rule, key), nil
 }
 
-// verify checks signature, issuer and times. It keeps no oidc.Provider, because that would trust a key
-// for ever that the issuer has withdrawn.
+// verify checks a token's signature, issuer and times. It does not cache an oidc.Provider, because that would keep
+// trusting a key after the issuer has withdrawn it.
 func (c *Checker) verify(ctx context.Context, issuer, token string, now time.Time) (*oidc.IDToken, error) {
 	v := &visit{site: c.site(issuer), now: now}
 	ctx = oidc.ClientContext(ctx, &http.Client{Transport: v})

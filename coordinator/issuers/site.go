@@ -17,17 +17,18 @@ import (
 )
 
 const (
-	// keepFor is how long an answer or a failure is used again, and so how long a new or withdrawn key
-	// of the issuer can go unnoticed.
+	// keepFor is how long a fetched document or a failure is cached. A new or withdrawn key of the issuer can go unnoticed
+	// for that long.
 	keepFor      = 10 * time.Second
 	fetchTimeout = 5 * time.Second
-	// fetchTries is how often one fetch asks an issuer that is busy. Their pauses fit into fetchTimeout.
+	// fetchTries is how many times a fetch is tried while the issuer is busy. The pauses between tries fit into
+	// fetchTimeout.
 	fetchTries = 6
-	// maxDocumentBytes is far above a set of keys, which has a few KiB.
+	// maxDocumentBytes limits the size of an issuer's document. A key set has only a few KiB.
 	maxDocumentBytes = 1 << 20
 )
 
-// site has the documents of one issuer.
+// site caches the OpenID documents of one issuer.
 type site struct {
 	issuer string
 
@@ -58,7 +59,8 @@ func (s *site) get(q *http.Request, now time.Time) ([]byte, error) {
 	return d.body, d.err
 }
 
-// fetch follows no redirect. It outlives a caller that gives up, because others get the same answer.
+// fetch downloads a document without following redirects. It continues if the caller gives up, because other callers
+// share the result.
 func fetch(q *http.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
@@ -73,7 +75,7 @@ func fetch(q *http.Request) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r.Body, maxDocumentBytes))
 }
 
-// visit gives go-oidc a site's documents for one token.
+// visit is the HTTP transport through which go-oidc reads an issuer's cached documents while it checks one token.
 type visit struct {
 	site   *site
 	now    time.Time

@@ -15,8 +15,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Chain is the longest chain of rosters that a node has seen. It may be ahead of the node's farm
-// state: a node that was away must know the present leader before it takes the log from it. It is
+// Chain is the longest sequence of rosters (lists of coordinators) that a node has seen. It may be ahead of the node's
+// farm state, because a node that was offline must know the current leader before it accepts that leader's log. It is
 // safe for concurrent use.
 type Chain struct {
 	path     string
@@ -30,8 +30,8 @@ type Chain struct {
 
 const chainName = "rosters.bin"
 
-// WriteChain replaces the rosters in the directory of a node that does not run. Only so does a node get a
-// recovery: Extend and Take refuse one.
+// WriteChain replaces the rosters in the directory of a stopped node. This is the only way for a node to get the roster
+// of a recovery, because Extend and Take refuse it.
 func WriteChain(dir string, rosters build.Rosters) error {
 	return farmdir.WriteFile(filepath.Join(dir, chainName), wire.Encode(&rosters), 0o644)
 }
@@ -62,14 +62,14 @@ func (c *Chain) Rosters() build.Rosters {
 	return c.rosters
 }
 
-// Encode returns the chain as Take reads it.
+// Encode returns the chain in the encoding that Take accepts.
 func (c *Chain) Encode() []byte {
 	rosters := c.Rosters()
 	return wire.Encode(&rosters)
 }
 
-// Take is Extend for an encoded chain. It reports only what is wrong with that chain, and leaves it to the
-// next Extend to report a file that cannot be written.
+// Take decodes a chain and passes it to Extend. It returns only errors in that chain. If the file cannot be written,
+// the next call of Extend reports that.
 func (c *Chain) Take(raw []byte) error {
 	var rosters build.Rosters
 	if err := wire.Decode(raw, &rosters); err != nil {
@@ -81,8 +81,8 @@ func (c *Chain) Take(raw []byte) error {
 	return nil
 }
 
-// Extend adds the rosters of another chain that come after the last one here, and stores them. They
-// must follow from that last one, so members that were removed cannot offer another history.
+// Extend appends and saves those rosters of another chain that are newer than this chain's last roster. They must be
+// valid successors of that roster, so removed members cannot offer a different history.
 func (c *Chain) Extend(other build.Rosters) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// RaftID returns a coordinator's id in Raft. Those of the genesis have their names. Later ones have the
-// digest of their key, so that a new machine with an old name inherits no vote.
+// RaftID returns a coordinator's server id in Raft. A coordinator of the genesis uses its name. A later one uses the
+// digest of its key, so that a new machine with an old name does not inherit a vote.
 func RaftID(founders []build.Coordinator, id build.ID) string {
 	if i := build.MemberIndex(founders, id); i >= 0 {
 		return founders[i].Name
@@ -18,7 +18,7 @@ func RaftID(founders []build.Coordinator, id build.ID) string {
 	return hex.EncodeToString(id[:])
 }
 
-// Knowledge is all that tells a node who the coordinators are.
+// Knowledge holds all sources from which a node learns who the coordinators are.
 type Knowledge struct {
 	Self       build.ID
 	Founders   []build.Coordinator
@@ -29,9 +29,8 @@ type Knowledge struct {
 	Seated     []string                     // ids in Raft's configuration
 }
 
-// Members returns the newest roster, the candidates, and the former members that builds or Raft still
-// need. A new machine may have the address of a lost one. The address is then the new one's, and the
-// former member is left out.
+// Members returns the newest roster, the candidates, and the former members that builds or Raft still need. If a new
+// machine has taken over the address of a former member, that member is left out.
 func (k *Knowledge) Members() (all []Member) {
 	add := func(c *build.Coordinator, standing Standing) {
 		at := k.addresses(c.ID)
@@ -71,7 +70,8 @@ func (k *Knowledge) Members() (all []Member) {
 	return all
 }
 
-// addresses returns the newest that are known of a coordinator.
+// addresses returns a coordinator's addresses. It prefers the configuration, then the farm state, and then the newest
+// roster that lists the coordinator.
 func (k *Knowledge) addresses(id build.ID) build.Addresses {
 	at := k.Configured[id]
 	for _, m := range k.Listed {

@@ -16,7 +16,7 @@ const (
 	askPause = 200 * time.Millisecond
 )
 
-// Patiently makes a call to another coordinator, and repeats it for a few seconds while that one is unavailable.
+// Patiently makes a call to another coordinator, and retries for a few seconds while that coordinator is unavailable.
 func Patiently(ctx context.Context, call func() error) error {
 	for begun := time.Now(); ; {
 		err := call()

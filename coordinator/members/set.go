@@ -1,6 +1,6 @@
-// Package members knows the other coordinators of a running node: who they are, where they stand,
-// and a connection to each. It never decides who is a member; the farm state does. The set changes
-// while the node runs, so users ask for it each time and keep no copy.
+// Package members tracks the other coordinators of a running node: who they are, their membership status, and a
+// connection to each. The farm state decides who is a member, and this package never does. The set changes while the
+// node runs, so callers must ask for it each time and not keep a copy.
 package members
 
 import (
@@ -15,18 +15,19 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Standing is how far a coordinator belongs to the cluster.
+// Standing is a coordinator's membership status in the cluster.
 type Standing uint8
 
-// The standings, in the order in which a coordinator has them.
+// These are the membership statuses, in the order in which a coordinator passes through them.
 const (
-	// Outside is a coordinator that is not known to have joined, or that has left.
+	// Outside means that the coordinator is not known to have joined, or has left.
 	Outside Standing = iota
-	// Candidate has joined and copies what the others have. It counts for no majority.
+	// Candidate means that the coordinator has joined and is copying the members' data. It does not count towards
+	// majorities.
 	Candidate
-	// Counting is in the present roster.
+	// Counting means that the coordinator is in the current roster, and counts towards majorities.
 	Counting
-	// Leaving was removed, and still serves the builds that began under its roster.
+	// Leaving means that the coordinator was removed, but still serves the builds that began while it was in the roster.
 	Leaving
 )
 
@@ -43,8 +44,8 @@ type Member struct {
 // Peer is another coordinator with the connection to it.
 type Peer struct {
 	Member
-	// Conn checks that this coordinator is at the other end, and gives each call a token for it
-	// alone. It is closed when the coordinator leaves the set.
+	// Conn is the connection to the coordinator. It verifies the coordinator's identity, and adds to each call a token that
+	// is valid only there. It is closed when the coordinator leaves the set.
 	Conn *grpc.ClientConn
 	Node gavelv1.NodeClient
 }
@@ -59,20 +60,20 @@ type Set struct {
 	changed chan struct{}
 }
 
-// NewSet returns the set of a node that knows nobody yet. dial must not wait for the other side.
+// NewSet returns an empty set for a node. dial must return without waiting for the connection.
 func NewSet(self Member, dial func(Member) (*grpc.ClientConn, error)) *Set {
 	return &Set{dial: dial, self: self, changed: make(chan struct{})}
 }
 
-// Now returns this node and all others as they stand at one moment. The caller must not change
-// the slice. A majority is one of those that are Counting, which this node need not be.
+// Now returns a consistent snapshot of this node and all other coordinators. The caller must not change the slice.
+// Majorities are counted among the members whose standing is Counting, and this node need not be one of them.
 func (s *Set) Now() (self Member, others []Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.self, s.others
 }
 
-// Others returns the other coordinators of every standing. The caller must not change the slice.
+// Others returns all other coordinators, whatever their membership status. The caller must not change the slice.
 func (s *Set) Others() []Peer {
 	_, others := s.Now()
 	return others
@@ -96,8 +97,8 @@ func (s *Set) Changed() <-chan struct{} {
 	return s.changed
 }
 
-// Replace makes all the members. This node is Outside if it is not among them. A member to which
-// no connection can be prepared is left out, and named in the error.
+// Replace sets the members to `all`. If this node is not among them, its standing becomes Outside. A member for which
+// no connection can be created is left out, and named in the error.
 func (s *Set) Replace(all []Member) error {
 	gone, err := s.replace(all)
 	for _, p := range gone {

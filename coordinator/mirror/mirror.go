@@ -16,7 +16,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Local is this machine's copy of a shelf. It must validate keys, because they come from other machines.
+// Local is this machine's copy of a shelf, the items of one kind. It must validate keys, because they come from other
+// machines.
 type Local interface {
 	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
 	// unless a later one is recorded.
@@ -117,7 +118,7 @@ func (m *Mirror) Close() error {
 	return nil
 }
 
-// Shelf is the set of items of one kind, on all coordinators.
+// Shelf is one kind of mirrored item, such as blobs or logs, across all coordinators.
 type Shelf struct {
 	mirror *Mirror
 	name   string

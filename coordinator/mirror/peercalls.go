@@ -21,8 +21,8 @@ func client(p members.Peer) gavelv1.MirrorClient { return gavelv1.NewMirrorClien
 
 func reason(p members.Peer, err error) string { return p.Name + ": " + status.Convert(err).Message() }
 
-// await returns nil as soon as a majority has succeeded. This node counts as having succeeded. Without a majority
-// it waits for all calls, so that the error has the reason of each.
+// await returns nil as soon as the call has succeeded on a majority, counting this node as a success. Otherwise it
+// waits for all peers, so that the error includes each peer's reason.
 func await[T any](ctx context.Context, r *majority.Round[T]) error {
 	_ = r.While(ctx, func() bool { return r.Lacking() > 0 }) // the end of ctx is checked below
 	if r.Lacking() == 0 {

@@ -17,8 +17,8 @@ import (
 // The values of Mirror.loss. A `whole` store has lost nothing, or is fully refilled. An `emptied` store has lost items and is not refilled yet.
 const (
 	whole = iota
-	// partial means that a damaged store has been refilled from a majority, but may still lack items. An item that this node
-	// once acknowledged may now exist only on a peer that was unreachable. Builds continue in this state.
+	// partial means that a damaged store has been refilled from a majority, but may still lack items, because an item may
+	// now exist only on a peer that was unreachable. Builds continue in this state.
 	partial
 	emptied
 )

@@ -151,7 +151,7 @@ func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*majority.Round[
 	return own, nil
 }
 
-// holders counts the members that have the item v.keys[i].
+// holders returns how many voting members have the item v.keys[i].
 func (v *survey) holders(i int) (n int) {
 	if v.here[i] > 0 {
 		n = v.Own

@@ -20,7 +20,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Frozen is the outbox and the log as they were at one entry.
+// Frozen is a consistent snapshot of the outbox and the transparency log at one Raft entry, for a backup.
 type Frozen struct {
 	p      *Publisher
 	tx     *bbolt.Tx
@@ -28,8 +28,8 @@ type Frozen struct {
 	epochs uint64
 }
 
-// Freeze must be called with the state locked, and Save soon after: the outbox cannot grow in between.
-// No range is packed until Save ends.
+// Freeze takes a snapshot of the outbox and the log for a backup. Call it with the state locked. Call Save soon
+// afterwards, because the outbox cannot grow in between. No range of the log is packed until Save returns.
 func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
 	p.packer.backups.Add(1) // before the position is read, so that no bundle goes beyond it
 	defer func() {
@@ -57,7 +57,8 @@ func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
 	return &Frozen{p, tx, at, s.Evidence().Epochs}, nil
 }
 
-// Save adds outbox and log to a backup, without anything that came later. scratch is a file that it may use.
+// Save adds the outbox and the log to a backup, as they were when Freeze was called. scratch is the path of a temporary
+// file that Save may use.
 func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
 	defer f.p.packer.backups.Add(-1)
 	if err := errors.Join(f.tx.CopyFile(scratch, 0o600), f.tx.Rollback()); err != nil {
@@ -94,7 +95,7 @@ func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
 	})
 }
 
-// filesOfBuilds returns the paths beside the log that belong to the logged builds of an outbox.
+// filesOfBuilds returns the paths of the files, published beside the log, that belong to an outbox's logged builds.
 func filesOfBuilds(outbox string) (paths map[string]bool, err error) {
 	db, err := bbolt.Open(outbox, 0o600, &bbolt.Options{ReadOnly: true})
 	if err != nil {
@@ -117,7 +118,7 @@ func filesOfBuilds(outbox string) (paths map[string]bool, err error) {
 // leafRun is one file of leaves in a backup.
 type leafRun [][]byte
 
-// leafRunBytes is the size at which such a file ends.
+// leafRunBytes is the size at which a backup starts a new file of leaves.
 const leafRunBytes = 16 << 20
 
 // Code is the canonical encoding.
@@ -144,8 +145,8 @@ func (f *Frozen) saveLeaves(w *backup.Writer) error {
 	return nil
 }
 
-// RestoreLog makes the log of a node's directory from the directory of leaves in an unpacked backup. The log
-// has no checkpoint until the node signs one.
+// RestoreLog rebuilds the transparency log in a node's directory from the leaves in an unpacked backup. The log has no
+// checkpoint until the node signs one.
 func RestoreLog(dir, leaves string, h *backup.Head) error {
 	log, err := tlog.OpenLog(LogDir(dir))
 	if err != nil {
@@ -168,8 +169,9 @@ func RestoreLog(dir, leaves string, h *backup.Head) error {
 	return nil
 }
 
-// StandsAlone returns an error unless a stopped node can go on with its log without any peer. Raft will apply
-// the entries after from again, up to last, which leaves the extent.
+// StandsAlone returns an error unless a stopped node can continue its transparency log without help from a peer. Raft
+// will reapply the entries after `from` up to `last`. extent counts the items that those entries will have produced for
+// the log.
 func StandsAlone(dir string, from, last uint64, extent raftfsm.Extent) (err error) {
 	o, err := openOutbox(filepath.Join(dir, "evidence.db"), nil)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// batchedDB is a bbolt file whose changes wait in one open transaction until somebody needs them on the disk. Readers see
-// them at once. A crash leaves the file as the last commit wrote it.
+// batchedDB is a bbolt file that collects changes in one open transaction until a caller needs them on disk. Readers
+// see the changes at once. A crash leaves the file as of the last commit.
 type batchedDB struct {
 	file *bbolt.DB
 
@@ -32,7 +32,8 @@ func (db *batchedDB) view(read func(*bbolt.Tx) error) error {
 	return read(db.tx)
 }
 
-// change makes a change in memory, either whole or not at all. do may be called again later, and must then do the same.
+// change applies a change atomically, without writing it to disk yet. do may be called again later, and must then make
+// the same change.
 func (db *batchedDB) change(do func(*bbolt.Tx) error) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -43,8 +44,8 @@ func (db *batchedDB) change(do func(*bbolt.Tx) error) error {
 	return nil
 }
 
-// commit returns when all changes are on the disk. It makes the change last too, unless that is nil. No reader sees
-// that change before it is on the disk, and a failure drops it.
+// commit writes all pending changes to disk. If `last` is not nil, it is applied as one more change. Readers do not see
+// that change before it is on disk, and it is dropped if the commit fails.
 func (db *batchedDB) commit(last func(*bbolt.Tx) error) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -72,7 +73,7 @@ func (db *batchedDB) close() error {
 	return errors.Join(err, db.file.Close())
 }
 
-// apply makes a change, which may be nil, in the open transaction; db.mu is held.
+// apply runs a change, which may be nil, in the open transaction. The caller must hold db.mu.
 func (db *batchedDB) apply(do func(*bbolt.Tx) error) error {
 	if err := db.begin(); err != nil || do == nil {
 		return err
@@ -84,7 +85,7 @@ func (db *batchedDB) apply(do func(*bbolt.Tx) error) error {
 	return err
 }
 
-// begin makes sure that tx is open and has the pending changes; db.mu is held.
+// begin opens db.tx if necessary, and reapplies the pending changes to it. The caller must hold db.mu.
 func (db *batchedDB) begin() (err error) {
 	if db.tx != nil {
 		return nil
@@ -101,7 +102,7 @@ func (db *batchedDB) begin() (err error) {
 	return nil
 }
 
-// abandon ends the open transaction; db.mu is held.
+// abandon rolls back the open transaction. The caller must hold db.mu.
 func (db *batchedDB) abandon() {
 	if db.tx != nil {
 		_ = db.tx.Rollback() // fails only if a commit has ended it

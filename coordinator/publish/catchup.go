@@ -15,9 +15,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// catchUp copies from a peer the part of the log that this node's outbox lacks, because the
-// node got a snapshot in place of entries. It accepts a peer's log only if a majority has
-// cosigned it and this node's own log is its beginning.
+// catchUp copies from a peer the part of the log that this node's outbox lacks. That happens when the node received a
+// snapshot instead of the entries. A peer's log is accepted only if a majority has cosigned it and this node's own log
+// is a prefix of it.
 func (p *Publisher) catchUp(ctx context.Context, at position) error {
 	errs := []error{fmt.Errorf("this node is missing log item %d and all later items, and no peer sent them", at.Logged)}
 	for _, m := range p.peers() {
@@ -44,8 +44,8 @@ func (l peerLog) Read(ctx context.Context, path string, limit int64) ([]byte, er
 	return l.peers.ReadLog(ctx, l.id, path, limit)
 }
 
-// takeOver appends the leaves that a peer's log has and this node's lacks. It stops where
-// the peer does not publish the files that belong to the leaves yet.
+// takeOver appends the leaves that a peer's log has and this node's log lacks, and copies their files. It stops at the
+// first leaf whose files the peer has not published yet.
 func (p *Publisher) takeOver(ctx context.Context, at position, from peerLog) error {
 	leaves, err := p.readMissed(ctx, at, from)
 	if err != nil {
@@ -119,22 +119,21 @@ func (p *Publisher) readMissed(ctx context.Context, at position, from peerLog) (
 	return missed, nil
 }
 
-// span is where the leaves of one item are.
+// span holds the leaves of one log item, and the position of the first.
 type span struct {
 	first  uint64
 	leaves []*evidence.Leaf
 }
 
-// build returns the leaf's build, whether the build delivered a result, and whether the
-// span is about a build at all. If the build delivered, of is nil, and only the summary
-// names the build.
+// build describes the build that a span is about. certified is false if the span is not about a build. If the build
+// delivered a result, delivered is true and `of` is nil, because only the summary names that build.
 func (x *span) build() (of *evidence.Build, delivered, certified bool) {
 	last := x.leaves[len(x.leaves)-1]
 	return last.Build, last.Record != nil, last.Record != nil || last.Build != nil
 }
 
-// through returns the position after the last complete item in leaves, and where each item
-// is.
+// through splits leaves into log items. It returns the position after the last complete item, and the span of each
+// item.
 func through(at position, leaves [][]byte) (to position, spans []span, err error) {
 	to = at
 	open := span{first: at.Leaves}
@@ -157,8 +156,8 @@ func through(at position, leaves [][]byte) (to position, spans []span, err error
 	return to, spans, nil
 }
 
-// copyEpochs copies the entries of epochs. It returns the leaves before the first epoch
-// whose entries the peer neither publishes nor holds.
+// copyEpochs copies from a peer the entries of each epoch among the leaves. It returns the leaves up to the first epoch
+// for which the peer has no entries, neither published nor unpublished.
 func (p *Publisher) copyEpochs(ctx context.Context, leaves [][]byte, from peerLog) ([][]byte, error) {
 	for i, raw := range leaves {
 		leaf, err := evidence.Read(raw)

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm"
 )
 
-// CaughtUp returns nil if this node has the whole log, so that the log stays whole when all other
-// coordinators leave. Otherwise the error says what lacks, and the caller asks again later. On a busy
-// farm some items are always on their way into the log: it is enough that the outbox has those that
-// came after the first call.
+// CaughtUp returns nil if this node has the complete transparency log, so that nothing is lost if all other
+// coordinators leave. Otherwise the error says what is missing, and the caller should ask again later. On a busy farm
+// some items are always on their way into the log. So items that arrived after the first call need only be in the
+// outbox.
 func (p *Publisher) CaughtUp() error {
 	if !p.named() {
 		return errUnnamed
@@ -52,8 +52,8 @@ func (p *Publisher) CaughtUp() error {
 	return err
 }
 
-// expect tells the outbox how many items the state has left. After a snapshot it would learn that
-// only from the next entry, and an idle farm makes none. The state must be locked.
+// expect tells the outbox how many log items the farm state has produced in total. After a snapshot, the outbox would
+// otherwise learn that only from the next entry, and an idle farm makes none. The state must be locked.
 func (o *outbox) expect(items uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -175,8 +175,8 @@ func checkLine(by *tlog.Cosigner, note, line []byte) error {
 	return by.Verify(note, line)
 }
 
-// witnessed returns the note with the signatures of the witnesses that answer in time. A witness refuses if another
-// coordinator has already had it sign a larger checkpoint.
+// witnessed returns the note with the signatures of the witnesses that answer in time. A witness refuses if it has
+// already signed a larger checkpoint for another coordinator.
 func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -207,7 +207,8 @@ func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 	return note
 }
 
-// cosigned is a size and root of this node's log that covers every checkpoint which the node has signed.
+// cosigned is a size and root hash of this node's log. Every checkpoint that the node has signed is at or below that
+// size.
 type cosigned struct {
 	Size uint64
 	Root ID
@@ -220,8 +221,9 @@ func (c *cosigned) Code(w *wire.Coder) { w.U64(&c.Size); w.Bytes32(&c.Root) }
 // wrong log. Keep both checkpoints as evidence.
 var ErrInconsistent = errors.New("the checkpoint is not consistent with this coordinator's log")
 
-// Cosign signs a checkpoint of the cluster's log if the checkpoint covers a prefix of this node's own log. If the checkpoint
-// is ahead, Cosign waits briefly for this node to catch up. See bind for what it keeps on disk.
+// Cosign signs a checkpoint of the cluster's log if the checkpoint covers a prefix of this node's own log. If the
+// checkpoint is ahead, Cosign waits briefly for this node to catch up. Before it signs, it records on disk how far it
+// has vouched for the log.
 func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == evidence.StatusOrigin(p.origin) {
 		return p.cosignStatus(ctx, note)
@@ -239,8 +241,9 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	return p.cosign(p.origin, opened.Size, note)
 }
 
-// bind must return nil before a checkpoint is signed. It checks that this node's log has the checkpoint, and all that
-// the node has signed before. When it returns, the disk has the outbox and a cosigned that cover the checkpoint.
+// bind checks that this node's log is consistent with a checkpoint and with every checkpoint that the node has signed
+// before. It then makes sure that the outbox, and a record that covers the checkpoint, are on disk. A checkpoint may be
+// signed only after bind has returned nil.
 func (p *Publisher) bind(to cosigned) error {
 	p.cosigning.Lock()
 	defer p.cosigning.Unlock()

@@ -23,8 +23,8 @@ type LoggedBuild struct {
 	Place Place
 }
 
-// Place says where the leaves of a build are. From First on there is a provenance for each
-// attempt in Attempts, and then the summary.
+// Place locates a build's leaves in the log. Starting at First, there is one provenance leaf for each attempt in
+// Attempts, followed by the summary.
 type Place struct {
 	First      uint64
 	Attempts   []uint32
@@ -146,7 +146,8 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	return out, nil
 }
 
-// readEnds treats Blobs that cannot read the file like a store that lacks it, so the leaves are taken from a peer.
+// readEnds reads a shift's exit status file. If Config.Blobs cannot read such files, the error wraps cas.ErrNotFound,
+// so that the leaves are copied from a peer.
 func (p *Publisher) readEnds(ctx context.Context, requester ID, d cas.Digest) ([]byte, error) {
 	r, ok := p.config.Blobs.(endsReader)
 	if !ok {

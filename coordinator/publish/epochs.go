@@ -14,8 +14,7 @@ import (
 	"gavel/verify/evidence"
 )
 
-// showEpochs writes the entries of each epoch beside the log as soon as nothing in them is
-// secret any more.
+// showEpochs publishes the Raft entries of each epoch beside the log, as soon as they contain no secrets any more.
 func (p *Publisher) showEpochs(ctx context.Context) {
 	for {
 		changed := p.config.State.Changed()
@@ -59,8 +58,8 @@ func (p *Publisher) hasSecrets(e *raftfsm.EpochItem) (stands bool) {
 	return stands
 }
 
-// show writes the entries of one epoch and deletes them from the outbox. If this node
-// missed some, it takes them from a peer.
+// show publishes the entries of one epoch, and deletes them from the outbox. If this node is missing some of them, it
+// copies them from a peer.
 func (p *Publisher) show(ctx context.Context, e *raftfsm.EpochItem) error {
 	entries, err := p.outbox.entries(e.First, e.Last)
 	if err != nil {
@@ -120,7 +119,7 @@ func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err err
 	return out, nil
 }
 
-// shown deletes an epoch and its entries from the outbox.
+// shown deletes a published epoch and its entries from the outbox.
 func (o *outbox) shown(e *raftfsm.EpochItem) error {
 	err := o.db.change(func(tx *bbolt.Tx) error {
 		if err := deleteBelow(tx.Bucket(bucketEntries), e.Last+1); err != nil {

@@ -13,13 +13,14 @@ import (
 	"gavel/verify/evidence"
 )
 
-// heldPrefix begins the paths at which other coordinators read held epochs. No file is there.
+// heldPrefix starts the virtual paths at which other coordinators read unpublished (held) epochs. No file exists at
+// those paths.
 const heldPrefix = "held/"
 
 func heldPath(epoch uint64) string { return heldPrefix + strconv.FormatUint(epoch, 10) }
 
-// heldEpoch is an epoch that is not published yet, because it or an earlier one has secrets.
-// Coordinators get it all the same, so that a new one need not wait for the longest build.
+// heldEpoch is an epoch that is not published yet, because it or an earlier epoch still contains secrets. Other
+// coordinators can still copy it, so that a new coordinator need not wait for the longest running build.
 type heldEpoch struct {
 	Item    raftfsm.EpochItem
 	Entries evidence.EpochEntries
@@ -28,12 +29,13 @@ type heldEpoch struct {
 // Code is the canonical encoding.
 func (h *heldEpoch) Code(c *wire.Coder) { h.Item.Code(c); h.Entries.Code(c) }
 
-// check compares the entries with an epoch's item.
+// check verifies the entries against the epoch's log item.
 func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
 	return evidence.CheckEntries(h.Entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
 }
 
-// held returns a canonical heldEpoch. The error wraps fs.ErrNotExist unless the outbox has all of it.
+// held returns an unpublished epoch as an encoded heldEpoch. The error wraps fs.ErrNotExist unless the outbox has all
+// of the epoch's entries.
 func (o *outbox) held(epoch string) ([]byte, error) {
 	missing := fmt.Errorf("epoch %q is not stored on this coordinator: %w", epoch, fs.ErrNotExist)
 	n, err := strconv.ParseUint(epoch, 10, 64)
@@ -60,7 +62,8 @@ func (o *outbox) held(epoch string) ([]byte, error) {
 	return wire.Encode(&h), nil
 }
 
-// hold stores an epoch until it may be published. It commits, because Raft's log does not have these entries.
+// hold stores an epoch from a peer until it may be published. It writes to disk at once, because Raft's log does not
+// have these entries.
 func (o *outbox) hold(h *heldEpoch) error {
 	return o.commit(func(tx *bbolt.Tx) error {
 		for i := range h.Entries {
@@ -76,8 +79,8 @@ func (o *outbox) hold(h *heldEpoch) error {
 	})
 }
 
-// readHeld decodes a held epoch and checks it against its leaf. The list of secrets is the peer's
-// word: a peer that wants them known can tell them itself.
+// readHeld decodes an unpublished epoch from a peer, and checks it against its leaf. The epoch's list of secrets is
+// taken on trust, because a peer that wanted to leak them could do so directly.
 func readHeld(raw, leaf []byte) (*heldEpoch, error) {
 	h := new(heldEpoch)
 	if err := wire.Decode(raw, h); err != nil {
@@ -102,7 +105,8 @@ func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, fro
 	return p.outbox.hold(h)
 }
 
-// completeHeld fetches the beginning of a held epoch in the middle of which this node got a snapshot.
+// completeHeld fetches the missing first entries of an unpublished epoch from a peer. They are missing if this node
+// received a snapshot in the middle of that epoch.
 func (p *Publisher) completeHeld(ctx context.Context) error {
 	e, next, err := p.outbox.beheaded(p.completed)
 	p.completed = next
@@ -124,8 +128,8 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 	return p.outbox.hold(h)
 }
 
-// beheaded returns the first held epoch, from a number on, whose first entry the outbox lacks, or
-// nil. The next search can begin at next.
+// beheaded returns the first unpublished epoch, starting at number `from`, whose first entry is missing from the
+// outbox, or nil. The next search can start at `next`.
 func (o *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
 	next = from
 	err = o.db.view(func(tx *bbolt.Tx) error {

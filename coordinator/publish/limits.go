@@ -19,12 +19,12 @@ const (
 	// maxLoggedBuilds bounds the builds in one answer to a peer, with a few hundred bytes
 	// each.
 	maxLoggedBuilds = 1000
-	// maxCatchUpLeaves limits how many leaves a node takes over from a peer at once, because
-	// it holds them in memory, some hundred bytes each. It takes more in several turns.
+	// maxCatchUpLeaves limits how many leaves a node copies from a peer at once, because it holds them in memory, at a few
+	// hundred bytes each. More leaves are copied in several rounds.
 	maxCatchUpLeaves = 1 << 14
 
-	// maxAppended is how many of these leaves are appended at once. Even the largest ones
-	// then stay below tlog.MaxBatchBytes.
+	// maxAppended is how many copied leaves are appended at once. Even the largest leaves then stay below
+	// tlog.MaxBatchBytes.
 	maxAppended = 4096
 
 	// peerTimeout bounds one call to a peer.
@@ -33,29 +33,29 @@ const (
 	witnessTimeout = 3 * time.Second
 	// retryPause is the pause before a failed step is tried again.
 	retryPause = 500 * time.Millisecond
-	// lostPatience is how long peers may need to bring a blob that the log waits for. After it the wait is a fault.
+	// lostPatience is how long the log waits for peers to supply a missing blob before the wait is reported as a fault.
 	lostPatience = time.Minute
 	// checkpointPause is the pause between two checkpoints, since each needs signatures
 	// from other nodes.
 	checkpointPause = 100 * time.Millisecond
-	// briefPause is the pause after shifts were logged, or builds that settled within briefMillis of their submission,
-	// unless somebody waits for the log. Bazel sends several such builds a second.
+	// briefPause is the pause after an append that had only shifts, or builds that settled within briefMillis of their
+	// submission. Bazel sends several such builds a second. The pause ends early if somebody waits for the log.
 	briefPause  = time.Second
 	briefMillis = 250
-	// statusEvery is how old a status list may become. statusPause is the least time between
-	// two lists.
+	// statusEvery is the maximum age of the status list. statusPause is the minimum time between two lists.
 	statusEvery = time.Minute
 	statusPause = time.Second
 	// epochPause is the pause between two checks for epochs that may be published.
 	epochPause = 200 * time.Millisecond
-	// epochEvery is how long an epoch may wait if the state does not change any more.
+	// epochEvery is the longest delay before an epoch is published when the farm state has stopped changing.
 	epochEvery = time.Second
-	// packPause is the pause between two looks for a full range of the log. tidyEvery is how often the last
-	// range is packed too, which writes its whole bundle again, and how long a partial tile outlasts a wider one.
+	// packPause is the interval between checks for a full range of the log to pack. tidyEvery is how often the last,
+	// incomplete range is packed too, which rewrites its whole bundle. It is also how long a partial tile is kept after a
+	// wider one has replaced it.
 	packPause = 10 * time.Second
 	tidyEvery = 10 * time.Minute
-	// awaitTimeout is how long a cosigner that is behind waits for its own log, and
-	// awaitPause how often it looks.
+	// awaitTimeout is how long a cosigner that is behind waits for its own log to catch up. awaitPause is its polling
+	// interval.
 	awaitTimeout = 2 * time.Second
 	awaitPause   = 5 * time.Millisecond
 )

@@ -17,7 +17,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Logged is what the log contains about a build, under a published checkpoint.
+// Logged holds the transparency log's records about a build that a published checkpoint covers.
 type Logged struct {
 	Transcript  []byte
 	TrustedRoot []byte                   // has every key of the cluster, for old checkpoints and new ones
@@ -51,8 +51,8 @@ func (p *Publisher) Covered(id ID) (*Place, error) {
 	return at, nil
 }
 
-// Logged returns how many items the log has, and will have after a crash. So the blobs that their leaves were derived
-// from are not needed for that again. Items that wait for more to come are appended now.
+// Logged returns how many items are durably in the log. The blobs of those items will not be needed again to derive
+// their leaves. The call also makes the log append any items that it is holding back for batching.
 func (p *Publisher) Logged() uint64 {
 	p.hurry()
 	return p.outbox.savedItems()
@@ -128,9 +128,8 @@ func (p *Publisher) entry(index uint64, c *tlog.Opened, key, note []byte) (*atte
 	return &attest.LogEntry{LogID: id, Index: index, Body: body, Size: c.Size, Root: c.Root, Proof: proof, Checkpoint: note}, nil
 }
 
-// ReadFile reads a published file of this node's log. The error wraps fs.ErrNotExist if
-// there is no such file. It also reads held epochs, which only coordinators may see: read for others
-// through tlog.ReadPublished.
+// ReadFile reads a published file of this node's log. The error wraps fs.ErrNotExist if there is no such file. ReadFile
+// also returns unpublished epochs, which only coordinators may see. For other readers, use tlog.ReadPublished.
 func (p *Publisher) ReadFile(path string, limit int64) ([]byte, error) {
 	if epoch, ok := strings.CutPrefix(path, heldPrefix); ok {
 		return p.outbox.held(epoch)
@@ -156,8 +155,8 @@ func (o *outbox) place(id ID) (at *Place, err error) {
 	return at, nil
 }
 
-// LoggedBuilds lists the builds of this node's log whose item is from from to before to, at
-// most maxLoggedBuilds at once.
+// LoggedBuilds lists the builds in this node's log whose item numbers are in the range [from, to). It returns at most
+// maxLoggedBuilds.
 func (p *Publisher) LoggedBuilds(from, to uint64) (out []LoggedBuild, err error) {
 	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketCertified).Cursor()

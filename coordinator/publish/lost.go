@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// lostError says that the store lacks a blob from which the leaves of a build are derived. The log cannot leave the
-// build out, because every audit expects its summary. Its text has only what the build's transcript has.
+// lostError means that the store lacks a blob that is needed to derive a build's leaves. The log cannot skip the build,
+// because every audit expects its summary. The error's text reveals only facts that are in the build's transcript.
 type lostError struct {
 	build     ID
 	requester string
@@ -38,13 +38,13 @@ func unread(t *build.Transcript, what string, err error) error {
 	return fmt.Errorf("%w (%v)", &lostError{t.Build.ID, requester, what, err}, err)
 }
 
-// stall is a lostError for which the log has waited since a time.
+// stall records a missing blob that blocks the log, and since when.
 type stall struct {
 	lost  *lostError
 	since time.Time
 }
 
-// noteStall records how the last try to append has ended. Only logItems calls it.
+// noteStall records whether the last attempt to append was blocked by a missing blob. Only logItems calls it.
 func (p *Publisher) noteStall(err error) {
 	lost, ok := errors.AsType[*lostError](err)
 	switch was := p.stalled.Load(); {
@@ -57,8 +57,8 @@ func (p *Publisher) noteStall(err error) {
 	}
 }
 
-// Faults says for which lost blob the log waits, and what to do. While a peer may still bring the blob or
-// its leaves, it says nothing for lostPatience.
+// Faults describes the missing blob that blocks the log, and what to do about it. If there are peers, it reports
+// nothing during the first lostPatience, because a peer may still supply the blob or its leaves.
 func (p *Publisher) Faults() []string {
 	s := p.stalled.Load()
 	if s == nil || time.Since(s.since) < lostPatience && len(p.peers()) > 0 {

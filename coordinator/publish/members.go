@@ -11,15 +11,16 @@ import (
 	"gavel/verify/tlog"
 )
 
-// membership is who the coordinators were, by the first read leaves of this node's log.
+// membership is the history of the cluster's coordinators, as recorded in the leaves of this node's log that have been
+// read so far.
 type membership struct {
 	mu    sync.Mutex
 	known evidence.Membership
 	read  uint64
 }
 
-// cosigners returns the roster in force in the first size leaves of this node's log. The log says it
-// and not the state, because readers have only the log, and the state may be ahead or behind.
+// cosigners returns the coordinators that must cosign a log of `size` leaves. It reads them from the log and not from
+// the farm state, because readers have only the log, and the state may be ahead or behind.
 func (p *Publisher) cosigners(size uint64) ([]build.Coordinator, error) {
 	m := &p.membership
 	m.mu.Lock()
@@ -52,7 +53,7 @@ func (p *Publisher) revoked(members []build.Coordinator) map[ID]bool {
 	return out
 }
 
-// peers returns the other coordinators that may have parts of the log, those that count first.
+// peers returns the other coordinators that may have parts of the log, with the voting members first.
 func (p *Publisher) peers() (out []build.Coordinator) {
 	p.config.State.Read(func(s *raftfsm.State) {
 		out = slices.Clone(s.Coordinators())
@@ -67,15 +68,15 @@ func (p *Publisher) peers() (out []build.Coordinator) {
 
 var errUnnamed = errors.New("this coordinator is not listed in its own farm state: the coordinator is still catching up, or was removed")
 
-// named reports whether the state has this node as a member or a candidate.
+// named reports whether the farm state lists this node as a member or a candidate.
 func (p *Publisher) named() (is bool) {
 	p.config.State.Read(func(s *raftfsm.State) { _, is = s.Member(p.config.Self) })
 	return is
 }
 
-// openPeers checks a peer's checkpoint. A majority of the present roster must have cosigned it, or of
-// an earlier one to which this node belonged: the present roster may need this node for its first
-// checkpoint. Rosters from before this node's time do not count, because the founder alone is one.
+// openPeers verifies a peer's checkpoint. It must be cosigned by a majority of the current roster, or of an earlier
+// roster to which this node belonged. Earlier rosters count because the current one may need this node for its first
+// checkpoint. Rosters from before this node joined do not count, because one of them may consist of the founder alone.
 func (p *Publisher) openPeers(note []byte) (*tlog.Opened, error) {
 	if !p.named() {
 		return nil, errUnnamed
@@ -102,7 +103,7 @@ func (p *Publisher) openPeers(note []byte) (*tlog.Opened, error) {
 	return nil, errs[0]
 }
 
-// handsOver reports whether an event brings another group key or other members.
+// handsOver reports whether an event changes the group key or the members.
 func handsOver(e evidence.Event) bool {
 	l, err := evidence.Read(e.Entry)
 	return err == nil && (l.Handover != nil || l.Roster != nil)

@@ -33,7 +33,7 @@ var (
 	keyCosigned       = []byte("cosigned")
 )
 
-// position says how far the outbox and the log are.
+// position records the progress of the outbox and of the log.
 type position struct {
 	Index uint64 // the last Raft entry in the outbox
 	Chain ID     // after that entry
@@ -54,14 +54,15 @@ func (p *position) Code(c *wire.Coder) {
 	c.Blob(&p.Key, 512)
 }
 
-// pass moves the position behind an entry.
+// pass advances the position past an applied entry.
 func (p *position) pass(a *raftfsm.Applied) {
 	p.Index, p.Chain, p.Items = a.Index, a.Chain, a.FirstItem+uint64(len(a.Items))
 }
 
-// outbox stores what applied entries leave for the log until the log has it. take queues it, and write moves it into
-// db in batches. It reaches the disk only when somebody commits: before a checkpoint is signed, and before a snapshot.
-// Until then Raft's log has the entries, and a restart applies them again.
+// outbox buffers the items that applied Raft entries produce for the transparency log, until the log has them. take
+// queues the items, and write moves them into db in batches. They reach the disk only at a commit, which happens before
+// a checkpoint is signed and before a snapshot. Until then Raft's log has the entries, and a restart applies them
+// again.
 type outbox struct {
 	db *batchedDB
 
@@ -73,7 +74,8 @@ type outbox struct {
 	taken   uint64   // index of the last entry in queue or db
 	written position // of db
 	saved   position // the disk has at least this
-	// How many bytes were taken since the start, how many of them db has, and how many the disk.
+	// These count the bytes that were queued since the start, the part of them that was written to db, and the part that is
+	// on disk.
 	takenBytes, writtenBytes, savedBytes int64
 
 	err    error // error of the writer's last try, nil if it succeeded
@@ -123,9 +125,9 @@ func (o *outbox) close() error {
 	return errors.Join(o.err, o.db.close())
 }
 
-// take queues what one entry left, in order. After a restart Raft applies some entries
-// again, and take ignores those that are on disk already. It blocks only while more than
-// maxQueuedBytes wait for the disk.
+// take queues the log items of one applied entry. Call it in entry order. After a restart Raft applies some entries
+// again, and take ignores the entries that are already on disk. It blocks only while more than maxQueuedBytes wait for
+// the disk.
 func (o *outbox) take(a raftfsm.Applied) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -147,7 +149,7 @@ func (o *outbox) take(a raftfsm.Applied) {
 	}
 }
 
-// hurry makes the writer write the queue and commit; o.mu is held.
+// hurry makes the writer goroutine write the queue and commit it. The caller must hold o.mu.
 func (o *outbox) hurry() {
 	o.due, o.urgent = true, true
 	o.turned.Broadcast()
@@ -198,7 +200,7 @@ func (o *outbox) savedItems() uint64 {
 	return o.saved.Logged
 }
 
-// commit returns when the position is on disk, together with the change last, which may be nil.
+// commit writes the outbox's current position to disk, together with the optional change `last`.
 func (o *outbox) commit(last func(*bbolt.Tx) error) error {
 	o.mu.Lock()
 	at, bytes := o.written, o.writtenBytes
@@ -281,9 +283,8 @@ func (o *outbox) writeQueue() error {
 
 func (o *outbox) announce() { retry.Wake(o.news) }
 
-// keep stores what one entry left. It skips items that the log already has from peers.
-// Epochs are stored always, because this node writes their entries itself if it has them
-// all.
+// keep stores one applied entry with its transcripts and log items. It skips items that the log has already copied from
+// peers. Epochs are always stored, because this node publishes their entries itself if it has them all.
 func keep(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
 	if err := tx.Bucket(bucketEntries).Put(number(a.Index), a.Record); err != nil {
 		return err
@@ -314,8 +315,8 @@ func keep(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
 	return nil
 }
 
-// stored returns the position in db, or initial if there is none. It must be read anew
-// for each change, because two loops change different parts of it.
+// stored returns the position that is saved in the database, or `initial` if there is none. Read it again for each
+// change, because two loops update different fields of it.
 func stored(tx *bbolt.Tx, initial position) (at position, err error) {
 	raw := tx.Bucket(bucketMeta).Get(keyPosition)
 	if raw == nil {
@@ -324,7 +325,7 @@ func stored(tx *bbolt.Tx, initial position) (at position, err error) {
 	return at, wire.Decode(raw, &at)
 }
 
-// number returns n as a key. Such keys are sorted like the numbers.
+// number encodes n as a database key. Such keys sort in numeric order.
 func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // item returns the item with a number, or nil if this node does not have it.
@@ -352,8 +353,8 @@ func (o *outbox) transcript(digest ID) (raw []byte, err error) {
 	return raw, err
 }
 
-// logged records how far the log is now (Logged, Leaves and Key of to), the new leaves from
-// number first on, and where those of builds are.
+// logged records that leaves were appended to the log, starting at leaf number `first`. It saves the new position
+// (Logged, Leaves and Key of `to`), the events among the leaves, and the location of each build.
 func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
 	events, err := eventsAmong(first, leaves)
 	if err != nil {

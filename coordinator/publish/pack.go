@@ -19,8 +19,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// packer is the state of packing. Which files a bundle has follows from the leaves of its range, so a lost
-// bundle is made again like a new one.
+// packer holds the state for packing the log's files into bundles. A bundle's files follow from the leaves of its
+// range, so a lost bundle is recreated in the same way as a new one.
 type packer struct {
 	bundles *history.Dir
 	writing chan struct{} // full while bundles change. A mutex would stop the simulator's clock while a peer is asked
@@ -28,7 +28,7 @@ type packer struct {
 	whole   atomic.Uint64 // all ranges before this one were packed to their end
 }
 
-// await returns when a change of the bundles that has begun is done.
+// await waits until the running change to the bundles, if any, is done.
 func (k *packer) await() { _ = k.change(func() error { return nil }) }
 
 func (k *packer) change(do func() error) error {
@@ -40,7 +40,8 @@ func (k *packer) change(do func() error) error {
 // errLater says that a range cannot be packed yet.
 var errLater = errors.New("packing must wait until a running backup ends, or until an epoch's secrets may be published")
 
-// packHistory packs each range when it is full, and tidies the log now and then, until ctx ends.
+// packHistory packs each range of the log into a bundle once the range is full, and tidies the log periodically, until
+// ctx ends.
 func (p *Publisher) packHistory(ctx context.Context) {
 	tidied, published := time.Now(), p.log().Published().Size
 	for pause := packPause; retry.Pause(ctx, pause); {
@@ -59,10 +60,10 @@ func (p *Publisher) packHistory(ctx context.Context) {
 	}
 }
 
-// Tidy packs all that can be packed now, and removes the partial tiles of earlier checkpoints.
+// Tidy packs every file that can be packed now, and removes the partial tiles of earlier checkpoints.
 func (p *Publisher) Tidy(ctx context.Context) error { return p.tidy(ctx, p.log().Published().Size) }
 
-// tidy is Tidy, but keeps the partial tiles from a size of the log on.
+// tidy is like Tidy, but keeps the partial tiles for log sizes of at least `size`.
 func (p *Publisher) tidy(ctx context.Context, size uint64) error {
 	err := p.packRanges(ctx, true)
 	p.log().Thin(size)
@@ -96,8 +97,9 @@ func (p *Publisher) packRanges(ctx context.Context, partly bool) (failed error) 
 	return failed
 }
 
-// pack writes the bundle of range n, as far as its files are published, if that is up to the leaf least. It
-// checks each file against the log, and takes one that is damaged or missing from a peer.
+// pack writes the bundle of range n, with all files of the range that are published. It returns errLater if those do
+// not reach the leaf number `least`. It checks each file against the log, and copies a damaged or missing file from a
+// peer.
 func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 	return p.packer.change(func() error {
 		first := n * history.RangeLeaves
@@ -129,7 +131,7 @@ func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 	})
 }
 
-// leaves returns the leaves of this node's log from one to before another.
+// leaves returns a half-open range of leaves of this node's log.
 func (p *Publisher) leaves(from, to uint64) (all []*evidence.Leaf, err error) {
 	for from < to {
 		entries, err := p.log().EntriesFrom(from)
@@ -147,7 +149,7 @@ func (p *Publisher) leaves(from, to uint64) (all []*evidence.Leaf, err error) {
 	return all, nil
 }
 
-// shownLeaves counts the leaves before the first epoch whose entries are still held.
+// shownLeaves returns the number of leaves before the first epoch whose entries are not published yet.
 func (p *Publisher) shownLeaves(ctx context.Context, leaves []*evidence.Leaf) (int, error) {
 	held, err := p.outbox.nextEpoch()
 	for i, leaf := range leaves {
@@ -161,8 +163,8 @@ func (p *Publisher) shownLeaves(ctx context.Context, leaves []*evidence.Leaf) (i
 	return len(leaves), err
 }
 
-// addFiles adds the files of the epochs and builds that begin in some leaves. The order of the log keeps
-// files together that repeat each other. copied gets each file that had to come from a peer.
+// addFiles calls add with the files of the epochs and builds that begin in the given leaves. It adds them in log order,
+// which keeps similar files together. It calls `copied` for each file that had to be fetched from a peer.
 func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*evidence.Leaf, add, copied func(string, []byte) error) error {
 	read := func(path string, limit int64, check func([]byte) error) ([]byte, error) {
 		raw, own := p.files.Read(ctx, path, limit)
@@ -215,7 +217,7 @@ func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*eviden
 	return nil
 }
 
-// buildsAt returns the builds whose first leaf is from one to before another, by that leaf.
+// buildsAt returns the builds whose first leaf is in the range [from, to), keyed by that leaf's number.
 func (o *outbox) buildsAt(from, to uint64) (builds map[uint64]LoggedBuild, err error) {
 	builds = map[uint64]LoggedBuild{}
 	items := int(o.position().Logged)

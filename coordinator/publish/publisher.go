@@ -31,9 +31,10 @@ type Blobs interface {
 	Manifest(ctx context.Context, requester ID, d cas.Digest) (*build.Manifest, error)
 }
 
-// endsReader is what Blobs must also be to derive the summary of a shift in which a row failed.
+// endsReader is an optional interface of Blobs. It is needed to derive the summary of a shift in which an action
+// failed.
 type endsReader interface {
-	// Ends reads the output of a shift that says how its rows ended, with the rights of the requester.
+	// Ends reads the file with the exit statuses of a shift's actions, with the rights of the requester.
 	Ends(ctx context.Context, requester ID, d cas.Digest) ([]byte, error)
 }
 
@@ -49,8 +50,8 @@ type Peers interface {
 	Cosign(ctx context.Context, at ID, checkpoint []byte) (line []byte, err error)
 	// ReadLog reads a file of a coordinator's log.
 	ReadLog(ctx context.Context, at ID, path string, limit int64) ([]byte, error)
-	// LoggedBuilds lists builds in a coordinator's log whose item is from from to before
-	// to, in order. There may be more after the last one.
+	// LoggedBuilds lists, in order, the builds in a coordinator's log whose item numbers are in the range [from, to). The
+	// list may stop before the end of the range.
 	LoggedBuilds(ctx context.Context, at ID, from, to uint64) ([]LoggedBuild, error)
 }
 
@@ -64,10 +65,10 @@ type Config struct {
 	State   State
 	Blobs   Blobs
 	Peers   Peers
-	// Witnesses cosign checkpoints beside the coordinators.
+	// Witnesses are outside servers that cosign checkpoints in addition to the coordinators.
 	Witnesses []*tlog.WitnessClient
-	// Bucket has the bundles that have moved, and gets those that were packed more than MoveAfter ago. It may
-	// be nil. With a MoveAfter of 0 no more bundles move.
+	// Bucket stores old bundles, and may be nil. A bundle moves there once it was packed more than MoveAfter ago. If
+	// MoveAfter is 0, no further bundles move.
 	Bucket    history.Bucket
 	MoveAfter time.Duration
 	Log       *slog.Logger
@@ -149,8 +150,8 @@ func (p *Publisher) reopen(err error) {
 	}
 }
 
-// Take stores what one applied entry leaves for the log. It must be called in order, with
-// the state locked. It returns at once unless the disk is far behind.
+// Take stores the log items that one applied Raft entry has produced. It must be called in entry order, with the state
+// locked. It returns at once unless the disk is far behind.
 func (p *Publisher) Take(a raftfsm.Applied) { p.outbox.take(a) }
 
 // Durable returns once everything up to the entry at index is on disk. Raft may delete an
@@ -202,15 +203,15 @@ func (p *Publisher) logItems(ctx context.Context) {
 	}
 }
 
-// linger waits for more builds, because an append and its checkpoint cost as much for one as for many.
-// It ends when somebody waits for the log.
+// linger waits briefly for more builds, because an append and its checkpoint cost the same for one build as for many.
+// It returns early if somebody waits for the log.
 func (p *Publisher) linger(ctx context.Context) { retry.PauseOr(ctx, briefPause, p.wanted) }
 
-// hurry ends linger, if the log lingers now. Whoever waits for the log calls it at each look.
+// hurry ends the pause in linger, if there is one. Code that waits for the log calls it each time it polls.
 func (p *Publisher) hurry() { retry.Wake(p.wanted) }
 
-// logBatch appends the leaves of the next items. It returns their number, and whether they were all
-// that waited and all brief. After a crash the same leaves are appended again, which changes nothing.
+// logBatch appends the leaves of the next items, and returns the number of items. onlyBrief is true if no item is left
+// waiting and all were brief (see briefPause). After a crash the same leaves are appended again, which changes nothing.
 func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, err error) {
 	onlyBrief = true
 	at := p.outbox.position()
@@ -268,7 +269,7 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, er
 	return items, onlyBrief && to.Logged == at.Items, p.advance(to, at.Leaves, leaves, builds)
 }
 
-// advance records how far the log is and requests a new checkpoint.
+// advance records the log's new position, and requests a new checkpoint.
 func (p *Publisher) advance(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
 	defer retry.Wake(p.grown) // also if only the commit has failed
 	return p.outbox.logged(to, first, leaves, builds)

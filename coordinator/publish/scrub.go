@@ -18,9 +18,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Scrub checks all files of this node's log, and replaces damaged ones with what peers have. It returns how
-// many it has replaced. It also moves old bundles to the bucket. pace is told the size of each file, and ends the scrub
-// by returning false.
+// Scrub checks all files of this node's log, replaces damaged files with the peers' copies, and returns how many it
+// replaced. It also moves old bundles to the bucket. It calls pace with the size of each file, and stops if pace
+// returns false.
 func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (repaired int, err error) {
 	paths, err := p.log().Scrub(pace, func(path string, limit int64, check func([]byte) error) ([]byte, error) {
 		return p.readPeers(ctx, path, limit, check)
@@ -76,7 +76,7 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 	}))
 }
 
-// unpacked checks the files of a range that its bundle does not have yet.
+// unpacked checks, and repairs if necessary, the files of range n that are not in its bundle yet.
 func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) bool) {
 	var bytes int64
 	err := s.packer.change(func() error {
@@ -100,7 +100,7 @@ func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) b
 	}
 }
 
-// checkpoint has the checkpoint signed again if its signatures do not hold.
+// checkpoint verifies the signatures of the published checkpoint, and requests a new checkpoint if they are invalid.
 func (s *bundleScrub) checkpoint() {
 	size := s.log().Published().Size
 	members, err := s.cosigners(size)

@@ -17,11 +17,11 @@ import (
 // megabytes.
 const maxPageBytes = 4 << 20
 
-// Settled returns the transcripts of at most limit builds of the log, the last logged first. It begins
-// below the item before, or with the newest if before is 0. older is the before of the next page, or 0
-// after the oldest build.
+// Settled returns the transcripts of at most limit builds of the log, the most recently logged first. It starts below
+// the item number `before`, or with the newest build if before is 0. Pass `older` as `before` to get the next page. It
+// is 0 after the oldest build.
 //
-// It reads the index that the outbox keeps for Lookup and for peers, so a farm writes nothing more for it.
+// Settled reads the index that the outbox already keeps for Lookup and for peers, so it needs no extra writes.
 func (p *Publisher) Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error) {
 	builds, err := p.outbox.newest(before, limit+1)
 	if err != nil {
@@ -76,8 +76,8 @@ func (p *Publisher) readTranscript(digest ID) (t *build.Transcript, size int, er
 	return t, len(raw), err
 }
 
-// newest lists builds backwards, from below the item before, or from the end if before is 0. It reads no
-// other file meanwhile, because a reader holds up the writer when the outbox grows.
+// newest lists builds in reverse log order. It starts below the item number `before`, or at the end if before is 0. It
+// reads no other file during its transaction, because an open reader blocks the writer when the outbox grows.
 func (o *outbox) newest(before uint64, limit int) (out []LoggedBuild, err error) {
 	err = o.db.view(func(tx *bbolt.Tx) error {
 		c, places := tx.Bucket(bucketCertified).Cursor(), tx.Bucket(bucketBuilds)

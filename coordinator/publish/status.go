@@ -16,9 +16,9 @@ import (
 	"gavel/verify/tlog"
 )
 
-// showStatus keeps a status list beside the log. It makes a new list after each checkpoint,
-// and also now and then when nothing happens, so that a reader sees from the signatures'
-// times that the list is recent.
+// showStatus publishes the status list, which names withdrawn results and revoked keys, beside the log. It makes a new
+// list after each checkpoint. It also renews the list periodically, so that a reader can see from the signatures' times
+// that the list is recent.
 func (p *Publisher) showStatus(ctx context.Context) {
 	for {
 		wait := statusEvery
@@ -32,7 +32,7 @@ func (p *Publisher) showStatus(ctx context.Context) {
 	}
 }
 
-// status signs a status list for the published log, has it cosigned and publishes it.
+// status signs a status list for the published log, collects cosignatures, and publishes the list.
 func (p *Publisher) status(ctx context.Context) error {
 	size := p.log().Published().Size
 	if size == 0 {
@@ -41,7 +41,8 @@ func (p *Publisher) status(ctx context.Context) error {
 	return p.statusAt(ctx, size)
 }
 
-// statusAt does that for a log of size leaves. Nobody cosigns a list that lacks a later event.
+// statusAt signs and publishes the status list for a log of `size` leaves. It fails if the log has a later event,
+// because no coordinator would cosign such a list.
 func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
 	p.listing.Lock()
 	defer p.listing.Unlock()
@@ -88,8 +89,7 @@ func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err err
 	return list, outdated, err
 }
 
-// events returns the events of this node's log from leaf from to before leaf to. beyond is
-// true if there are later ones.
+// events returns the events among the leaves [from, to) of this node's log. beyond is true if there are later events.
 func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool, err error) {
 	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEvents).Cursor()
@@ -126,9 +126,8 @@ func (p *Publisher) putTrustedRoot(size uint64) error {
 	return nil
 }
 
-// cosignStatus signs a status list if this node's own list for that size of the log is the
-// same, and no event has come since that the list lacks. The signature's time then says
-// until when the list is complete.
+// cosignStatus signs a status list if it equals this node's own list for that log size, and no later event has
+// occurred. The signature's time therefore shows until when the list is complete.
 func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, error) {
 	origin := evidence.StatusOrigin(p.origin)
 	opened, _, err := p.openOwn(origin, note)
@@ -164,7 +163,8 @@ func (p *Publisher) cosign(origin string, size uint64, note []byte) ([]byte, err
 	return tlog.Cosign(note, tlog.CosignerName(origin, members[self].Name), time.Now().Unix(), p.config.Signer.Sign, p.config.Signer.Public)
 }
 
-// eventsAmong returns the leaves that status lists repeat. first is the number of the first leaf.
+// eventsAmong returns the events among the leaves. Events are the leaves that status lists include. first is the number
+// of the first leaf.
 func eventsAmong(first uint64, leaves [][]byte) (events []evidence.Event, _ error) {
 	for i, raw := range leaves {
 		leaf, err := evidence.Read(raw)

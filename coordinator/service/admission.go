@@ -16,7 +16,8 @@ import (
 // A private farm serves only its members and customers; raftfsm.State.Admission says who they are. Keys, tokens, web
 // logins and CI jobs are all checked by RequireAdmission. A method is closed to strangers unless a list here opens it.
 
-// entryMethods are open to a stranger, because a newcomer needs them to get in.
+// entryMethods are the gRPC methods that a key may call before a private farm has admitted it. A newcomer needs them to
+// join.
 var entryMethods = map[string]bool{
 	gavelv1.Farm_Self_FullMethodName:          true,
 	gavelv1.Farm_Send_FullMethodName:          true, // checkStranger says which commands
@@ -26,8 +27,8 @@ var entryMethods = map[string]bool{
 	gavelv1.Membership_Welcome_FullMethodName: true,
 }
 
-// logMethods show a stranger what the transparency log has, or gets when the running builds end. They are open
-// while that log is public.
+// logMethods are the gRPC methods that reveal only facts that are in the transparency log, or will be once the running
+// builds end. A key that is not admitted may call them while that log is public.
 var logMethods = map[string]bool{
 	gavelv1.Farm_Accounts_FullMethodName:     true,
 	gavelv1.Farm_GetBuild_FullMethodName:     true,
@@ -41,7 +42,8 @@ var logMethods = map[string]bool{
 	gavelv1.Lineage_Producers_FullMethodName: true,
 }
 
-// admitToMethod refuses a stranger, unless the call's gRPC method is open to strangers.
+// admitToMethod refuses a caller that a private farm has not admitted, unless the call's gRPC method is open to such
+// callers.
 func (s *Server) admitToMethod(ctx context.Context, account build.ID) error {
 	method, _ := grpc.Method(ctx)
 	if entryMethods[method] || logMethods[method] && s.PublicLog {
@@ -50,9 +52,9 @@ func (s *Server) admitToMethod(ctx context.Context, account build.ID) error {
 	return s.RequireAdmission(ctx, account)
 }
 
-// RequireAdmission returns PermissionDenied if the farm shuts an account out. The code is not Unauthenticated, because a
-// proxy takes that code for a revoked key. The admin may just have admitted the account at another coordinator, so this
-// coordinator catches up before it refuses.
+// RequireAdmission returns PermissionDenied if the farm is private and has not admitted the account. The code is not
+// Unauthenticated, because a proxy takes that code to mean a revoked key. The admin may have just admitted the account
+// at another coordinator, so this coordinator catches up before it refuses.
 func (s *Server) RequireAdmission(ctx context.Context, account build.ID) error {
 	if !s.shutsOut(account) {
 		return nil
@@ -78,7 +80,7 @@ func (s *Server) shutsOut(account build.ID) (out bool) {
 	return out
 }
 
-// notAdmitted tells a stranger why the farm refuses, and whom to ask.
+// notAdmitted returns the refusal for an account that is not admitted. It gives the reason, and says whom to ask.
 func notAdmitted(st *raftfsm.State, account build.ID) string {
 	const askAdmin = "this farm is private, and %s is not admitted: ask the farm's admin to run gavel account admit OPERATOR --add %s"
 	if job, isJob := st.Job(account); isJob {

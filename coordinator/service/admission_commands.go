@@ -41,7 +41,8 @@ func (s *Server) checkAdmission(ctx context.Context, m *build.Command) (out buil
 	return out, propose, nil
 }
 
-// checkStranger lets a stranger join with an invitation, reserve the token of a GitLab job, or open an account.
+// checkStranger checks a command from a key that the farm has not admitted. Such a key may only join with an
+// invitation, reserve the token of a GitLab job, or open an account.
 func (s *Server) checkStranger(ctx context.Context, st *raftfsm.State, m *build.Command) (out build.Outcome, propose bool) {
 	var worker build.JoinWorker
 	var coordinator build.Join
@@ -75,8 +76,8 @@ func (s *Server) checkStranger(ctx context.Context, st *raftfsm.State, m *build.
 	return out, out.Code == build.Done
 }
 
-// checkReservation refuses a reservation unless a GitLab job could use it. The token itself is still a secret, so nobody
-// can tell a job's reservation from an invented one.
+// checkReservation refuses a token reservation unless the farm has a GitLab rule whose payer is admitted. It cannot
+// check more, because the token is still secret, so a real reservation looks the same as an invented one.
 func checkReservation(st *raftfsm.State) build.Outcome {
 	out := build.Refuse(build.CodeNotAllowed, "the farm has no rule for GitLab jobs: the admin can add one with gavel ci add")
 	for _, r := range st.CIRules() {
@@ -98,8 +99,8 @@ func checkOpening(st *raftfsm.State, sender build.ID, m *build.Open) build.Outco
 	return st.CheckOpen(sender, m)
 }
 
-// checkNamedAccounts refuses a command of the admin that puts a stranger into a team, or makes one the payer of CI jobs.
-// Anybody can open an account under a free name, so a name alone does not say whose account it is.
+// checkNamedAccounts refuses an admin's command that adds an unadmitted account to a team, or makes it the payer of CI
+// jobs. Anybody can open an account under a free name, so a name alone does not prove whose account it is.
 func checkNamedAccounts(st *raftfsm.State, m *build.Command) build.Outcome {
 	var team build.SetTeam
 	var ci build.ChangeCIRule
@@ -119,8 +120,8 @@ func checkNamedAccounts(st *raftfsm.State, m *build.Command) build.Outcome {
 	return build.Outcome{}
 }
 
-// newcomers limits the commands that this coordinator proposes for strangers. A command stops counting when its sender
-// gets in, so honest CI jobs use none of the limit.
+// newcomers limits the rate of commands that this coordinator proposes for keys that are not admitted. A command stops
+// counting once its sender is admitted, so honest CI jobs use none of the limit.
 type newcomers struct {
 	mu     sync.Mutex
 	recent []newcomer
@@ -132,7 +133,7 @@ type newcomer struct {
 	at     time.Time
 }
 
-// count records one command of a stranger, or refuses it.
+// count records one command from a key that is not admitted. It refuses the command if the limit is reached.
 func (n *newcomers) count(st *raftfsm.State, key build.ID, source netip.Prefix, now time.Time) build.Outcome {
 	n.mu.Lock()
 	defer n.mu.Unlock()

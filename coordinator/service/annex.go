@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// listing is a blob that names other blobs: a manifest or an annex.
+// listing is a blob that lists other blobs: a manifest, which lists outputs, or an annex, which lists side outputs.
 type listing struct {
 	cas.Digest
 	annex     bool
@@ -51,7 +51,8 @@ func (l listing) read(ctx context.Context, from cas.Store) ([]cas.Digest, error)
 	return filesOf(m), nil
 }
 
-// checkSizes returns an error if the blobs of an annex are larger than its opening says.
+// checkSizes returns an error if the blobs of an annex (a result's side outputs) are larger than the worker declared in
+// its opening.
 func checkSizes(blobs []cas.Digest, left uint64) error {
 	for _, d := range blobs {
 		if uint64(d.Size) > left {

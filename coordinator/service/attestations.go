@@ -49,7 +49,7 @@ func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.
 	return s.attested(ctx, b, lookup)
 }
 
-// Attested is like Attestations, for a caller whose permission is already checked.
+// Attested is like Attestations, but does not check the caller's permission. The caller must have checked it.
 func (s *Server) Attested(ctx context.Context, b *build.Build) (*gavelv1.AttestationsResponse, error) {
 	return s.attested(ctx, b, s.Evidence.Lookup)
 }

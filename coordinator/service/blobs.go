@@ -33,11 +33,12 @@ type Blobs struct {
 	// Room, unless nil, returns an error if the store has no room for a client's
 	// upload. Set it before the first upload.
 	Room func(context.Context, cas.Digest) error
-	// RoomFor, unless nil, replaces Room. It learns who is charged, and is asked for the outputs of builds too.
+	// RoomFor, if set, is used instead of Room. It also receives the account that is charged, and is called for the outputs
+	// of builds too.
 	RoomFor func(ctx context.Context, payer scope.Family, d cas.Digest, output bool) error
 
-	// Convicted, unless nil, returns a worker that was slashed for the result with this manifest. The admin may read
-	// such a list of files, to judge whether the slash was right.
+	// Convicted, if set, returns the worker that was slashed for the result with this manifest. The admin may read such a
+	// manifest, to judge whether the slash was right.
 	Convicted func(manifest [32]byte) (worker build.ID, ok bool)
 
 	early   earlyResults
@@ -64,7 +65,7 @@ type rights struct {
 	writes  bool // the account is a requester or an admin, and may store anything
 }
 
-// awaited is a manifest or an annex whose blobs a worker may store.
+// awaited is a manifest or an annex whose blobs a worker may upload, with the requester that they are for.
 type awaited struct {
 	listing
 	to recipient
@@ -115,7 +116,8 @@ func (b *Blobs) Access() scope.Access {
 	return scope.WithLeases(uploading{b.accounts}, b.mayRead, b.mayWrite)
 }
 
-// mayRead reports whether d belongs to an action assigned to the account, or is a list that the admin may read.
+// mayRead reports whether d belongs to an action that is assigned to the account. For the admin it also returns true if
+// d is the manifest of a result for which a worker was slashed.
 func (b *Blobs) mayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := b.rightsOf(account)
 	if r.admin && b.Convicted != nil {
@@ -143,7 +145,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) (e
 	return err
 }
 
-// recipients returns for whom a worker must upload d, or an error if there is nobody.
+// recipients returns the requesters for which a worker must upload d. It returns an error if there are none.
 func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) (all []recipient, err error) {
 	r := b.rightsOf(account)
 	if !r.worker {

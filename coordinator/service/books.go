@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm"
 )
 
-// booksServer serves gavelv1.BooksServer.
+// booksServer implements gavelv1.BooksServer, which serves the farm's accounting records.
 type booksServer struct {
 	gavelv1.UnimplementedBooksServer
 	*Server

@@ -10,8 +10,8 @@ import (
 
 type callerKey struct{}
 
-// loggedKey is the context key of an *atomic.Pointer[build.Build] that caches
-// the last build that findLogged read.
+// loggedKey is the context key of an *atomic.Pointer[build.Build]. That pointer caches the last build that findLogged
+// read.
 type loggedKey struct{}
 
 // As returns a context for in-process calls on behalf of a key. The argument `key` is the AccountID of that key.

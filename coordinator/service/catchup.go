@@ -11,8 +11,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// CatchUp waits until this coordinator has applied all entries committed before the call. It proposes an empty
-// entry for that. A stranger could fill the log with such entries, so her calls use followLeader.
+// CatchUp waits until this coordinator has applied all entries committed before the call. It normally proposes an empty
+// Raft entry for that. For a caller that is not admitted it uses followLeader instead, because such a caller could fill
+// the log with empty entries.
 func (s *Server) CatchUp(ctx context.Context) error {
 	if s.calledByStranger(ctx) {
 		return s.followLeader(ctx)
@@ -21,8 +22,9 @@ func (s *Server) CatchUp(ctx context.Context) error {
 	return err
 }
 
-// calledByStranger reports whether a call is made with a key that the farm shuts out. The coordinator's own work has no key. A
-// token that has expired during the call counts as a stranger's, because the caller chooses when it expires.
+// calledByStranger reports whether a call is made with a key that a private farm has not admitted. It returns false for
+// the coordinator's own work, which has no key. A token that has expired during the call counts as not admitted,
+// because the caller chooses when its token expires.
 func (s *Server) calledByStranger(ctx context.Context) bool {
 	key, err := s.CallerKey(ctx)
 	if err != nil {
@@ -33,9 +35,10 @@ func (s *Server) calledByStranger(ctx context.Context) bool {
 	return err != nil || s.shutsOut(account)
 }
 
-// followLeader waits until this coordinator has applied every entry whose outcome a client has been told. It only asks
-// the leader for its applied index. A new leader may not have applied all older entries yet, so the first call in
-// each term proposes an empty entry. So does a call that the leader does not answer.
+// followLeader waits until this coordinator has applied every entry whose outcome has been reported to a client. It
+// normally only asks the leader for its applied index. It proposes an empty entry instead if the leader does not
+// answer. It also does so on the first call in each term, because a new leader may not have applied all older entries
+// yet.
 func (s *Server) followLeader(ctx context.Context) error {
 	raft := s.Consensus.Status()
 	if raft.Term == s.caughtUpTerm.Load() && (raft.State == "leader" || s.awaitIndexOf(ctx, raft.Leader.Name) == nil) {

@@ -17,12 +17,12 @@ import (
 
 // This file charges blobs to accounts, and asks for their room.
 
-// recipient is whom an upload is for.
+// recipient identifies the requester for which a worker uploads a blob, and how the blob is charged.
 type recipient struct {
 	requester build.ID
 	reports   bool // the blob is charged to the requester's reports
-	// These are set for the delivery of a build's result. earlier has the assignments that were asked before this one,
-	// unless their annex outgrows this one's.
+	// lease, action and earlier are set when a build's result is delivered. earlier lists the assignments that were asked
+	// to deliver before this one, except those with a much larger annex (see outgrows).
 	lease   build.ID
 	action  cas.Digest
 	earlier []build.ID
@@ -43,13 +43,14 @@ func recipientOf(b *build.Build, a *build.Attempt) recipient {
 	return to
 }
 
-// outgrows reports whether an annex has more than twice the bytes of another, and 256 KiB.
+// outgrows reports whether the annex x is larger than twice the size of `other` plus 256 KiB.
 func outgrows(x, other *build.Annexed) bool {
 	size := func(x *build.Annexed) uint64 { return min(x.Bytes, 1<<60) + min(x.BlobBytes, 1<<60) }
 	return size(x) > 2*size(other)+256<<10
 }
 
-// unconfirmed reports whether the size of an annex in a pool with prices is only its worker's word.
+// unconfirmed reports whether an attempt in a pool with prices has a large annex (side outputs) whose size no other
+// worker's result confirms.
 func unconfirmed(b *build.Build, a *build.Attempt) bool {
 	for i := range b.Attempts {
 		if other := &b.Attempts[i]; other.Worker != a.Worker && b.Has(other) && !outgrows(&a.Opening.Annex, &other.Opening.Annex) {
@@ -74,9 +75,9 @@ func (b *Blobs) room(ctx context.Context, to recipient, d cas.Digest, output boo
 	return nil
 }
 
-// roomForOutput is room for a worker's upload. A worker pays a fee if another one delivers in its place. So after a
-// refusal only a worker with a far smaller annex may deliver that build. The mark of a refusal is a grant of the action
-// to the assignment's id.
+// roomForOutput returns an error if the store has no room for a worker's output. A worker pays a fee if another worker
+// delivers in its place. So after one worker was refused for lack of room, only a worker with a far smaller annex may
+// deliver that build. The refusal is recorded as a grant of the action to the assignment's id.
 func (b *Blobs) roomForOutput(ctx context.Context, to recipient, d cas.Digest) error {
 	for _, lease := range to.earlier {
 		if marked, err := b.accounts.MayRead(ctx, lease, to.action); marked || err != nil {
@@ -101,7 +102,8 @@ func (b *Blobs) chargeReports(ctx context.Context, of *build.Build, x *build.Ann
 	return b.accounts.Grant(ctx, charge.OnlyReport.ID(b.rightsOf(of.Requester).payer), ds)
 }
 
-// charging is the farm's grants. It charges what a CI job is granted to the job's payer, because the job's account ends.
+// charging wraps the farm's grants (rights to read blobs). It charges the blobs that are granted to a CI job to the
+// job's payer, because the job's own account is temporary.
 type charging struct {
 	*scope.Users
 	blobs *Blobs
@@ -116,7 +118,7 @@ func (c charging) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) 
 	return c.grantAll(ctx, map[build.ID][]cas.Digest{account: ds, charge.Own.ID(r.payer): ds})
 }
 
-// grantAll makes grants that share one sync.
+// grantAll makes several grants with a single disk sync.
 func (c charging) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest) (err error) {
 	granting, granted := later.Collect(ctx)
 	for id, ds := range grants {
@@ -125,8 +127,8 @@ func (c charging) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest
 	return cmp.Or(later.Do(ctx, granted), err)
 }
 
-// uploading is the access of the blob store's server. It asks for room, and charges a worker's uploads to their
-// requesters, also if the delivery never ends.
+// uploading implements the access rules of the blob store's gRPC server. It checks that the store has room. It charges
+// a worker's uploads to their requesters, even if the delivery never completes.
 type uploading struct{ charging }
 
 // MayWrite implements scope.Access.
@@ -162,7 +164,7 @@ func (u uploading) Grant(ctx context.Context, account [32]byte, ds []cas.Digest)
 	return u.grantAll(ctx, grants)
 }
 
-// delivering is the access for outputs that arrive within a call.
+// delivering implements the access rules for outputs that a worker sends inside its delivery call.
 type delivering struct {
 	charging
 	to recipient

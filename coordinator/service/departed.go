@@ -48,8 +48,8 @@ func (s *Server) departedOf(b *build.Build) departed {
 	return out
 }
 
-// withDeparted is a directory that can also look up those workers of one build that have been removed from the
-// farm state.
+// withDeparted wraps a directory of workers and names. It can also look up those workers of one build that have been
+// removed from the farm state.
 type withDeparted struct {
 	directory
 	of      *build.Build

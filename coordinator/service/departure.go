@@ -13,7 +13,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// forecast says which pools a departure would take below their minimum. It locks the state for one pool at a time.
+// forecast reports which pools would fall below their minimum if a worker left or withdrew stake. It locks the state
+// for one pool at a time.
 func (s *Server) forecast(ctx context.Context, caller build.ID, in *gavelv1.Departure) (*gavelv1.DepartureForecast, error) {
 	if err := s.RequireAdmission(ctx, caller); err != nil {
 		return nil, err

@@ -284,8 +284,8 @@ func (s *Server) RemoveImage(ctx context.Context, q *gavelv1.RemoveImageRequest)
 	return &gavelv1.RemoveImageResponse{Digest: root}, nil
 }
 
-// CollectImages implements the Farm service. An account can garbage-collect only the images that it
-// added, and a former member none from that time. An admin can collect any image.
+// CollectImages implements the Farm service. An admin can garbage-collect any image. Another account can collect only
+// the images that it added, except those that it added as a member if it is no longer one.
 func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequest) (*gavelv1.CollectImagesResponse, error) {
 	id, admin, err := s.imageOwner(ctx)
 	if err != nil {
@@ -326,11 +326,11 @@ func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequ
 	return out, nil
 }
 
-// markWait is how long a change of the members waits for markMembersImages.
+// markWait is how long a command that changes the farm's members waits for markMembersImages.
 const markWait = 5 * time.Second
 
-// markMembersImages runs before a command that may drop members, so that their images stay with the farm. A failure
-// does not stop the command, because the admin must always be able to drop somebody.
+// markMembersImages marks the members' images as belonging to the farm. It runs before a command that may remove
+// members. A failure does not stop the command, because the admin must always be able to remove a member.
 func (s *Server) markMembersImages(ctx context.Context, m *build.Command) {
 	if !s.isAdmin(m.Sender) {
 		return

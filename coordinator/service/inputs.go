@@ -10,14 +10,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Inputs returns the blobs of the errand's action that its worker probably lacks.
+// Inputs returns the input blobs of the permitted action that the worker probably does not have yet.
 func (x *Errand) Inputs(ctx context.Context) [][]byte {
 	return x.blobs.unsent(ctx, x.worker, []assignedAction{x.assignedAction})
 }
 
-// unsent returns the blobs of a worker's new actions that its last actions did not have, so that the worker need not
-// ask for them. They are read with the worker's rights. It returns none after pushTimeout, because the worker's
-// other duties wait meanwhile. The worker fetches whatever is left out.
+// unsent returns the input blobs of a worker's new actions that its recent actions did not have, so that they can be
+// sent with the assignment. They are read with the worker's rights. It gives up after pushTimeout and returns none,
+// because the worker's other duties wait meanwhile. The worker fetches any blobs that are left out.
 func (b *Blobs) unsent(ctx context.Context, worker build.ID, actions []assignedAction) [][]byte {
 	if len(actions) == 0 {
 		return nil
@@ -36,8 +36,9 @@ func (b *Blobs) unsent(ctx context.Context, worker build.ID, actions []assignedA
 	}
 }
 
-// chooseInputs returns the digests for unsent, and notes the actions as the worker's last ones. An action's directories
-// are sent all or not at all, and so are its files: a worker that must ask for some gets all in that round trip.
+// chooseInputs selects the input blobs to send with a worker's new actions, and remembers those actions as the worker's
+// most recent ones. An action's directories are sent either all or not at all, and so are its files. A worker that must
+// ask for some blobs gets the rest in the same round trip.
 func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []assignedAction) (chosen []cas.Digest) {
 	last, _ := b.visited.Get(worker) // of two calls at once, one may be forgotten, and its blobs are sent again
 	room := int64(pushBytes)

@@ -28,19 +28,19 @@ const (
 	maxPendingAll = 2048
 	maxStreamsAll = 64 * maxStreams
 
-	// greetingsAtOnce limits how many challenges are signed in parallel with a key in a KMS.
-	// The sustained rate is one signature per greetingEvery, with bursts of up to
-	// greetingsInTurn.
+	// greetingsAtOnce limits how many clients' identity challenges are signed in parallel with a key in a KMS. The
+	// sustained rate is one signature per greetingEvery, with bursts of up to greetingsInTurn.
 	greetingsAtOnce = 8
 	greetingEvery   = 100 * time.Millisecond
 	greetingsInTurn = 64
 
-	// maxWaitingAccounts is how many accounts strangers can open on a private farm. Past it, a new user is admitted
-	// first and opens her account afterwards.
+	// maxWaitingAccounts is how many accounts that are not admitted yet may exist on a private farm. Beyond that limit, the
+	// admin must admit a new user before the user can open an account.
 	maxWaitingAccounts = 64
-	// A private farm's coordinator proposes at most maxStrangerCommands commands of strangers from one address within
-	// strangerPeriod, and maxStrangerCommandsAll from all addresses. The first limit has room for the CI jobs that
-	// log in at one moment. The second is higher, so that one stranger does not keep out the jobs of other machines.
+	// These limit the commands that a private farm's coordinator proposes for keys that are not admitted. Within
+	// strangerPeriod it proposes at most maxStrangerCommands from one address, and maxStrangerCommandsAll in total. The
+	// first limit leaves room for CI jobs that log in at the same moment. The second is higher, so that one address cannot
+	// lock out the jobs of other machines.
 	maxStrangerCommands    = 2 * maxPending
 	maxStrangerCommandsAll = 4 * maxStrangerCommands
 	strangerPeriod         = 30 * time.Minute
@@ -81,8 +81,8 @@ const (
 	// maxRights is the maximum number of accounts whose rights are cached. Deriving the rights again is cheap.
 	maxRights = 4096
 
-	// pushBytes bounds the inputs that one message to a worker carries, and pushTimeout the time to find them.
-	// pushReaders is how many of them are read at once.
+	// pushBytes limits the size of the inputs that are sent to a worker in one message. pushTimeout limits the time to
+	// collect them. pushReaders is how many of them are read at once.
 	pushBytes   = 1 << 20
 	pushTimeout = 250 * time.Millisecond
 	pushReaders = 8
@@ -94,7 +94,8 @@ const (
 	// maxLogBytes is the maximum size of one assignment's log file. A worker sends up to 72 MiB, and a little more
 	// after a restart. Encryption and the chunks' length prefixes add a few MB.
 	maxLogBytes = 96 << 20
-	// boundLogsBelow is what a builder keeps of a command's output by itself. It is told of a lower bound only.
+	// boundLogsBelow is the builder's own limit on how much of a command's output it keeps. The coordinator sends the
+	// builder a limit only if that limit is lower.
 	boundLogsBelow = 64 << 20
 	// maxLogEnds limits the number of logs whose end position is cached.
 	maxLogEnds = 4096

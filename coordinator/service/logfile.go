@@ -22,17 +22,17 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Logs stores the encrypted logs of builds in a directory that the coordinators of a farm
-// mirror. The file BUILD/ASSIGNMENT contains the chunks, each with a 4-byte big-endian length
-// prefix. A finished log is on the disk before its worker is told that the farm has it; see
-// logjournal.go. A power cut may lose the log of a command that still runs.
+// Logs stores the encrypted logs of builds in a directory that the coordinators of a farm mirror. The file
+// BUILD/ASSIGNMENT contains the chunks, each with a 4-byte big-endian length prefix. A finished log is on disk before
+// its worker is told that the farm has it; see buildlog_journal.go. A power cut may lose the log of a command that is
+// still running.
 type Logs struct {
 	// Retain is how long a log stays after its last write; 0 is forever. Set it before Mirror.
 	Retain time.Duration
 	// Flat stores each new log in the file BUILD.ASSIGNMENT, so a build needs no directory of its own.
 	// Releases up to c4bcb39 do not find these files.
 	Flat bool
-	// Room, unless nil, bounds the logs. Set it before they are used.
+	// Room, if set, limits the disk space that logs may use. Set it before the logs are used.
 	Room interface {
 		// LogBytes returns how much of one log is kept, or 0 if it has no bound of its own.
 		LogBytes() int64
@@ -80,7 +80,8 @@ func OpenLogs(dir string) (*Logs, error) {
 	return &Logs{dir: dir, ends: ends}, err
 }
 
-// bound returns how much a builder should send of a log, or 0 if the builder's own limit is low enough. l may be nil.
+// bound returns the maximum number of bytes that a builder should send for one log, or 0 if the builder's own limit is
+// low enough. l may be nil.
 func (l *Logs) bound() int64 {
 	if l == nil || l.Room == nil || l.Room.LogBytes() >= boundLogsBelow {
 		return 0
@@ -88,7 +89,7 @@ func (l *Logs) bound() int64 {
 	return l.Room.LogBytes()
 }
 
-// admit returns a gRPC status unless a log may grow from one size to another.
+// admit returns a gRPC error if a log may not grow from the size `from` to the size `to`.
 func (l *Logs) admit(from, to int64) error {
 	most := min(maxLogBytes, cmp.Or(2*l.bound(), maxLogBytes)) // encryption and further tries add to the bound
 	if to > most {

@@ -26,12 +26,14 @@ import (
 // writes the journal's logs again.
 
 const (
-	// maxJournaledBytes is the size above which a log is synced itself, and not written a second time.
+	// maxJournaledBytes is the size of the largest log that is copied into the journal. A larger log's own file is synced
+	// instead.
 	maxJournaledBytes = 1 << 20
-	// The journal is emptied at a stop, when it has emptyJournalAtBytes, and after emptyJournalEvery.
+	// The journal is emptied when the node stops, when it reaches emptyJournalAtBytes, and once per emptyJournalEvery.
 	emptyJournalAtBytes = 8 << 20
 	emptyJournalEvery   = 10 * time.Minute
-	// maxSyncedOneByOne is the most log files that get a sync each. For more, one sync of their file system is quicker.
+	// maxSyncedOneByOne is the largest number of log files that are synced individually. For more files, one sync of the
+	// whole file system is faster.
 	maxSyncedOneByOne = 64
 	// recordHeadBytes is the size of a record's length and CRC-32C.
 	recordHeadBytes = 8
@@ -39,7 +41,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// logJournal has the parts of log files that may not be on the disk yet.
+// logJournal is a write-ahead journal of the parts of build logs whose own files may not be synced yet.
 type logJournal struct {
 	path     string
 	logs     *Logs
@@ -90,9 +92,9 @@ func parseJournal(raw []byte) (records []journalRecord, size int64) {
 	return records, size
 }
 
-// OpenJournal makes finished logs outlast a power cut. It writes again the logs that an earlier process has left in the
-// journal at path. Only one process may use the journal, and it must call RunJournal. If OpenJournal fails, the logs
-// can still be used, and the journal keeps its records for the next start.
+// OpenJournal enables the journal at path, which makes finished logs survive a power cut. It first restores the logs
+// that an earlier process has left in the journal. Only one process may use the journal, and it must call RunJournal.
+// If OpenJournal fails, the logs can still be used, and the journal keeps its records for the next start.
 func (l *Logs) OpenJournal(path string) error {
 	raw, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -134,7 +136,7 @@ func (l *Logs) RunJournal(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// syncIfFinished returns when a finished log is on the disk. It does nothing while the log waits for its end mark.
+// syncIfFinished makes the log durable if it is finished. It does nothing while the log still waits for its end marker.
 func (w *logWriter) syncIfFinished() error {
 	j := w.logs.journal
 	switch {
@@ -253,7 +255,7 @@ func (j *logJournal) syncLogs() error {
 	return nil
 }
 
-// syncName puts the name of a log file on the disk, and that of its build's directory if it has one.
+// syncName syncs the directories that contain a log file, so that the file's name survives a power cut.
 func (l *Logs) syncName(path string) error {
 	if dir := filepath.Dir(path); dir != filepath.Clean(l.dir) {
 		if err := durable.SyncDir(dir); err != nil {

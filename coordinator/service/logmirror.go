@@ -41,8 +41,8 @@ func (l *Logs) fetch(ctx context.Context, id, assignment build.ID) error {
 	return l.copies.Fetch(ctx, logKey(id, assignment))
 }
 
-// spread waits until a majority of the coordinators has every chunk in this coordinator's copy of a
-// log. They have a finished log on their disks.
+// spread waits until a majority of the coordinators has every chunk in this coordinator's copy of a log. If the log is
+// finished, they also have it on disk.
 func (l *Logs) spread(ctx context.Context, w *logWriter) error {
 	if err := w.syncIfFinished(); err != nil {
 		return cmp.Or(l.copies.Failed(err), status.Errorf(codes.Internal, "syncing the log: %v", err))
@@ -147,10 +147,10 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 	return nil
 }
 
-// extend appends the chunks that the log lacks. r reads another copy of the log file, starting at the
-// offset `at`. If a builder sent different logs to two coordinators, each coordinator keeps the
-// version that it received. A copy for which the store has no room stays short. That is an error unless
-// the copy is optional, because a worker drops the chunks that a majority has confirmed.
+// extend appends the chunks that the log lacks. r reads another copy of the log file, starting at the offset `at`. If a
+// builder sent different logs to two coordinators, each coordinator keeps the version that it received. If the store
+// has no room, the copy stays incomplete. That is an error unless the copy is optional, because a worker discards the
+// chunks that a majority has confirmed.
 func (w *logWriter) extend(at uint64, r io.Reader, optional bool) error {
 	for {
 		var head [4]byte

@@ -117,9 +117,9 @@ func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
 	return nil
 }
 
-// ReadLog sends a build's encrypted log to its requester or a colleague. If `follow` is set, ReadLog continues until
-// the log is complete. After the command has ended, ReadLog keeps waiting as long as new chunks
-// arrive. If the first builder failed, the next builder's log follows, again from offset 0.
+// ReadLog sends a build's encrypted log to its requester, or to a teammate if the team shares its logs. If `follow` is
+// set, ReadLog continues until the log is complete. After the command has ended, ReadLog keeps waiting as long as new
+// chunks arrive. If the first builder failed, the next builder's log follows, again from offset 0.
 func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreamingServer[gavelv1.LogChunk]) error {
 	ctx := stream.Context()
 	caller, b, leave, err := s.admitForBuild(ctx, s.streams, in.Build)
@@ -130,8 +130,8 @@ func (s *Server) ReadLog(in *gavelv1.ReadLogRequest, stream grpc.ServerStreaming
 	return s.sendLog(ctx, caller, b, in.Follow, in.Team, stream.Send)
 }
 
-// FollowLog is like ReadLog, for a given account that does not open a colleague's log. The caller must limit the number of concurrent
-// calls.
+// FollowLog is like ReadLog, for a given account. It serves only the build's requester, and not its teammates. The
+// caller must limit the number of concurrent calls.
 func (s *Server) FollowLog(ctx context.Context, account, id build.ID, follow bool, send func(*gavelv1.LogChunk) error) error {
 	b, err := s.find(ctx, id)
 	if err != nil {

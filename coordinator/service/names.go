@@ -17,11 +17,12 @@ import (
 const (
 	// maxNamed bounds the builds of one request for names.
 	maxNamed = 500
-	// The name of a build is looked for in the maxNamingRuns invocations that are nearest to it in time. One search
-	// reads no further invocation after maxNamingNotes notes.
+	// A search for a build's name reads the maxNamingRuns Bazel invocations that are closest to the build in time. It loads
+	// no further invocation once it has read maxNamingNotes notes.
 	maxNamingRuns  = 32
 	maxNamingNotes = 100_000
-	// liveWithin is how lately an invocation must have sent a note to be asked about a build without a verdict.
+	// liveWithin is how recently an invocation must have sent a note to be searched for the name of a build that has no
+	// verdict yet.
 	liveWithin = time.Minute
 )
 
@@ -53,9 +54,9 @@ func (s invocations) Names(ctx context.Context, in *gavelv1.NamesRequest) (*gave
 	return &gavelv1.InvocationNotes{Notes: notes}, err
 }
 
-// NamesOf returns the targets of the actions in some builds, from the invocations that the caller may see. Only a
-// build's own requester names it. After the targets of a build come notes with its invocation's commit and project.
-// After an error it returns what it has found.
+// NamesOf returns the Bazel targets of the actions in the given builds, from the invocations that the caller may see.
+// Only invocations of a build's own requester are used. Each build's targets are followed by notes with its
+// invocation's commit and project. After an error, NamesOf also returns the names found so far.
 func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []*gavelv1.InvocationNote, _ error) {
 	runs, err := s.TeamInvocations(ctx, "")
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 // customers open accounts.
 const maxListedAccounts = 8192
 
-// currentOperator returns the operator that lists an account. No list has the coordinators, so a coordinator has the
-// operator that it named when it joined.
+// currentOperator returns the operator whose list of accounts includes a. Coordinators are on no such list, so for a
+// coordinator it returns the operator that it named when it joined.
 func currentOperator(st *raftfsm.State, a *raftfsm.Account) string {
 	if a.Role == escrow.Coordinator {
 		return a.Operator
@@ -28,8 +28,9 @@ func currentOperator(st *raftfsm.State, a *raftfsm.Account) string {
 	return st.OperatorOf(a.ID)
 }
 
-// catchUpForAdmin refuses every caller but the admin, and then waits until this coordinator has applied all committed
-// entries. The admin edits the lists that she reads, so an old list would bring back a key that was dropped.
+// catchUpForAdmin refuses every caller except the admin, and then waits until this coordinator has applied all
+// committed entries. The admin reads these lists in order to edit them, so a stale list could bring back a key that was
+// removed.
 func (s *Server) catchUpForAdmin(ctx context.Context, caller build.ID) error {
 	var isAdmin bool
 	s.FSM.Read(func(st *raftfsm.State) {
@@ -62,7 +63,8 @@ func unlistedWorkers(st *raftfsm.State) (out []*gavelv1.UnlistedWorker) {
 	return out
 }
 
-// showUnadmitted lists the accounts and workers that the admin may have forgotten. It returns nil unless the caller is a member.
+// showUnadmitted lists the accounts and workers that are not admitted, in case the admin has overlooked them. It
+// returns nil unless the caller is a member.
 func showUnadmitted(st *raftfsm.State, caller build.ID) *gavelv1.Unadmitted {
 	if st.Admission(caller) != raftfsm.AdmissionMember {
 		return nil
@@ -83,7 +85,7 @@ func showUnadmitted(st *raftfsm.State, caller build.ID) *gavelv1.Unadmitted {
 	return out
 }
 
-// firstNames sorts names, and returns the first maxListedAccounts and the number of all.
+// firstNames sorts names, and returns the first maxListedAccounts of them and their total number.
 func firstNames(names []string) ([]string, uint32) {
 	slices.Sort(names)
 	return names[:min(len(names), maxListedAccounts)], uint32(len(names))

@@ -44,12 +44,14 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	return out, nil
 }
 
-// Abilities says whether the named pool can build. For "" it answers for all pools, the default one first.
+// Abilities reports whether the named pool can run a default build. If the name is "", it reports on all pools, the
+// default pool first.
 func (s *Server) Abilities(pool string) []*gavelv1.PoolAbility {
 	return s.abilities(pool, s.Consensus.Status().Leader.Name != "")
 }
 
-// abilities locks the state for one pool at a time, so that a farm with many pools and workers goes on meanwhile.
+// abilities computes whether each requested pool can build. It locks the state for one pool at a time, so that a farm
+// with many pools and workers keeps running meanwhile.
 func (s *Server) abilities(only string, led bool) (all []*gavelv1.PoolAbility) {
 	outage := ""
 	if !led {
@@ -100,7 +102,8 @@ func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView 
 	return v
 }
 
-// poolsInOrder returns all pools. Clients take the first for the default: the admin's choice, or else the first of the genesis.
+// poolsInOrder returns all pools, the default pool first. The default is the admin's choice, or else the first pool of
+// the genesis.
 func poolsInOrder(st *raftfsm.State) []*build.Pool {
 	rank := func(p *build.Pool) uint {
 		if _, chosen := st.PoolStanding(p.Name); chosen {

@@ -10,7 +10,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// leftOut says which builds of its pools a worker does not get for its sandbox, a sentence for each pool.
+// leftOut describes, in one sentence per pool, which builds a worker cannot get because of its sandbox.
 func leftOut(st *raftfsm.State, w *build.Worker) (out []string) {
 	for _, pool := range st.Pools() {
 		if closed, _ := st.PoolStanding(pool.Name); closed || !w.In(pool) {
@@ -24,7 +24,7 @@ func leftOut(st *raftfsm.State, w *build.Worker) (out []string) {
 	return out
 }
 
-// offerings yields what the workers of a pool offer.
+// offerings yields the sandbox and the platforms of each worker of a pool that is neither absent nor draining.
 func offerings(st *raftfsm.State, pool *build.Pool) iter.Seq[build.Offering] {
 	return func(yield func(build.Offering) bool) {
 		for _, w := range st.Workers() {
@@ -40,10 +40,12 @@ func showProfile(st *raftfsm.State, pool *build.Pool, shown *gavelv1.Pool) {
 	shown.SandboxProfile, shown.ProfileOpen = p.String(), st.ProfileOpen(pool)
 }
 
-// maxSaidReleaseBytes bounds the release that a worker names when it opens a stream. Workers send at most 60 characters.
+// maxSaidReleaseBytes limits the length of the release name that a worker sends when it opens a stream. Workers send at
+// most 60 characters.
 const maxSaidReleaseBytes = 64
 
-// hear notes what a worker says about its sandbox when it opens a stream. Before rules 11 the farm state cannot hold it.
+// hear records the description of its sandbox that a worker sends when it opens a stream. Before version 11 of the
+// rules, the farm state has no field for it.
 func (c *connections) hear(worker build.ID, said *gavelv1.Sandbox) {
 	s := profiles.Read(said)
 	s.Profiles = s.Profiles[:min(len(s.Profiles), 16)] // a stranger's message must not grow the node's status
@@ -55,7 +57,7 @@ func (c *connections) hear(worker build.ID, said *gavelv1.Sandbox) {
 	c.said[worker] = s
 }
 
-// sandboxes returns what the connected workers of the farm have said.
+// sandboxes returns the sandbox descriptions of the connected workers, by worker id in hex.
 func (c *connections) sandboxes() map[string]*gavelv1.Sandbox {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,10 +20,11 @@ import (
 // A worker's reason for giving up is no part of the farm state, because a transcript is public and stays for ever.
 // It is stored as a log of one chunk, so it is mirrored, bounded and removed like the build's other logs.
 
-// reasonLog returns the name that an assignment's reason has among the logs of its build.
+// reasonLog returns the id under which a worker's reason for giving up an assignment is stored among the build's logs.
 func reasonLog(assignment build.ID) build.ID { return wire.NewHasher("reason").Fixed(assignment).Sum() }
 
-// GiveReason stores why the caller is about to give an assignment up. Only the first reason of an assignment counts.
+// GiveReason stores the calling worker's reason for giving up an assignment. Only the first reason for each assignment
+// is kept.
 func (s *Server) GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) (*gavelv1.GiveReasonResponse, error) {
 	caller, b, leave, err := s.admitForBuild(ctx, s.pending, in.Build)
 	if err != nil {
@@ -48,7 +49,8 @@ func (s *Server) GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) 
 	return &gavelv1.GiveReasonResponse{}, err
 }
 
-// putReason returns when a majority of the coordinators has the reason. Errors are gRPC statuses.
+// putReason stores a worker's reason for giving up, and returns when a majority of the coordinators has it. Errors are
+// gRPC statuses.
 func (l *Logs) putReason(ctx context.Context, id, assignment build.ID, text string) error {
 	w, err := l.writer(id, reasonLog(assignment))
 	if err != nil {
@@ -61,7 +63,7 @@ func (l *Logs) putReason(ctx context.Context, id, assignment build.ID, text stri
 	return l.spread(ctx, w)
 }
 
-// reason returns an assignment's reason, or "" if no coordinator has one that can be read.
+// reason returns a worker's reason for giving up an assignment, or "" if no coordinator has a readable one.
 func (l *Logs) reason(ctx context.Context, id, assignment build.ID) string {
 	here := func() string {
 		r, _ := l.reader(id, reasonLog(assignment))
@@ -79,8 +81,8 @@ func (l *Logs) reason(ctx context.Context, id, assignment build.ID) string {
 	return text
 }
 
-// withReasons returns the view with the reasons of workers that gave up, if the caller is the requester, the admin or a
-// coordinator. A reason may name the build's files. b may be older than v. withReasons does not change v.
+// withReasons returns a copy of the view v with the reasons of the workers that gave up. Only the requester, the admin
+// and coordinators get the reasons, because a reason may name the build's files. b may be older than v.
 func (s *Server) withReasons(ctx context.Context, caller build.ID, b *build.Build, v *gavelv1.Build) *gavelv1.Build {
 	silent := func(a *gavelv1.Attempt) bool { return a.State == build.AttemptSilent.String() }
 	if s.Logs == nil || !slices.ContainsFunc(v.Attempts, silent) {

@@ -19,9 +19,9 @@ import (
 const (
 	// rollEvery is how often the leader looks for workers that are not connected to any coordinator.
 	rollEvery = 2 * time.Second
-	// recallAfter is the leader's pause between roll calls for a worker that answers but has no known connection.
-	// This happens if the leader cannot reach the worker's coordinator. The pause is long because each answer adds
-	// an entry to the Raft log.
+	// recallAfter is the leader's pause between roll calls (liveness checks) for a worker that answers but has no known
+	// connection. This happens if the leader cannot reach the worker's coordinator. The pause is long because each answer
+	// adds an entry to the Raft log.
 	recallAfter = 30 * time.Second
 	// gatherClosed is how long a coordinator waits to batch worker disconnects into one roll call.
 	gatherClosed = 100 * time.Millisecond

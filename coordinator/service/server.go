@@ -143,7 +143,7 @@ type Server struct {
 	caughtUpTerm atomic.Uint64 // the last Raft term in which followLeader has proposed an entry
 }
 
-// New makes a server.
+// New returns a coordinator's Server with the given configuration.
 func New(c Config) *Server {
 	if c.Standings == nil {
 		c.Standings = new(standing.Book)

@@ -11,8 +11,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// logIndex is an Evidence that lists settled builds. All its data is public, so
-// its methods do not check the caller.
+// logIndex is the optional interface of an Evidence that can list settled builds. All its data is public, so its
+// methods do not check the caller.
 type logIndex interface {
 	Settled(before uint64, limit int) ([]*build.Transcript, uint64, error)
 	SettledBuild(id build.ID) (*build.Transcript, error)

@@ -17,7 +17,7 @@ func (b *Blobs) User(account build.ID, machine string, uid uint32) build.ID {
 // AccountOf returns the account of a user. It returns any other id unchanged.
 func (b *Blobs) AccountOf(id build.ID) build.ID { return b.accounts.AccountOf(id) }
 
-// View returns the store as an account sees it.
+// View returns the store restricted to the blobs that an account may read.
 func (b *Blobs) View(account build.ID) cas.Store { return scope.NewView(b.store, b.accounts, account) }
 
 // Holds returns nil if an account can read an action and all its inputs, and the store has all these blobs.

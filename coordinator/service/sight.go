@@ -6,9 +6,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// sight holds what one caller may see of the workers' assignments. A build's validator assignments (seats) are
-// hidden until its verdict, so that nobody can bribe a validator. A worker's load and held stake would reveal that
-// it is validating, so both numbers omit hidden seats.
+// sight holds which of the workers' assignments one caller may see. A build's validator assignments (seats) are hidden
+// until its verdict, so that nobody can bribe a validator. A worker's load and held stake would reveal that it is
+// validating, so both numbers omit hidden seats.
 type sight struct {
 	st      *raftfsm.State
 	caller  build.ID

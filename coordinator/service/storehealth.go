@@ -1,6 +1,6 @@
 package service
 
-// StoreHealth says whether stores work.
+// StoreHealth reports whether the coordinators' blob stores are working.
 type StoreHealth interface {
 	// Trouble returns why this coordinator's store does not work, or nil.
 	Trouble() error

@@ -83,11 +83,12 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	return matchTerms(&p.Terms, s.Blobs.withoutImageEnv(ctx, a, img), set.Totals.Bytes+imageBytes(img), lane), nil
 }
 
-// ErrRefuted says that no cache may give a result.
+// ErrRefuted means that a result was refuted, so no cache may serve it.
 var ErrRefuted = errors.New("a verified run of the action has another result")
 
-// reuse refuses a cached result that was refuted. The farm state does not know a refutation in a shift. The refusal
-// begins as that of an evicted result does, so that released clients build again too.
+// reuse refuses a cached result that was refuted. The check is needed because the farm state does not know about
+// refutations within a shift. The refusal starts with the same text as the refusal for an evicted result, so that
+// clients of earlier releases also build again.
 func (s *Server) reuse(ctx context.Context, requester, id build.ID) (build.Outcome, error) {
 	if s.Reuse == nil {
 		return build.Outcome{}, nil

@@ -19,7 +19,7 @@ import (
 // A builder encrypts its log to the key that its assignment names. That is logkey.Team while the requester's team
 // shares its logs, so workers and requesters of every release take part. A colleague gets only such chunks.
 
-// sharesLogs reports whether an account's team reads what the account builds in a pool now.
+// sharesLogs reports whether an account's team may currently read the logs of the account's builds in a pool.
 func sharesLogs(st *raftfsm.State, account build.ID, pool string) bool {
 	return isPrivate(st, pool) && st.Teammate(account, "").Logs
 }
@@ -32,8 +32,8 @@ func logKeyOf(st *raftfsm.State, b *build.Build) build.ID {
 	return b.Terms.LogKey
 }
 
-// SharesLogs reports whether an account's team reads what the account builds in a pool, or in the default pool if
-// that is empty.
+// SharesLogs reports whether an account's team may read the logs of the account's builds in a pool. An empty pool name
+// means the default pool.
 func (s *Server) SharesLogs(account build.ID, pool string) (shared bool) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		if pool == "" {
@@ -57,21 +57,23 @@ func (s invocations) Sharing(ctx context.Context, in *gavelv1.SharingRequest) (*
 	return &gavelv1.SharingResponse{Shared: s.SharesLogs(caller, in.Pool)}, nil
 }
 
-// colleagues reports whether a reader may see what the team sees of an account. rule admitted that account, if it is
-// or was a CI job's. An isolated job runs a stranger's code, so it has no colleagues.
+// colleagues reports whether a reader is a teammate that may see an account's builds. If the account is or was a CI
+// job, rule is the CI rule that admitted it. A reader that is an isolated job never qualifies, because it runs outside
+// code.
 func colleagues(st *raftfsm.State, reader raftfsm.Teammate, account build.ID, rule string) bool {
 	return !reader.Isolated && reader.Reads(st.Teammate(account, rule))
 }
 
-// LogAccess says what a reader may see of another account's logs. The zero value is a stranger's.
+// LogAccess says whether a reader may read another account's logs. The zero value gives no access.
 type LogAccess struct {
 	Shared bool
-	// Advice tells a colleague how the admin shares the team's logs. It is empty if they are shared.
+	// Advice tells a teammate which command the admin must run to share the team's logs. It is empty if they are already
+	// shared.
 	Advice string
 }
 
-// AccessTo returns a reader's access to the logs of another account in private pools. rule admitted that account, if
-// it is or was a CI job's.
+// AccessTo returns a reader's access to another account's logs in private pools. If that account is or was a CI job,
+// rule is the CI rule that admitted it.
 func (s *Server) AccessTo(reader, account build.ID, rule string) (a LogAccess) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		m := st.Teammate(reader, "")
@@ -108,13 +110,14 @@ func (s *Server) AccessToBuild(ctx context.Context, reader build.ID, b *build.Bu
 
 type sendChunk = func(*gavelv1.LogChunk) error
 
-// openShared returns the text of a chunk, if the chunk is encrypted to the team key.
+// openShared decrypts a log chunk with the team key. shared is false if the chunk is encrypted to a different key.
 func openShared(b *build.Build, c *gavelv1.LogChunk) (text []byte, shared bool) {
 	text, err := seal.OpenLog(logkey.Team(), b.ID, build.ID(c.Lease), c.Offset, c.Data)
 	return text, err == nil
 }
 
-// logSender returns how the chunks of b's log reach a caller, or why they must not. team is that of ReadLogRequest.
+// logSender decides whether a caller may read b's log. It returns the function that sends each chunk to the caller, or
+// a PermissionDenied error. team is ReadLogRequest.Team, and says that the caller can decrypt chunks with the team key.
 func (s *Server) logSender(ctx context.Context, caller build.ID, b *build.Build, team bool, send sendChunk) (sendChunk, error) {
 	switch {
 	case caller == b.Requester && (team || !b.Rules.Has(build.RuleTeamLogs)):

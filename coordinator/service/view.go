@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// directory provides the data that a view needs apart from the build.
+// directory looks up the data, such as workers and account names, that a build's view needs besides the build itself.
 // raftfsm.State implements it.
 type directory interface {
 	Name(build.ID) string
@@ -20,7 +20,7 @@ type directory interface {
 	Withdrawn(build build.ID) (raftfsm.Withdrawal, bool)
 }
 
-// insight says how much of an undecided build a caller may see.
+// insight is the level of access that a caller has to a build that has no verdict yet.
 type insight bool
 
 const (

@@ -90,7 +90,7 @@ func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight)
 	return append(whyNoWorker(st, pool, b, seen), awaitedWorkers(st, b)...)
 }
 
-// awaitedWorkers returns a sentence if a build waits because its pool has too few workers.
+// awaitedWorkers returns the explanation for a build that waits because its pool has too few workers.
 func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
 	if b.State != build.Queued || !st.Rules().Has(build.RuleBuildsAwaitWorkers) || !st.LacksWorkers(b) {
 		return nil

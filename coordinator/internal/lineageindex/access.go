@@ -12,14 +12,16 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// question holds the state of one Lineage call, and caches facts about its caller. Only one goroutine uses it.
+// question holds the state of one call to the Lineage service, and caches facts about its caller. Only one goroutine
+// uses it.
 type question struct {
 	*Server
 	ctx    context.Context
 	caller build.ID
 	self   owner // the caller
 	mate   raftfsm.Teammate
-	// stranger is true if a private farm shuts the caller out. The caller then sees only the log's facts, even of its own steps.
+	// stranger is true if the farm is private and has not admitted the caller. The caller then sees only the facts in the
+	// transparency log, even for its own steps.
 	stranger bool
 
 	rules  map[owner]string // caches the results of ruleOf
@@ -42,7 +44,7 @@ func (s *Server) ask(ctx context.Context, caller build.ID) *question {
 	return q
 }
 
-// right says how much of a step a caller may see.
+// right is the level of access that a caller has to a step.
 type right uint8
 
 const (
@@ -109,8 +111,8 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 // right returns the caller's access right to a run. Call q.look on the run first.
 func (q *question) right(r *run) right { return max(q.byOwner(r), q.steps[r.Step]) }
 
-// byOwner returns the right that the caller has to a run because of its owner. A customer reads no step that another account
-// ran in a private pool, even if that account is a customer now too.
+// byOwner returns the access that the caller has to a run because of who owns the run. A customer gets only public
+// access to a step that another account ran in a private pool, even if that account has since become a customer too.
 func (q *question) byOwner(r *run) right {
 	private := false
 	if q.mate.Customer && r.Account != q.caller {

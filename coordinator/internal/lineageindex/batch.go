@@ -59,7 +59,7 @@ func (b *batch) commit(next uint64) error {
 	})
 }
 
-// ran is a run with the workers, action and manifests from which batch.add derives the run's index entries.
+// ran holds a run together with its workers, action and manifests. batch.add derives the run's index entries from it.
 type ran struct {
 	run
 	worker []build.ID      // the workers that produced the result

@@ -16,7 +16,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// recipes holds the decoded actions of a build's steps, and the raw blobs from which they were decoded.
+// recipes holds the decoded actions of a build's steps, and the raw blobs that they were decoded from.
 type recipes struct {
 	rows    int              // 0 unless the build is a shift
 	actions []*action.Action // one for each step; nil if they are no longer in the store
@@ -100,7 +100,7 @@ func readManifest(ctx context.Context, store cas.Opener, s *build.Summary) (*bui
 
 func manifestOf(s *build.Summary) cas.Digest { return cas.OfSum(s.Content, int64(s.ManifestBytes)) }
 
-// unlessGone returns nil for errGone, because the index skips missing blobs.
+// unlessGone returns nil if err is errGone, and otherwise err. The index skips missing blobs.
 func unlessGone(err error) error {
 	if errors.Is(err, errGone) {
 		return nil

@@ -165,8 +165,9 @@ func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	return err
 }
 
-// unsearched describes the expired steps, which a recall cannot search: all settled before sinceMillis, and `steps` is their number.
-// Both are 0 if no expired step can have used the node `of`. Set `noted` for a worker or an image, whose uses bucketExpired records.
+// unsearched reports how many expired steps a recall cannot search. All of them settled before sinceMillis. Both
+// results are 0 if no expired step can have used the node `of`. Set `noted` if that node is a worker or an image,
+// because bucketExpired records their uses.
 func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
 	err = x.read(func(r reading) error {
 		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])

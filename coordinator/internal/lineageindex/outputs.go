@@ -14,8 +14,9 @@ func outputName(o lineage.Output) lineage.Sum {
 	return wire.NewHasher("lineage output").Text(o.Path).Fixed(o.Sum).Sum()
 }
 
-// addDisputed indexes an early answer that a build which does not reproduce has not delivered. That may be an honest result, so
-// no proof and no recall lists it. But it may be a copy of an older verified file, so the gate finds it by its paths.
+// addDisputed indexes an early answer that differs from the delivered result of a non-reproducible build. The answer
+// may be honest, so no proof and no recall lists it. But it may also be a copy of an older verified file, so it is
+// indexed by its output paths, where Bazel's gate finds it.
 func (b *batch) addDisputed(r *ran) {
 	r.Refuted = true
 	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])

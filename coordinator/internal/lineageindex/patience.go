@@ -7,7 +7,8 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// waiting returns a context that ends after limit, or when hopeless returns true. hopeless is called every hopePause.
+// waiting returns a context that ends after limit, or as soon as hopeless returns true. It calls hopeless once per
+// hopePause.
 func waiting(ctx context.Context, limit time.Duration, hopeless func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	go func() {

@@ -16,12 +16,12 @@ import (
 	"gavel/verify/evidence"
 )
 
-// producer is a run that made a file, with the querying account's access right and relation to that run.
+// producer is a run that made a file, with the calling account's access to that run and its relation to it.
 type producer struct {
 	maker
 	right right
-	// `mine` is set if the querying account requested the run's action, or got its result from the cache. `beside` is set if
-	// the same holds for the owner of one of the proof's last steps (question.beside).
+	// mine is true if the calling account requested the run's action, or got its result from the cache. beside is true if
+	// the owner of one of the proof's final steps (question.beside) did so.
 	mine, beside bool
 	expired      bool // the run's evidence is no longer kept
 	// wrong is the manifest of an unsettled or refuted result. It is nil if the index has the manifest under the run's key.

@@ -16,13 +16,14 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// suspect is a node under recall: the runs that used it must be listed. If the node is a recalled run's output, `through` is its digest.
+// suspect is an item under recall, such as a worker or a file. The recall must list every run that used it. If the item
+// is an output of a recalled run, `through` is its digest.
 type suspect struct {
 	node    node
 	through lineage.Sum
 }
 
-// recalled is a run that used a suspect.
+// recalled is a run that used an item under recall.
 type recalled struct {
 	*run
 	result  *build.Manifest
@@ -71,7 +72,8 @@ func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, dept
 	return nil
 }
 
-// suspectsOf returns the files of a result. It skips empty files, because they pass no data to later steps.
+// suspectsOf returns the output files of a recalled result, which the recall must follow next. It skips empty files,
+// because they pass no data to later steps.
 func suspectsOf(m *build.Manifest) (out []suspect) {
 	for _, o := range m.Outputs {
 		if o.Type == build.OutputFile && o.Size > 0 {

@@ -8,7 +8,8 @@ import (
 
 // A team's members may read each other's steps, but a proof follows only one account's steps. This file finds those steps for package walk.
 
-// distance ranks p, and lower is better: 0 if the caller requested or received it (p.mine), 1 if only p.beside is set, and otherwise 2.
+// distance ranks a producer by its relation to the caller, and lower is better. It returns 0 if p.mine is set, 1 if
+// only p.beside is set, and otherwise 2.
 func (p *producer) distance() int {
 	if p.mine {
 		return 0
@@ -18,7 +19,8 @@ func (p *producer) distance() int {
 	return 2
 }
 
-// addBeside adds each step of q.beside to `found`, under the wanted files that it made. It returns the runs of all indexed steps of q.beside.
+// addBeside adds the proof's final steps (q.beside) to `found`, each under the wanted files that it made. It returns
+// the runs of those steps that are indexed.
 func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ error) {
 	for _, s := range q.beside {
 		r, err := q.Index.delivered(s)

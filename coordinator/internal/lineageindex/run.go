@@ -89,7 +89,8 @@ func (r *run) Code(c *wire.Coder) {
 	}
 }
 
-// codeNarrowed codes the draw of a run whose draw was narrowed.
+// codeNarrowed encodes or decodes the draw of a run whose draw was narrowed, that is, had so few workers that all of
+// them may be the builder's accomplices.
 func codeNarrowed(c *wire.Coder, a *assurance.Assurance) {
 	d := &a.Draw
 	for _, n := range []*int{&d.Parties, &d.Accomplices, &d.AllowedPPM, &d.Ordered, &d.Others, &d.Asked, &d.Answered} {

@@ -19,7 +19,7 @@ type Roster struct {
 	Changed  <-chan struct{} // closed when the members change
 }
 
-// RosterOf returns the coordinators as they stand now.
+// RosterOf returns a snapshot of the current coordinators.
 func RosterOf(set *members.Set) Roster {
 	changed := set.Changed() // first, so that no change after the snapshot is missed
 	self, others := set.Now()
@@ -30,7 +30,7 @@ func RosterOf(set *members.Set) Roster {
 	return Roster{Others: others, Own: Vote(self), Majority: all/2 + 1, Changed: changed}
 }
 
-// Vote is 1 for a coordinator that counts for majorities, else 0.
+// Vote returns 1 for a coordinator that counts towards majorities, and 0 for any other.
 func Vote(m members.Member) int {
 	if m.Standing == members.Counting {
 		return 1
@@ -56,15 +56,15 @@ type Answer[T any] struct {
 // Round tracks one call that is sent to several peers. One goroutine owns it.
 type Round[T any] struct {
 	Roster
-	// Answers has room for one answer of each peer, so a sender never waits.
+	// Answers receives the peers' answers. It has a buffer for one answer per peer, so a sender never blocks.
 	Answers chan Answer[T]
-	// Open has the calls whose answers have not been taken yet, by peer.
+	// Open holds a cancel function for each peer whose answer has not been passed to Take yet.
 	Open map[build.ID]context.CancelFunc
-	// Good and Failed are the answers that were taken, oldest first.
+	// Good and Failed hold the successful and the failed answers that were passed to Take, oldest first.
 	Good, Failed []Answer[T]
 }
 
-// NewRound returns a round without calls, for a caller that sends them itself. See Expect.
+// NewRound returns a Round that has made no calls. The caller makes the calls itself, and announces each with Expect.
 func NewRound[T any](of Roster) *Round[T] {
 	return &Round[T]{Roster: of, Answers: make(chan Answer[T], len(of.Others)), Open: map[build.ID]context.CancelFunc{}}
 }
@@ -109,7 +109,8 @@ func (r *Round[T]) Votes() int {
 // Lacking returns how many more votes a majority needs.
 func (r *Round[T]) Lacking() int { return max(0, r.Majority-r.Votes()) }
 
-// While takes answers until more returns false or no call is open. It fails only if ctx ends the wait.
+// While receives and counts answers until `more` returns false or all calls have answered. It returns an error only if
+// ctx ends first.
 func (r *Round[T]) While(ctx context.Context, more func() bool) error {
 	for len(r.Open) > 0 && more() {
 		select {

@@ -1,6 +1,6 @@
-// Package mirroredrows keeps rows that coordinators copy to each other: cache entries, pushed assets and the hits of
-// jobs. It reads only a row's version, through the row's Kind. A row never gets a lower version. A row without a version
-// counts as absent, so a damaged row is copied again.
+// Package mirroredrows stores database rows that coordinators copy to each other: cache entries, pushed assets and the
+// cache hits of CI jobs. It interprets only a row's version, which the row's Kind extracts. A row's version never
+// decreases. A row without a version counts as absent, so a damaged row is copied again.
 package mirroredrows
 
 import (
@@ -25,11 +25,13 @@ type Kind struct {
 	Name     string // between coordinators
 	Keys     rows.Form
 	MaxBytes int64 // of a content
-	// Version returns the version of a content, or 0 if it is damaged.
+	// Version extracts the version from a row's content. It returns 0 if the content is damaged.
 	Version func(key string, content []byte) uint64
-	// Volatile reports whether a power cut may take a content away. With nil every write is synced.
+	// Volatile reports whether a row with this content may be lost in a power cut, so that its write needs no sync. If
+	// Volatile is nil, every write is synced.
 	Volatile func(content []byte) bool
-	// If TwinBytes is not 0, the use of a row also renews all that have its content and so many first bytes of its key.
+	// TwinBytes, if not 0, makes the use of a row also renew its twins. Twins are the rows with the same content whose keys
+	// share the first TwinBytes bytes.
 	TwinBytes int
 }
 
@@ -40,7 +42,8 @@ type Set struct {
 	Copies *mirror.Shelf // nil if the rows are not mirrored
 }
 
-// Open returns the set in a table, and mirrors it unless m is nil. Mirror.Retain says how long unused rows stay.
+// Open returns the set that is stored in a table. If m is not nil, the set is mirrored, and Mirror.Retain says how long
+// unused rows are kept.
 func Open(k Kind, t *rows.Table, m *mirror.Mirror) *Set {
 	s := &Set{Kind: k, Table: t}
 	if m != nil {
@@ -49,7 +52,8 @@ func Open(k Kind, t *rows.Table, m *mirror.Mirror) *Set {
 	return s
 }
 
-// Fetch brings this machine's rows up to every write that has returned.
+// Fetch updates this machine's copies of the given rows, so that they include every write that has completed at any
+// coordinator.
 func (s *Set) Fetch(ctx context.Context, keys ...string) error {
 	if s.Copies == nil {
 		return nil
@@ -73,8 +77,8 @@ func (s *Set) parse(key string) ([]byte, error) {
 	return raw, nil
 }
 
-// Read returns the content of a row on this machine, or nil. The content may be damaged. Read records a use at the
-// given time, unless one is recorded that is later or nearly as late.
+// Read returns the content of a row on this machine, or nil. The content may be damaged. Read also sets the row's
+// last-use time to the given time, unless the recorded time is later or only slightly earlier.
 func (s *Set) Read(key string, used time.Time) ([]byte, error) {
 	raw, err := s.parse(key)
 	if err != nil {
@@ -108,18 +112,20 @@ func (s *Set) renew(r *rows.Row, used time.Time) (err error) {
 	}))
 }
 
-// Write stores one content under some keys on this machine, unless they have a higher version.
+// Write stores the same content under each of the keys on this machine. It skips rows that already have a higher
+// version.
 func (s *Set) Write(content []byte, keys ...string) error {
 	return s.Change(keys, func(int, []byte) []byte { return content })
 }
 
-// Change is Write of what follows from the present contents, in one step. change gets the index of a key, and its content
-// or nil. It must not use the set.
+// Change atomically replaces the content of each row with the result of `change`. That function receives the key's
+// index and the row's current content, or nil, and must not use the set. As in Write, a row with a higher version is
+// left unchanged.
 func (s *Set) Change(keys []string, change func(i int, old []byte) []byte) error {
 	return s.change(keys, func(string) time.Time { return time.Now() }, change)
 }
 
-// change is Change for rows that were last used at other times than now. A later use that is recorded stays.
+// change is like Change, but takes each row's last-use time from `used`. A later time that is already recorded is kept.
 func (s *Set) change(keys []string, used func(key string) time.Time, change func(i int, old []byte) []byte) (err error) {
 	raw := make([][]byte, len(keys))
 	for i, key := range keys {

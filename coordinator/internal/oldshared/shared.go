@@ -1,5 +1,6 @@
-// Package oldshared owns the old store of coordinators that shared one directory, from the upgrade of the first to that of
-// the last. It writes only what every release reads, and syncs nothing. Each item is durable in a new store too.
+// Package oldshared manages the old store directory that several coordinators shared, while those coordinators are
+// upgraded one by one. It writes only formats that every release can read. It syncs nothing, because each item is also
+// durable in a new store.
 package oldshared
 
 import (
@@ -14,11 +15,11 @@ import (
 	"gavel/internal/store/oldstore"
 )
 
-// Directories of a store whose files have kept their form.
+// These are the directories of a store whose file format is the same in the old and the new layout.
 const logs, images = "logs", "images"
 
-// LinkFiles gives the store in own the logs of builds and the registry of images that it lacks. The files
-// are hard links where that is possible. It may be cut and run again.
+// LinkFiles adds to the store `own` the build logs and image registry files that it lacks, from the old store in dir.
+// It uses hard links where possible. It is safe to run again after an interruption.
 func LinkFiles(dir, own string) error {
 	changed := map[string]bool{}
 	for _, below := range []string{logs, images + "/records", images + "/names", images + "/allowed"} {
@@ -44,7 +45,8 @@ func LinkFiles(dir, own string) error {
 	return nil
 }
 
-// has reports whether a store has a file, or has removed that file of its registry.
+// has reports whether a store contains a file. It also returns true for a file of the image registry that the store has
+// deliberately removed.
 func has(store, name string) bool {
 	_, absent := os.Lstat(filepath.Join(store, name))
 	if key, ok := strings.CutPrefix(name, images+"/"); ok && absent != nil {
@@ -78,8 +80,8 @@ func link(from, to string) error {
 	return os.Chtimes(to, info.ModTime(), info.ModTime()) // the time is the last use
 }
 
-// Remove removes the old store. Call it when every coordinator that shared it has moved. If it is cut,
-// oldstore.Present stays true.
+// Remove deletes the old store. Call it after every coordinator that shared the store has migrated. If Remove is
+// interrupted, oldstore.Present still returns true.
 func Remove(dir string) error {
 	if err := errors.Join(os.RemoveAll(filepath.Join(dir, logs)), os.RemoveAll(filepath.Join(dir, images))); err != nil {
 		return err

@@ -34,7 +34,7 @@ func versionIf(present bool, err error) (uint64, error) {
 	return 0, unlessAbsent(err)
 }
 
-// blobs is a store with the file blobs/ab/HASH for each blob, and perhaps packs.
+// blobs gives access to the old store's blobs. Each is in the file blobs/ab/HASH, or in a pack file.
 type blobs struct {
 	dir   string
 	packs *oldblobs.Packs
@@ -116,7 +116,8 @@ func (b blobs) put(d cas.Digest, r io.Reader) error {
 	return os.Rename(f.Name(), b.path(d))
 }
 
-// grants are the empty files accounts/ACCOUNT/HASH-SIZE, and the lists packs/grants/ACCOUNT.
+// grants gives access to the old store's read permissions. Each is an empty file accounts/ACCOUNT/HASH-SIZE, or an
+// entry in the list packs/grants/ACCOUNT.
 type grants struct {
 	dir string
 
@@ -124,7 +125,7 @@ type grants struct {
 	lists map[string]list // by account; guarded by mu
 }
 
-// list is an account's list as it was last read.
+// list is a cached copy of an account's list of grants.
 type list struct {
 	file    fs.FileInfo
 	granted map[cas.Digest]time.Time

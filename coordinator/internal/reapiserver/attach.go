@@ -17,26 +17,26 @@ import (
 )
 
 const (
-	// attachedBytes bounds the blobs that come with one view, each counted with attachedEntryBytes. The client may
-	// want none of the outputs.
+	// attachedBytes limits the total size of the blobs that are attached to one build update. Each blob counts
+	// attachedEntryBytes extra. The limit is small because the client may not want any of the outputs.
 	attachedBytes      = 256 << 10
 	attachedEntryBytes = 512
-	// attachPatience is how long a view waits for its blobs. The client fetches those that do not come.
+	// attachPatience is how long a build update waits for the blobs to attach. The client fetches the missing ones itself.
 	attachPatience = time.Second
 	// maxAttached is how many results a stream remembers having sent.
 	maxAttached = 1024
-	// maxAttaching is how many views of a stream may hold blobs at once. Others go without, so a client that reads
-	// slowly does not fill the coordinator's memory.
+	// maxAttaching is how many build updates of one stream may hold blobs at once. Further updates are sent without blobs,
+	// so that a slow client cannot fill the coordinator's memory.
 	maxAttaching = 16
 )
 
-// attacher sends the small blobs of each result once on a stream, with the first view that shows the result.
+// attacher attaches a result's small blobs to the first build update on a stream that shows the result.
 type attacher struct {
 	account build.ID
 	store   cas.Store // as the account sees it
-	// sent has a channel for each result, which is closed when its blobs are on the stream.
+	// sent holds a channel for each result. The channel is closed once the result's blobs have been sent on the stream.
 	sent *lru.Cache[[3]string, chan struct{}]
-	// attaching has an element for each view that holds blobs.
+	// attaching is a semaphore with one element for each build update that holds blobs.
 	attaching chan struct{}
 }
 
@@ -45,7 +45,8 @@ func newAttacher(account build.ID, store cas.Store) attacher {
 	return attacher{account, store, sent, make(chan struct{}, maxAttaching)}
 }
 
-// send sends a view. A priced build is watched twice, and neither view overtakes the blobs.
+// send sends a build update, and attaches the result's blobs if they have not been sent yet. A priced build is watched
+// twice, so the second update waits until the first has sent the blobs.
 func (a attacher) send(ctx context.Context, m *gavelv1.Watched, send func(*gavelv1.Watched) error) error {
 	v := m.Build
 	sum, size := v.EarlyManifest, v.EarlyManifestBytes
@@ -75,8 +76,9 @@ func (a attacher) send(ctx context.Context, m *gavelv1.Watched, send func(*gavel
 	return send(m)
 }
 
-// read returns a manifest, its annex if that is the second of lists, the streams and the outputs. They get the room in
-// this order. A blob that cannot be read is left out.
+// read returns the blobs to attach for a result. lists holds the digest of the manifest and, optionally, of the annex.
+// Blobs are added until the size limit is reached, in this order: manifest, annex, output streams, output files.
+// Unreadable blobs are left out.
 func (a attacher) read(ctx context.Context, lists []cas.Digest) (blobs [][]byte) {
 	ctx, cancel := context.WithTimeout(ctx, attachPatience)
 	defer cancel()

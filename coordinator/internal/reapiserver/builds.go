@@ -18,13 +18,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// builds implements the service Builds, for pipelines that run elsewhere.
+// builds implements the gRPC service Builds, for pipelines that run outside this coordinator, such as in gavel proxy.
 type builds struct {
 	gavelv1.UnimplementedBuildsServer
 	farm *service.Server
 }
 
-// admit begins a call of a key that has an account.
+// admit authenticates a call, counts it against the limits, and refuses a key without an account. Call leave when the
+// call ends.
 func (b builds) admit(ctx context.Context) (account build.ID, leave func(), err error) {
 	if account, leave, err = b.farm.Admit(ctx); err == nil && !b.farm.Known(account) {
 		leave()
@@ -123,8 +124,9 @@ func (b builds) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.
 	return &gavelv1.ListBuildsResponse{Builds: recent(b.farm, account, build.ID{})}, nil
 }
 
-// recent lists the newest builds of an account under one standing order, or under none. Each order has its own key
-// for what commands print. A build has only the fields that pipeline.Config.Recent names.
+// recent lists an account's newest builds that were submitted under the given standing order, or under none if order is
+// zero. Orders are kept apart because each has its own key for command output. Only the fields that
+// pipeline.Config.Recent documents are set.
 func recent(farm *service.Server, account, order build.ID) (out []*gavelv1.Build) {
 	farm.FSM.Read(func(st *raftfsm.State) {
 		for _, b := range st.Builds() {

@@ -17,16 +17,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// errNoKey tells how to use the Remote Execution API from elsewhere.
+// errNoKey is the error for a caller without credentials. It explains how to use the Remote Execution API from another
+// machine.
 var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead. Only programs on a private farm's own machine may call without a key, if the farm listens on a loopback address or has --keyless")
 
-// source names an order, and makes it when its pipeline starts.
+// source identifies the standing order under which a caller builds. Its function `load` creates the order's
+// configuration when the order's pipeline starts.
 type source struct {
 	id   build.ID // zero for the programs of this machine
 	load func() (*tenantConfig, error)
 }
 
-// caller is who makes a call with a token, or from this machine without a key.
+// caller is the sender of a call that has a token, or of a keyless call from this machine.
 type caller struct {
 	order   source
 	account build.ID
@@ -36,7 +38,8 @@ type caller struct {
 	token   actioncache.Token
 }
 
-// reader returns whose blobs and cached results the caller has.
+// reader returns the id under which the caller reads blobs and cached results: its local user's id if it has one, and
+// otherwise its account.
 func (c *caller) reader() build.ID {
 	if c.user != nil {
 		return c.user.ID
@@ -55,7 +58,8 @@ func (d *Service) identify(ctx context.Context) (*caller, error) {
 	return d.neighbour(ctx)
 }
 
-// recorded returns the order of answers that an earlier process gave.
+// recorded returns the source of the order under which an earlier process gave answers, so that they can still be
+// confirmed.
 func (d *Service) recorded(o answers.Order) (source, error) {
 	if o.ID != (build.ID{}) {
 		return d.recordedStanding(o)
@@ -66,7 +70,8 @@ func (d *Service) recorded(o answers.Order) (source, error) {
 	return source{load: d.localOrder}, nil
 }
 
-// Caller returns the account for which a call to the store or the action cache is made, or the user in its place.
+// Caller returns the account on whose behalf a call to the store or the action cache is made. For a keyless caller with
+// a separate user id, it returns that id instead.
 func (d *Service) Caller(ctx context.Context) ([32]byte, error) {
 	c, err := d.identify(ctx)
 	if err == errNoKey && api.HasToken(ctx) {
@@ -78,7 +83,8 @@ func (d *Service) Caller(ctx context.Context) ([32]byte, error) {
 	return c.reader(), nil
 }
 
-// wants returns how well a caller of the action cache wants results checked. One with a key says so itself.
+// wants returns how thoroughly a caller of the action cache requires results to be verified. A caller with a key states
+// that in the call's headers.
 func (d *Service) wants(ctx context.Context) assurance.Order {
 	if c, err := d.identify(ctx); err == nil {
 		return c.wants()
@@ -86,7 +92,8 @@ func (d *Service) wants(ctx context.Context) assurance.Order {
 	return assured.OrderOf(ctx)
 }
 
-// notedCache notes the hits of the callers whose pipelines run here. gavel proxy notes its own.
+// notedCache wraps the action cache, and records the hits of callers whose pipelines run in this coordinator. gavel
+// proxy records its hits itself.
 type notedCache struct {
 	*actioncache.Server
 	service *Service

@@ -22,12 +22,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// leaderTimeout is how long a claim waits for the leader. Without an answer, its action is built.
+// leaderTimeout is how long a claim (a request to be the only builder of an action) waits for the leader. If the leader
+// does not answer, the action is built anyway.
 const leaderTimeout = 2 * time.Second
 
 var errNoLeader = status.Error(codes.FailedPrecondition, "the claims are not recorded, because the leader is not known")
 
-// arbiter implements the service Claims. Only the leader's table is used, so that one place decides who builds.
+// arbiter implements the gRPC service Claims, which keeps equal actions from being built at the same time. Only the
+// leader's table of claims is used, so that a single place decides who builds.
 type arbiter struct {
 	gavelv1.UnimplementedClaimsServer
 	farm  *service.Server
@@ -96,7 +98,7 @@ func (r *arbiter) Awarded(id, requester build.ID) (awarded bool) {
 	return awarded
 }
 
-// state passes an account's claims to the leader.
+// state sends an account's claims to the leader, and returns the leader's decisions.
 func (r *arbiter) state(ctx context.Context, account build.ID, all []*gavelv1.Claim) (*gavelv1.ClaimStates, error) {
 	raft := r.farm.Consensus.Status()
 	if raft.State == "leader" {
@@ -122,7 +124,8 @@ func (r *arbiter) state(ctx context.Context, account build.ID, all []*gavelv1.Cl
 	return out, nil
 }
 
-// afterMiss answers the claim that a proxy has sent with a look-up in the action cache.
+// afterMiss handles the claim that a proxy has attached to a look-up that missed the action cache. It returns the
+// decision in the call's trailer.
 func (r *arbiter) afterMiss(ctx context.Context) {
 	said, c := metadata.ValueFromIncomingContext(ctx, claims.Header), new(gavelv1.Claim)
 	if len(said) != 1 || proto.Unmarshal([]byte(said[0]), c) != nil {

@@ -26,12 +26,13 @@ import (
 const (
 	// commandValidity is how long a command may take to be applied.
 	commandValidity = 5 * time.Minute
-	// patience is how long a call goes on while the cluster has no leader or no store. againAfter is its pause.
+	// patience is how long a call is retried while the cluster has no leader or no working store. againAfter is the pause
+	// between tries.
 	patience   = api.DefaultPatience
 	againAfter = 100 * time.Millisecond
 )
 
-// partsOf returns what the pipeline of an order needs of this coordinator.
+// partsOf returns the configuration that connects an order's pipeline to this coordinator.
 func (d *Service) partsOf(o *tenantConfig) pipeline.Config {
 	here, cache := &farm{d.Farm, o}, results{d.Cache, o.Account}
 	return pipeline.Config{
@@ -45,7 +46,8 @@ func (d *Service) partsOf(o *tenantConfig) pipeline.Config {
 	}
 }
 
-// Parts is partsOf for the order under which a call is made. The test of the pipeline's contract uses it.
+// Parts returns the pipeline configuration for the order under which a call is made. The contract test of the pipeline
+// uses it.
 func (d *Service) Parts(call context.Context) (pipeline.Config, error) {
 	c, err := d.identify(call)
 	if err != nil {
@@ -81,7 +83,8 @@ func patiently(ctx context.Context, call func() error) error {
 	}
 }
 
-// Do signs a command with the order's key. A coordinator's key submits under the standing order.
+// Do signs a command with the order's key, sends it, and returns its receipt. Under a standing order, a submission is
+// sent as SubmitFor and signed by the coordinator.
 func (f *farm) Do(ctx context.Context, kind build.Type, payload wire.Record) (receipt *gavelv1.Receipt, err error) {
 	if submit, ok := payload.(*build.Submit); ok && f.order.ID != (build.ID{}) {
 		return f.submitFor(ctx, &submit.Terms)

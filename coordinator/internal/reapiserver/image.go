@@ -15,7 +15,7 @@ func (s store) Image(ctx context.Context, name string) (img platform.Image, err 
 	return img, err
 }
 
-// knownImage is Image for the action cache, which waits for no pull.
+// knownImage is like Image, but never waits for a pull. The action cache uses it.
 func (s store) knownImage(ctx context.Context, name string) (platform.Image, error) {
 	return s.farm.Finder().Known(ctx, s.account, name)
 }

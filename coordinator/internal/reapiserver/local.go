@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	// localValidators is how many validators build an action of this machine's programs again, where the private pool
-	// is large enough. localDeadline is how long the action may wait for a worker.
+	// localValidators is how many validators rebuild an action of a keyless local program, if the private pool is large
+	// enough. localDeadline is how long such an action may wait for a worker.
 	localValidators = 2
 	localDeadline   = time.Hour
 )
@@ -68,8 +68,8 @@ func (d *Service) Keyless(ctx context.Context) (build.ID, bool) {
 	return account, err == nil
 }
 
-// neighbour returns the user of this machine who makes a call. Root and the coordinator's own user can read the
-// account's key, so they have all its rights.
+// neighbour identifies the local operating system user who makes a keyless call. Root and the coordinator's own user
+// get all rights of the local account, because they can read its key anyway.
 func (d *Service) neighbour(ctx context.Context) (*caller, error) {
 	uid, err := localuser.Caller(ctx)
 	if err != nil {
@@ -95,7 +95,8 @@ func (d *Service) neighbour(ctx context.Context) (*caller, error) {
 	return c, nil
 }
 
-// terms has an action built again by as many validators as a pool of so many domains has room for.
+// terms returns the terms for an action of a keyless local program. They ask for as many validators as a pool with the
+// given number of domains allows, up to localValidators.
 func (l *Local) terms(pool string, domains uint32) *build.Terms {
 	return &build.Terms{Pool: pool, Validators: validatorsAmong(domains), SamplePPM: cmp.Or(l.VerifyPPM, draw.PPM)}
 }
@@ -107,7 +108,8 @@ func validatorsAmong(domains uint32) uint32 {
 	return min(localValidators, max(1, domains-1))
 }
 
-// localOrder returns the order of this machine's programs. They take answers before the verdict if the farm gives them.
+// localOrder returns the configuration under which keyless local programs build. They accept results before the verdict
+// if the farm offers them.
 func (d *Service) localOrder() (*tenantConfig, error) {
 	account, err := d.localAccount()
 	l, logKey := d.Local, d.Local.LogKey.Public()
@@ -136,7 +138,7 @@ func (b userBlobs) Holds(ctx context.Context, action cas.Digest) error {
 	return b.all.Holds(ctx, b.user, action)
 }
 
-// Share leaves out the blobs that the account may not read.
+// Share grants the user access to blobs. It skips the blobs that the user's account may not read.
 func (b userBlobs) Share(ctx context.Context, ds []cas.Digest) error {
 	closed, err := b.all.View(b.account).Missing(ctx, ds)
 	if err != nil {

@@ -1,6 +1,7 @@
-// Package reapiserver serves the Remote Execution API at a coordinator. A call's order comes from its token, or is the
-// local order if the call comes from this machine. Each order has a pipeline in this process. The package opens no
-// connection. It calls other coordinators only about claims and run times.
+// Package reapiserver serves the Remote Execution API at a coordinator. Each call builds under an order, which sets the
+// account, pool and budget. The order comes from the call's token, or is the local order for a keyless call from this
+// machine. Each order has its own pipeline in this process. The package opens no connections, and calls other
+// coordinators only about claims and run times.
 package reapiserver
 
 import (
@@ -29,14 +30,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// unusedFor is how long the pipeline of a token stays without a call.
+// unusedFor is how long an idle pipeline is kept after its last call.
 const unusedFor = time.Hour
 
-// Config is what New needs.
+// Config holds the arguments of New.
 type Config struct {
 	Farm *service.Server
 	Book *answers.Book
-	// Note is answers.Server.NoteAnswer. Only calls that name an invocation need it.
+	// Note records an answer for a Bazel invocation, as answers.Server.NoteAnswer does. It is called only for calls that
+	// name an invocation.
 	Note    func(ctx context.Context, account build.ID, invocation string, a *gavelv1.InvocationAnswer) error
 	Results actioncache.Config // New sets who calls, and under which order
 	Local   *Local             // nil if the programs of this machine have no account
@@ -69,7 +71,7 @@ type tenantConfig struct {
 	flags      string
 }
 
-// tenant is an order whose pipeline runs.
+// tenant is the running pipeline of one order.
 type tenant struct {
 	*pipeline.Pipeline
 	notes *frontend.Notes
@@ -77,7 +79,7 @@ type tenant struct {
 	used  time.Time
 }
 
-// New makes a service.
+// New returns a coordinator's Remote Execution API service.
 func New(c Config) *Service {
 	d := &Service{Config: c, workers: direct.New(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
 	d.times = &runtimes.Server{Farm: c.Farm, Table: cmp.Or(c.Times, new(runtimes.Table))}
@@ -104,7 +106,8 @@ func (d *Service) Register(to *grpc.Server) {
 	gavelv1.RegisterBuildsServer(to, builds{farm: d.Farm})
 }
 
-// Stream serves what a command prints, if a read of ByteStream asks for that.
+// Stream serves a ByteStream read of a command's live output. It returns false if the request is for any other
+// resource.
 func (d *Service) Stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error) {
 	if !frontend.IsStdout(q.ResourceName) {
 		return false, nil
@@ -112,7 +115,7 @@ func (d *Service) Stream(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (ta
 	return true, d.server.ReadStdout(q, to)
 }
 
-// Close ends all operations and pipelines, when the gRPC server has stopped.
+// Close ends all operations and pipelines. Call it after the gRPC server has stopped.
 func (d *Service) Close() error {
 	d.server.Close()
 	return nil
@@ -136,7 +139,8 @@ func (d *Service) session(ctx context.Context) (*frontend.Session, error) {
 	}, nil
 }
 
-// eventSession is session for build events. Those of a known caller are dropped if its pipeline does not start.
+// eventSession returns the session for a caller that sends Bazel's build events. If the caller's pipeline cannot start,
+// the call still succeeds and its events are dropped.
 func (d *Service) eventSession(ctx context.Context) (*frontend.Session, error) {
 	c, err := d.identify(ctx)
 	if err != nil {
@@ -177,7 +181,7 @@ func (d *Service) tenant(ctx context.Context, of source) (*tenant, error) {
 	return d.tenants[of.id], nil
 }
 
-// evict closes the pipelines that are over.
+// evict closes the pipelines for which `over` returns true.
 func (d *Service) evict(over func(*tenant) bool) {
 	var closing []*tenant
 	d.mu.Lock()
@@ -194,8 +198,8 @@ func (d *Service) evict(over func(*tenant) bool) {
 	}
 }
 
-// Run has the answers confirmed that an earlier process gave, without waiting for a client. It then closes the
-// pipelines that nobody uses, until ctx ends.
+// Run first resumes confirming the answers that an earlier process gave, without waiting for a client. It then closes
+// unused pipelines periodically, until ctx ends.
 func (d *Service) Run(ctx context.Context) {
 	for _, o := range d.Book.Orphaned() {
 		for d.Farm.CatchUp(ctx) != nil && retry.Pause(ctx, time.Second) { // it fails while the cluster starts

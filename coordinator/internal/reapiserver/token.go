@@ -23,11 +23,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// appearWithin is how long a call waits for a token that this coordinator does not know. The one that opened its
-// order may be ahead, and Bazel does not try again. It proposes nothing, because anybody can invent tokens.
+// appearWithin is how long a call waits for a token that this coordinator does not know yet. The coordinator that
+// created the token may be ahead, and Bazel does not retry. The wait proposes no Raft entry, because anybody can invent
+// tokens.
 const appearWithin = 2 * time.Second
 
-// check returns the order of a valid token.
+// check verifies a token, and returns its standing order.
 func (d *Service) check(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
 	for begun := time.Now(); ; {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) })
@@ -66,8 +67,8 @@ func (d *Service) bearer(ctx context.Context) (_ *caller, present bool, err erro
 	}, true, nil
 }
 
-// client returns the token of a call to the action cache, and reports whether the call has one or comes from this
-// machine. A token that has ended during the call has all limits.
+// client returns the token of a call to the action cache. It reports whether the call has a token or is a keyless call
+// from this machine. A token that has expired during the call is returned with all restrictions set.
 func (d *Service) client(ctx context.Context) (actioncache.Token, bool) {
 	switch c, err := d.identify(ctx); err {
 	case nil:
@@ -87,7 +88,8 @@ func (d *Service) tokenValid(id build.ID) (valid bool) {
 	return valid
 }
 
-// standingOrder returns a standing order as this coordinator builds under it. The farm state keeps its budget.
+// standingOrder returns the configuration with which this coordinator builds under a standing order. The farm state
+// enforces the order's budget.
 func (d *Service) standingOrder(id build.ID, o *build.StandingOrder, logKey *seal.PrivateKey) *tenantConfig {
 	terms := func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 		return tokens.Terms(o, info, a)
@@ -98,8 +100,9 @@ func (d *Service) standingOrder(id build.ID, o *build.StandingOrder, logKey *sea
 	}
 }
 
-// submitFor submits under the standing order. If the credits that it lacks are held by the order's builds, it says
-// that the farm is busy, so that the pipeline waits. The pipeline does not know the builds of other coordinators.
+// submitFor submits a build under the standing order. If credits are short only because the order's running builds hold
+// them, it reports that the farm is busy, so that the pipeline waits. The pipeline cannot tell that itself, because it
+// does not know the builds of other coordinators.
 func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt, error) {
 	now := func() (o build.StandingOrder) {
 		f.FSM.Read(func(st *raftfsm.State) { o, _ = st.StandingOrder(f.order.ID) })
@@ -115,7 +118,8 @@ func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt,
 	return receipt, err
 }
 
-// recordedStanding is recorded for a standing order, which may have ended since.
+// recordedStanding returns the source of a standing order under which an earlier process gave answers. The order may
+// have ended since.
 func (d *Service) recordedStanding(r answers.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool

@@ -20,17 +20,18 @@ import (
 )
 
 const (
-	// FlushEvery is how long hits gather before they are written, so that a hit costs no write.
+	// FlushEvery is how long cache hits are buffered before they are written, so that a single hit causes no disk write.
 	FlushEvery = time.Second
 	// flushTimeout bounds the last write of a coordinator that stops.
 	flushTimeout = 5 * time.Second
-	// hitBytes is how much of its hash stands for a result. A job gains nothing by a collision: it could ask for the result.
+	// hitBytes is the length of the hash prefix that identifies a result. A CI job gains nothing from a collision, because
+	// it could request the result anyway.
 	hitBytes = 16
 	// maxPending bounds the hits that wait while the store fails.
 	maxPending = 1 << 20
 )
 
-// HitsConfig is what OpenHits needs.
+// HitsConfig holds the arguments of OpenHits.
 type HitsConfig struct {
 	DB      *kv.DB
 	Mirror  *mirror.Mirror // nil if the hits are not mirrored
@@ -40,8 +41,8 @@ type HitsConfig struct {
 	Log     *slog.Logger
 }
 
-// Hits records which results jobs got from a cache. The log does not have these. A crash loses the hits of the last
-// FlushEvery, and provenance then names the job that ordered the result.
+// Hits records which results CI jobs got from a cache, because the transparency log does not. A crash loses the hits of
+// the last FlushEvery. Provenance then names the job that originally requested the result.
 type Hits struct {
 	config   HitsConfig
 	lists    lists
@@ -53,7 +54,7 @@ type Hits struct {
 	count   int // of pending hits
 }
 
-// OpenHits returns the record in a store's engine.
+// OpenHits returns the record of cache hits that is kept in a store's database.
 func OpenHits(c HitsConfig) *Hits {
 	all := lists{mirroredrows.Open(jobs, rows.New(c.DB, kv.JobHits), c.Mirror)}
 	return &Hits{config: c, lists: all, noted: make(chan struct{}, 1), pending: map[build.ID][]string{}}
@@ -69,7 +70,8 @@ func hitOf(of build.ID, row int) string {
 	return string(sum[:hitBytes])
 }
 
-// A job's hits are the list that has the digest of its run as name. The jobs of a commit are another list.
+// listOf returns the name of the list that holds the CI jobs of a commit. Each job's hits are in a separate list, which
+// is named by the digest of the job's run.
 func listOf(commit string) build.ID { return wire.NewHasher("jobs-of-commit").Text(commit).Sum() }
 
 // Note records that a job got a result. row is the result's number in a shift, or -1.
@@ -84,7 +86,7 @@ func (h *Hits) keep(run build.ID, hits ...string) {
 	retry.Wake(h.noted)
 }
 
-// Run writes hits until ctx ends, and then the last ones.
+// Run writes the buffered hits periodically until ctx ends, and then once more.
 func (h *Hits) Run(ctx context.Context) {
 	for last := false; !last; {
 		select {
@@ -101,7 +103,7 @@ func (h *Hits) Run(ctx context.Context) {
 	}
 }
 
-// Flush writes the hits that this coordinator has noted. Those that it cannot write stay pending.
+// Flush writes this coordinator's buffered hits. Hits that cannot be written stay in the buffer.
 func (h *Hits) Flush(ctx context.Context) (err error) {
 	h.flushing.Lock()
 	defer h.flushing.Unlock()
@@ -150,13 +152,14 @@ func Coordinators(fsm *raftfsm.FSM) []build.ID {
 	return slices.SortedFunc(maps.Keys(all), wire.Compare32)
 }
 
-// Of returns a function that reports whether a job got a result, as far as coordinators have written that.
+// Of returns a function that reports whether a CI job got a result from a cache. It knows only the hits that the
+// coordinators have already written.
 func (h *Hits) Of(ctx context.Context, run build.ID) (got func(of build.ID, row int) bool, err error) {
 	_, hits, err := h.lists.read(ctx, run, hitBytes, h.config.Writers()...)
 	return func(of build.ID, row int) bool { return hits[hitOf(of, row)] }, err
 }
 
-// JobsOf returns the runs of a commit that had hits, sorted.
+// JobsOf returns the sorted run digests of the CI jobs of a commit that had cache hits.
 func (h *Hits) JobsOf(ctx context.Context, commit string) (runs []build.ID, err error) {
 	_, all, err := h.lists.read(ctx, listOf(commit), len(build.ID{}), h.config.Writers()...)
 	for _, run := range slices.Sorted(maps.Keys(all)) {

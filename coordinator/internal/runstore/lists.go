@@ -17,8 +17,8 @@ const maxListBytes = 16 << 20
 
 var errFull = errors.New("the list is full")
 
-// lists are sets that only grow. Each coordinator writes its part of a set to a row of its own, so a longer copy
-// of a row is a newer one.
+// lists stores append-only sets. Each coordinator writes its part of a set to its own row, so the longer of two copies
+// of a row is the newer one.
 type lists struct{ set *mirroredrows.Set }
 
 var jobs = mirroredrows.Kind{
@@ -30,7 +30,8 @@ func keyOf(name, writer build.ID) string {
 	return fmt.Sprintf("%x/%x.%x", name[:1], name[:], writer[:8])
 }
 
-// read returns the entries, each of entryBytes, that these writers have added to a list: one after the other, and as a set.
+// read returns the entries that the given writers have added to a list, both concatenated and as a set. Each entry has
+// entryBytes bytes.
 func (l lists) read(ctx context.Context, name build.ID, entryBytes int, writers ...build.ID) (raw []byte, _ map[string]bool, _ error) {
 	var keys []string
 	for _, w := range writers {

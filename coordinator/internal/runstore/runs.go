@@ -1,5 +1,5 @@
-// Package runstore keeps what the tokens of CI jobs proved, and which results each job got from a cache. It never
-// removes either, and does not decide who may see them. Every coordinator reads what any has stored.
+// Package runstore stores the verified token claims of CI jobs, and which results each job got from a cache. It does
+// not decide who may see them. Every coordinator can read the records that any coordinator has stored.
 package runstore
 
 import (
@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Runs are the records of jobs, by their digests.
+// Runs stores the records of CI jobs, keyed by their digests.
 type Runs struct {
 	Kept cas.Store // is never swept. No account is granted these blobs
 }

@@ -7,11 +7,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// groupsOf returns the groups whose times an account reads. The account writes only to the last one.
+// groupsOf returns the groups whose run times an account may read. The account writes only to the last group.
 //
-// A team shares its times. Without a team, the jobs of a CI rule share their payer's, because each job has a new account.
-// A time sets the price of a build that nobody repeats. So a customer writes no member's times, and an isolated job, which
-// runs a stranger's code, writes only those of its rule's isolated jobs.
+// A team shares its times. Without a team, the jobs of a CI rule share their payer's times, because each job has a new
+// account. A run time sets the price of a build that nobody repeats, so writes are restricted. A customer cannot write
+// the members' times. An isolated job, which runs outside code, writes only the times of its rule's isolated jobs.
 func groupsOf(st *raftfsm.State, account build.ID) []string {
 	mate := st.Teammate(account, "")
 	if job, isJob := st.Job(account); isJob {

@@ -15,7 +15,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// passTimeout is how long a report waits for the other coordinators. One that does not answer misses the report.
+// passTimeout is how long forwarding a report of run times may take. A coordinator that does not answer in time misses
+// the report.
 const passTimeout = time.Second
 
 // Server implements the service RunTimes.
@@ -57,7 +58,7 @@ func (s *Server) Pass(ctx context.Context, in *gavelv1.PassedRunTimes) (*gavelv1
 	return &gavelv1.ReportRunTimesResponse{}, ofAccount{s, build.ID(in.Account)}.store(in.Times)
 }
 
-// Of returns the times that an account reads and writes.
+// Of returns the run times that an account may read and write.
 func (s *Server) Of(account build.ID) pipeline.RunTimes { return ofAccount{s, account} }
 
 // ofAccount implements pipeline.RunTimes.

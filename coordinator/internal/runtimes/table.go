@@ -1,6 +1,7 @@
-// Package runtimes keeps the run times that front ends have measured, so that a team's next proxy starts from them. The
-// times are no part of the farm's state. A front end declares them for its builds, within its order's caps. A lost time costs one action a second
-// start. An account learns only the times of its own team, and a time is named by a hash.
+// Package runtimes stores the run times of actions that front ends have measured, so that a team's next proxy can start
+// with them. The times are not part of the farm state. A front end declares them in the builds that it submits, within
+// the caps of its order. If a time is lost, one action may have to be started a second time. An account sees only its
+// own team's times, and each time is keyed by a hash.
 package runtimes
 
 import (
@@ -26,7 +27,7 @@ const (
 	maxPerGroup = 25_000
 	// maxInAll limits the times of all teams to some 60 MB of memory.
 	maxInAll = 200_000
-	// saveEvery is how much a crash can lose.
+	// saveEvery is how often the table is saved, and therefore how much a crash can lose.
 	saveEvery = time.Minute
 )
 
@@ -43,7 +44,7 @@ type Table struct {
 	changed bool // since the last save
 }
 
-// Open reads a table. It begins an empty one if the file is missing or damaged.
+// Open reads a table from its file. It starts with an empty table if the file is missing or damaged.
 func Open(path string, log *slog.Logger) *Table {
 	t := &Table{path: path}
 	raw, err := os.ReadFile(path)
@@ -88,7 +89,8 @@ func (t *Table) put(name string, times []*gavelv1.RunTime) {
 	}
 }
 
-// knownFields copies a time without the fields of later releases, whose size has no limit.
+// knownFields copies a run time record, and drops the fields that only later releases know, because their size has no
+// limit.
 func knownFields(t *gavelv1.RunTime) *gavelv1.RunTime {
 	known := proto.CloneOf(t)
 	known.ProtoReflect().SetUnknown(nil)

@@ -20,7 +20,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// opened is evidence from this coordinator's own index, so none of its signatures is checked.
+// opened holds evidence that was read from this coordinator's own index. Because the source is trusted, its signatures
+// are not checked.
 type opened struct {
 	builds    []lineage.Build
 	blobs     lineage.Blobs
@@ -96,7 +97,8 @@ func resultOf(b lineage.Build, row int) (*build.Manifest, error) {
 	return rows[row], nil
 }
 
-// upheld refuses a result that nobody built again, or only warm, or after a narrowed draw, if a verified run of its action had other files.
+// upheld returns an error if a weakly checked result is contradicted by a verified run of the same action. A result is
+// weakly checked if nobody rebuilt it, if it was built warm, or if its draw was narrowed.
 func upheld(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
 	if f.Assurance.Verdict != assurance.Unsampled && !f.Assurance.Warm && !f.Assurance.Narrowed() {
 		return nil

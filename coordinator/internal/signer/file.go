@@ -55,7 +55,8 @@ func (s *Server) File(ctx context.Context, in *gavelv1.FileProvenanceRequest) (*
 	return &gavelv1.FileProvenanceResponse{Bundle: bundle}, err
 }
 
-// graph is the farm as one walk sees it. It notes what the farm says about each step.
+// graph wraps the lineage index for one walk through the steps that made a file. It remembers the index's answer about
+// each step.
 type graph struct {
 	lineage.Farm
 	file lineage.Sum
@@ -89,7 +90,8 @@ func (g *graph) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.P
 	return g.Farm.Evidence(ctx, of)
 }
 
-// stands returns nil if the farm stands by a producer's files.
+// stands returns nil if the farm vouches for a producer's files: the step succeeded, was not refuted, and was not found
+// to be non-reproducible.
 func stands(p lineage.Producer) error {
 	switch err := p.Assurance.Meets(assurance.Order{Succeeded: true}); {
 	case err != nil:
@@ -104,7 +106,7 @@ func stands(p lineage.Producer) error {
 
 var errRefuted = errors.New("the result was refuted")
 
-// walk returns the file's proof and its last step, if the farm stands by all its steps.
+// walk returns the file's proof and the proof's last step. It fails unless the farm vouches for every step.
 func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) {
 	g.tried = map[lineage.Step]lineage.Producer{}
 	var o walk.Options
@@ -131,7 +133,7 @@ func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) 
 	return proof, last.Step, nil
 }
 
-// below returns the steps of the file's proof but the last one, in an order that is the same at every coordinator.
+// below returns all steps of the file's proof except the last one. Their order is the same at every coordinator.
 func (g *graph) below(e *opened, last lineage.Step) (steps []provenance.Earlier, _ error) {
 	for _, b := range e.builds {
 		for _, a := range b.Actions {
@@ -147,7 +149,8 @@ func (g *graph) below(e *opened, last lineage.Step) (steps []provenance.Earlier,
 	return steps, nil
 }
 
-// makers returns last, and the other good steps that made the file and that the caller may read.
+// makers returns `last`, followed by the other steps that made the file, that the farm vouches for, and that the caller
+// may read.
 func (g *graph) makers(last lineage.Step) []lineage.Step {
 	steps := []lineage.Step{last}
 	for _, p := range g.made {

@@ -18,7 +18,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// hitTries is how often a job's own hits are read, a runstore.FlushEvery apart. Another coordinator may just have given one.
+// hitTries is how many times a CI job's own cache hits are read, with a pause of runstore.FlushEvery in between.
+// Another coordinator may have just served a hit and not written it yet.
 const hitTries = 4
 
 // jobOf returns the CI job that the provenance of a file names, or nil. makers are steps that made the file.
@@ -34,15 +35,16 @@ func (s *Server) jobOf(ctx context.Context, caller build.ID, commit string, make
 	return best(jobs, caller, commit, makers[0]), nil
 }
 
-// sees reports whether an account may know a job's claims. A stranger may get the job's results from the cache, and
-// an isolated job runs a stranger's code.
+// sees reports whether an account may see the token claims of a CI job. Getting the job's results from the cache is not
+// enough. An isolated job does not see its team's jobs, because it runs outside code.
 func sees(st *raftfsm.State, account build.ID, r *cirun.Run) bool {
 	reader := st.Teammate(account, "")
 	return account == r.Account || account == r.Payer ||
 		!reader.Isolated && (reader.Rule == r.Rule || reader.Reads(st.Teammate(r.Account, r.Rule)))
 }
 
-// best chooses among the jobs that had a file, whatever their order. It returns nil if there is none.
+// best chooses which of the CI jobs that built or received a file is named in its provenance. The choice does not
+// depend on the order of jobs. It returns nil if there is no job.
 func best(jobs []*provenance.Job, caller build.ID, commit string, last lineage.Step) *provenance.Job {
 	if len(jobs) == 0 {
 		return nil
@@ -60,8 +62,8 @@ func best(jobs []*provenance.Job, caller build.ID, commit string, last lineage.S
 	})
 }
 
-// jobsWith returns the jobs that ordered one of the steps. Of those that got one from a cache it returns the caller,
-// and the jobs of the commit.
+// jobsWith returns the CI jobs that requested one of the steps. It also returns the jobs that got one of the steps from
+// a cache, if they are the caller or belong to the given commit.
 func (s *Server) jobsWith(ctx context.Context, caller build.ID, commit string, steps []lineage.Step) (jobs []*provenance.Job, _ error) {
 	for _, step := range steps {
 		b, err := s.farm.Find(ctx, step.Build)
@@ -96,7 +98,8 @@ func (s *Server) jobsWith(ctx context.Context, caller build.ID, commit string, s
 	return jobs, err
 }
 
-// ownHits is hits for a caller that is a job.
+// ownHits returns the steps that the caller got from a cache, if the caller is a CI job. It retries briefly, because
+// another coordinator may not have written a hit yet.
 func (s *Server) ownHits(ctx context.Context, caller build.ID, steps []lineage.Step) ([]*provenance.Job, error) {
 	var job raftfsm.Job
 	var alone bool
@@ -118,7 +121,7 @@ func (s *Server) ownHits(ctx context.Context, caller build.ID, steps []lineage.S
 	}
 }
 
-// hits returns a job once for each of the steps that it got from a cache.
+// hits returns one entry for each of the steps that the given CI job got from a cache.
 func (s *Server) hits(ctx context.Context, run build.ID, steps []lineage.Step) (jobs []*provenance.Job, _ error) {
 	got, err := s.farm.Hits.Of(ctx, run)
 	if err != nil {

@@ -25,9 +25,10 @@ import (
 )
 
 const (
-	// fullBytes is the size after which an answer takes no further statement.
+	// fullBytes is the response size at which no further statement is added.
 	fullBytes = 8 << 20
-	// maxStatementBytes keeps a bundle, which is base64, within what a client reads. It is enough for 200,000 inputs.
+	// maxStatementBytes limits a statement, so that its base64-encoded bundle stays within the size that a client reads. It
+	// is enough for 200,000 inputs.
 	maxStatementBytes = 36 << 20
 )
 
@@ -40,19 +41,19 @@ type Server struct {
 	slots *slots
 }
 
-// New makes a server. steps returns the index for one call, which takes the caller from the call's context.
-// cluster are this node's copies of the cluster's keys.
+// New returns a Provenance server. steps returns a client of the lineage index for one call, and that client takes the
+// caller from the call's context. cluster holds this node's copies of the cluster's keys.
 func New(farm *service.Server, steps func() lineage.Farm, cluster []*keys.Signer) *Server {
 	return &Server{farm: farm, steps: steps, keys: cluster, slots: newSlots()}
 }
 
-// refusal is the reason why the farm signs nothing. Asking again does not help.
+// refusal is an error that says why the farm refuses to sign a statement. A retry will not help.
 type refusal struct{ error }
 
-// GRPCStatus gives a refusal its code.
+// GRPCStatus returns the gRPC status of a refusal.
 func (r refusal) GRPCStatus() *status.Status { return status.New(codes.FailedPrecondition, r.Error()) }
 
-// admit begins a call. Call leave at its end.
+// admit authenticates a call, and waits for a free slot. Call leave when the call ends.
 func (s *Server) admit(ctx context.Context) (caller build.ID, leave func(), err error) {
 	caller, left, err := s.farm.Admit(ctx)
 	if err != nil {
@@ -140,7 +141,7 @@ func (s *Server) stated(ctx context.Context, index lineage.Farm, e *opened, step
 	return s.sign(facts.Action())
 }
 
-// sign returns a statement as a bundle.
+// sign signs a statement, and returns it as a bundle.
 func (s *Server) sign(statement []byte, unstated error) ([]byte, error) {
 	if unstated != nil {
 		return nil, refusal{unstated}

@@ -12,11 +12,12 @@ import (
 const (
 	// atOnce is how many calls are served at a time. Each may hold a whole graph in memory.
 	atOnce = 4
-	// ofOneAccount is how many of them one account may have. Its other calls wait behind its own, and before nobody else's.
+	// ofOneAccount is how many calls of one account are served at once. The account's further calls wait for its own calls
+	// to end, and do not delay other accounts.
 	ofOneAccount = 2
 )
 
-// slots bounds the calls that are served.
+// slots limits the number of concurrent calls, in total and per account.
 type slots struct {
 	all *semaphore.Weighted
 
@@ -33,7 +34,7 @@ func newSlots() *slots {
 	return &slots{all: semaphore.NewWeighted(atOnce), shares: map[build.ID]*share{}}
 }
 
-// take waits for a slot. The error is that of ctx.
+// take waits for a free slot. It fails only if ctx ends.
 func (s *slots) take(ctx context.Context, account build.ID) (release func(), err error) {
 	own := s.count(account, 1)
 	if err = own.Acquire(ctx, 1); err == nil {
@@ -52,7 +53,7 @@ func (s *slots) take(ctx context.Context, account build.ID) (release func(), err
 	}, nil
 }
 
-// count adds to the calls of an account, and returns its share.
+// count adjusts the number of an account's calls by `calls`, and returns the account's semaphore.
 func (s *slots) count(account build.ID, calls int) *share {
 	s.mu.Lock()
 	defer s.mu.Unlock()

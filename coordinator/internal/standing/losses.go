@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// earnings returns what each worker has earned in an entry, for all workers whose credits have moved. Deposits,
-// transfers, gifts and withdrawn stake are not earned.
+// earnings returns how much each worker earned in a Raft entry. It includes every worker whose credits moved. Deposits,
+// transfers, gifts and withdrawn stake do not count as earnings.
 func earnings(st *raftfsm.State, a *raftfsm.Applied) map[build.ID]escrow.Credits {
 	out := map[build.ID]escrow.Credits{}
 	for i := range a.Bookings {
@@ -29,8 +29,8 @@ func earnings(st *raftfsm.State, a *raftfsm.Applied) map[build.ID]escrow.Credits
 	return out
 }
 
-// losses returns what each worker has lost in an entry. The parts of one fine go to several accounts, and are one loss.
-// A debt counts when it arises, and not again when it is paid.
+// losses returns each worker's losses in a Raft entry. A fine that is split among several accounts is one loss. A debt
+// counts when it arises, and not again when it is paid.
 func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss {
 	out := map[build.ID][]*gavelv1.Loss{}
 	add := func(m *escrow.Booking, owed bool) {
@@ -74,7 +74,8 @@ func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss 
 	return out
 }
 
-// payerOf returns the account that pays for a requester, because each CI job is another one.
+// payerOf returns the payer of a CI job, or the requester itself if it is not a CI job. Each CI job has a new account,
+// so only its payer is a stable identity.
 func payerOf(st *raftfsm.State, requester build.ID) build.ID {
 	if job, ok := st.Job(requester); ok {
 		return job.Payer
@@ -89,8 +90,9 @@ const (
 	kindForfeit = "forfeit"
 )
 
-// explain says why a worker has paid in a build. A debt has no purpose, and the purpose of a fine may name the fee that
-// it pays, so the worker's runs tell the reason.
+// explain returns the kind of a worker's loss in a build, and the reason in words. The booking's purpose is often not
+// enough: a debt has none, and a fine's purpose may only name the fee that it pays. So the reason is also derived from
+// the worker's attempts.
 func explain(b *build.Build, worker build.ID, purpose string) (kind, reason string, differs bool) {
 	const silent = "it did not answer in time or gave the work up, as when a machine stalls, stops or loses its network"
 	ran := func(so func(*build.Attempt) bool) bool {

@@ -1,6 +1,6 @@
-// Package standing records each worker's newest losses with their reasons, and how much of its available credits it has
-// earned. The farm state keeps neither. The package follows the entries that this coordinator applies, and decides
-// nothing. A coordinator that skipped entries by loading a snapshot may know fewer losses than another.
+// Package standing records each worker's most recent losses with their reasons, and how much of its available credits
+// it has earned. The farm state has neither. The package follows the Raft entries that this coordinator applies, and
+// decides nothing. A coordinator that skipped entries by loading a snapshot may know fewer losses than its peers.
 package standing
 
 import (
@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	// maxLosses is how many losses of one worker are kept. A worker that is away gets no new work, so it misses only
-	// the losses of the builds that it had.
+	// maxLosses is how many losses are kept per worker. That suffices for a worker that is offline: it gets no new work, so
+	// it can only lose money in the builds that it already had.
 	maxLosses = 128
 	// saveEvery is how often earnings are saved. A loss is saved at once.
 	saveEvery = 30 * time.Second
@@ -61,7 +61,7 @@ type account struct {
 	Losses              []*gavelv1.Loss
 }
 
-// Open reads a book. It begins an empty one if the file is missing or damaged.
+// Open reads a Book from its file. It starts with an empty Book if the file is missing or damaged.
 func Open(path string, log *slog.Logger) *Book {
 	b := &Book{path: path, lost: make(chan struct{}, 1)}
 	raw, err := os.ReadFile(path)
@@ -105,7 +105,7 @@ func (b *Book) save() error {
 	return err
 }
 
-// Observe counts an entry. st is the state after it.
+// Observe records the earnings and losses in an applied Raft entry. st is the state after that entry.
 func (b *Book) Observe(st *raftfsm.State, a *raftfsm.Applied) {
 	if len(a.Bookings)+len(a.Debts) == 0 {
 		return
@@ -133,7 +133,8 @@ func (b *Book) Observe(st *raftfsm.State, a *raftfsm.Applied) {
 	}
 }
 
-// account returns a worker's record for a change. It is a copy that replaces the old one, which save may be reading.
+// account returns a worker's record for the caller to modify. The record is a copy that replaces the old one, because
+// save may be reading the old one.
 func (b *Book) account(st *raftfsm.State, worker build.ID) *account {
 	if b.saved.Workers == nil {
 		b.saved.Workers = map[string]*account{}
@@ -156,7 +157,8 @@ func (b *Book) account(st *raftfsm.State, worker build.ID) *account {
 	return own
 }
 
-// Of returns a worker's standing, with its losses after an entry. It returns nil for another account.
+// Of returns a worker's stake and earnings, and its losses after the Raft index `after`. It returns nil if the account
+// is not a worker.
 func (b *Book) Of(st *raftfsm.State, worker build.ID, after uint64) *gavelv1.Standing {
 	w, ok := st.Worker(worker)
 	if !ok {
@@ -190,7 +192,7 @@ func (b *Book) Slashes(st *raftfsm.State, worker build.ID) []*gavelv1.Loss {
 	return slices.DeleteFunc(b.Of(st, worker, 0).GetLosses(), func(l *gavelv1.Loss) bool { return l.GetKind() != kindSlash })
 }
 
-// Convicted returns the worker of a remembered slash for the result with this manifest.
+// Convicted returns the worker that was slashed for the result with this manifest, if that loss is still recorded.
 func (b *Book) Convicted(manifest [32]byte) (worker build.ID, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,7 +1,8 @@
-// Package vitals decides whether a coordinator can serve clients, can lead, and has the same state as
-// the others. It exchanges a pulse with each peer, and never waits for a disk or for the farm state.
+// Package vitals decides whether a coordinator can serve clients, whether it can lead, and whether it has the same
+// state as the others. It regularly exchanges a health message, the pulse, with each peer. It never waits for a disk or
+// for the farm state.
 //
-// A fault alone changes only what the node reports. The node turns clients away or hands the lead over
-// only if another can do better, so a farm that is slow everywhere, or has one coordinator, goes on
-// as it is. It calls its own state wrong only if a majority of the voters agree on another.
+// A fault alone changes only what the node reports. The node refuses clients or hands over leadership only if another
+// node can do better. So a farm that is slow everywhere, or has one coordinator, continues unchanged. The node
+// considers its own state wrong only if a majority of the voters agree on a different state.
 package vitals

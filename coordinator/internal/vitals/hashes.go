@@ -13,7 +13,7 @@ type Hashes struct {
 	}
 }
 
-// Add notes the hash after the newest entry, or after a snapshot.
+// Add records the state hash after the newest Raft entry, or after a snapshot.
 func (h *Hashes) Add(index uint64, hash [32]byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

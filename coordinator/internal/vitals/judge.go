@@ -13,7 +13,7 @@ import (
 	"gavel/coordinator/consensus"
 )
 
-// sight is all that a node knows at one look.
+// sight holds the facts about the node and its peers that one health check has collected.
 type sight struct {
 	self    string // its id in Raft
 	voters  int
@@ -24,9 +24,9 @@ type sight struct {
 	peers   []peer
 }
 
-// verdict is what follows from the looks so far.
+// verdict is the conclusion about the node's health from all checks so far.
 type verdict struct {
-	// For the peers; see gavelv1.PulseResponse.
+	// These fields are reported to the peers; see gavelv1.PulseResponse.
 	leader      string
 	sound, well bool
 	unreached   []string
@@ -43,7 +43,7 @@ type verdict struct {
 // errNoLeader is the fault of a node that hears no leader.
 var errNoLeader = errors.New("no coordinator leads, or this coordinator is cut off from the leader: more than half of the coordinators must run and reach each other")
 
-// judge turns sights into verdicts. It reads no clock and has no effects.
+// judge turns a series of health observations into verdicts. It reads no clock and has no side effects.
 type judge struct {
 	faulty, better, alone, unfit int // for how many looks in a row each has held
 
@@ -52,7 +52,7 @@ type judge struct {
 	fenced  bool
 }
 
-// count counts the looks in a row at which something holds.
+// count updates and returns the number of consecutive health checks in which a condition was true.
 func count(looks *int, holds bool) int {
 	*looks++
 	if !holds {
@@ -111,7 +111,7 @@ func (s *sight) diskFault() error {
 	return s.hung
 }
 
-// clockFault finds a clock that is so far from those of a majority that tokens are refused.
+// clockFault returns an error if this node's clock differs so much from a majority's clocks that tokens are refused.
 func (s *sight) clockFault() error {
 	var against []peer
 	for _, p := range s.peers {
@@ -125,7 +125,8 @@ func (s *sight) clockFault() error {
 	return fmt.Errorf("its clock is %s most other coordinators' clocks; set the time", apart(-against[0].offset))
 }
 
-// apart says by how much a clock is ahead, in steps that do not change from one pulse to the next.
+// apart describes how far one clock is ahead of or behind another. It rounds to 10 s, so that the text does not change
+// with every pulse.
 func apart(ahead time.Duration) string {
 	by := ahead.Abs().Round(10 * time.Second).String()
 	if ahead < 0 {
@@ -134,7 +135,8 @@ func apart(ahead time.Duration) string {
 	return by + " ahead of"
 }
 
-// linkFault finds what keeps this node from following the leader, or from sending it commands.
+// linkFault returns the network fault that keeps this node from following the leader or from sending it commands, if
+// any.
 func (j *judge) linkFault(s sight) error {
 	i := slices.IndexFunc(s.peers, func(p peer) bool { return p.id == s.raft.Leader })
 	if count(&j.lacking, s.applied < j.goal && i >= 0) == 0 {
@@ -159,7 +161,7 @@ func (j *judge) linkFault(s sight) error {
 	return nil
 }
 
-// silence says why a peer gave no answer.
+// silence describes why a peer did not answer.
 func (p *peer) silence() string {
 	switch code := status.Code(p.silent); {
 	case code == codes.Unauthenticated && p.timed && p.offset.Abs() > clockWarning:
@@ -170,14 +172,15 @@ func (p *peer) silence() string {
 	return p.name + " does not answer at its port for clients"
 }
 
-// betterPeer reports whether another coordinator can serve clients without this one as the leader.
+// betterPeer reports whether another voter is healthy enough to serve clients, and does not depend on this node as its
+// leader.
 func (s *sight) betterPeer() bool {
 	return slices.ContainsFunc(s.peers, func(p peer) bool {
 		return p.votes && p.pulse.GetWell() && p.pulse.Leader != s.self
 	})
 }
 
-// majorityWithout reports whether the other voters may have a leader that this node knows nothing of.
+// majorityWithout reports whether the other voters might have elected a leader without this node's knowledge.
 func (s *sight) majorityWithout() bool {
 	n := 0
 	for _, p := range s.peers {
@@ -188,8 +191,9 @@ func (s *sight) majorityWithout() bool {
 	return 2*n > s.voters
 }
 
-// succession returns the voters that could lead in this node's place, and whether this node is out of
-// reach: most followers that answer say so (deaf), or none of several answers.
+// succession returns the voters that could take over as leader. It also returns an error if this node seems cut off.
+// That is the case if most answering followers cannot reach it (deaf is then true), or if it reaches none of several
+// peers.
 func (s *sight) succession() (successors []string, deaf bool, unreachable error) {
 	var silent []string
 	answer, complain := 0, 0
@@ -217,7 +221,7 @@ func (s *sight) succession() (successors []string, deaf bool, unreachable error)
 	return successors, false, nil
 }
 
-// remarks returns a sentence for each fault that the node sees in itself or between itself and a peer.
+// remarks returns one sentence for each fault that the node has found in itself or in its connection to a peer.
 func (v *verdict) remarks() (all []string) {
 	if v.fenced != nil {
 		all = append(all, "it turns clients away: "+v.fenced.Error())

@@ -3,39 +3,42 @@ package vitals
 import "time"
 
 const (
-	// lookEvery is the pause between two judgements. Patience is counted in looks and not in time, so
-	// a process that was paused has not waited for anything when it goes on.
+	// lookEvery is the interval between two health checks. Time limits are counted in checks and not by the clock, so a
+	// process that was paused does not find them expired when it resumes.
 	lookEvery = 250 * time.Millisecond
-	// actLooks is for how many looks a fault must last before the node acts. With the second that it
-	// takes to notice one, workers have moved before their assignments expire after 4.5 s.
+	// actLooks is the number of consecutive health checks that a fault must last before the node acts on it. Together with
+	// the second that it takes to notice a fault, this lets workers switch coordinators before their assignments expire
+	// after 4.5 s.
 	actLooks = 6
-	// aloneLooks takes its place if no peer answers, which slowness alone can cause.
+	// aloneLooks replaces actLooks if no peer answers. It is higher, because mere slowness can cause that.
 	aloneLooks = 14
-	// behindLooks is for how many looks a follower may lack an entry that the leader has applied.
+	// behindLooks is the number of consecutive health checks for which a follower may lack an entry that the leader has
+	// applied.
 	behindLooks = 8
 
-	// pulseEvery is the pause between two pulses to a peer, and pulseLimit how long the answer may take.
+	// pulseEvery is the interval between two pulses (health messages) to a peer. pulseLimit is the timeout for the answer.
 	pulseEvery = 500 * time.Millisecond
 	pulseLimit = time.Second
 
-	// stallLimit is how long a write may take before it is a fault, and waitLimit how long commands may
-	// go without a decision. The second is longer than an election.
+	// stallLimit is how long a disk write may take before it counts as a fault. waitLimit is how long commands may wait for
+	// a decision, and is longer than an election.
 	stallLimit = time.Second
 	waitLimit  = 5 * time.Second
-	// slowLooks is for how many looks a fault must last before a node that has nobody to give way to
-	// reports it.
+	// slowLooks is the number of consecutive health checks that a fault must last before the node reports it, if no other
+	// node could take over.
 	slowLooks = 16
 
-	// A leader that has handed over does so again after restFirst at the earliest, and each further time
-	// after twice as long, up to restMost. So a fault that all have does not keep the lead moving.
+	// After handing over leadership, a node waits at least restFirst before it does so again. The wait doubles each time,
+	// up to restMost. So a fault that all nodes share does not keep leadership moving.
 	restFirst = 5 * time.Second
 	restMost  = 5 * time.Minute
 
-	// clockWarning is from which difference between two clocks on it is reported. Beyond clockLimit
-	// tokens are refused (api.Authenticate).
+	// clockWarning is the smallest difference between two clocks that is reported. Beyond clockLimit, tokens are refused
+	// (see api.Authenticate).
 	clockWarning = 30 * time.Second
 	clockLimit   = 2 * time.Minute
 
-	// hashesKept is for how many entries the state hash is remembered: some seconds of the busiest farm.
+	// hashesKept is the number of recent Raft entries whose state hash is remembered. That covers a few seconds on the
+	// busiest farm.
 	hashesKept = 4096
 )

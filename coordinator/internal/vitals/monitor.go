@@ -17,7 +17,7 @@ import (
 	"gavel/internal/node/watch"
 )
 
-// ErrOdd is wrapped by the error of Run.
+// ErrOdd means that this node's state differs from the state of a majority. The error of Run wraps it.
 var ErrOdd = errors.New("this coordinator's state differs from that of the majority")
 
 // Raft is the node's part in the cluster. consensus.Node implements it.
@@ -63,8 +63,8 @@ func New(c Config) *Monitor {
 	return m
 }
 
-// Run watches until ctx ends. It returns earlier, with an error, if the node's state is wrong. The node
-// is then fenced for good.
+// Run monitors the node until ctx ends. If the node's state turns out to be wrong, Run returns an error at once, and
+// the node refuses clients from then on.
 func (m *Monitor) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var loops sync.WaitGroup
@@ -117,7 +117,8 @@ func (m *Monitor) see() sight {
 	return s
 }
 
-// look judges again and again. It writes no log, whose file may be on the disk that hangs.
+// look checks the node's health periodically, and stores each verdict. It does not log, because the log file may be on
+// the disk that hangs.
 func (m *Monitor) look(ctx context.Context) {
 	var j judge
 	for retry.Pause(ctx, lookEvery) {
@@ -133,7 +134,7 @@ func (m *Monitor) look(ctx context.Context) {
 	}
 }
 
-// handOver hands the lead over whenever the verdict says so.
+// handOver transfers leadership whenever the current verdict says that this node should resign.
 func (m *Monitor) handOver(ctx context.Context) {
 	var last time.Time
 	rests := retry.Backoff{First: restFirst, Most: restMost}
@@ -151,7 +152,7 @@ func (m *Monitor) handOver(ctx context.Context) {
 	}
 }
 
-// report logs each fault once, and its end.
+// report logs each fault once when it appears, and once when it ends.
 func (m *Monitor) report(ctx context.Context) {
 	var before []string
 	for retry.Pause(ctx, lookEvery) {
@@ -228,7 +229,8 @@ func (m *Monitor) Measure(r *watch.Registry) {
 	})
 }
 
-// named returns one peer of each name. A new coordinator may have the name of one that is leaving.
+// named returns the peers by name. A new coordinator may have the same name as one that is leaving, and the voter is
+// then preferred.
 func (m *Monitor) named() map[string]peer {
 	all := make(map[string]peer)
 	for _, p := range m.now.Load().peers {

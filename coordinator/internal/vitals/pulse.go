@@ -19,10 +19,10 @@ import (
 	"gavel/coordinator/members"
 )
 
-// timeKey is the trailer with the time of day of the coordinator that answers.
+// timeKey is the gRPC trailer in which the answering coordinator sends its wall-clock time.
 const timeKey = "gavel-wall-millis"
 
-// peer is what the last pulse has told of another coordinator.
+// peer holds another coordinator's status from its last pulse (health message).
 type peer struct {
 	name, id string // id is its id in Raft
 	votes    bool
@@ -59,8 +59,8 @@ func (s server) Pulse(ctx context.Context, in *gavelv1.PulseRequest) (*gavelv1.P
 	}, nil
 }
 
-// round asks all peers at once for their pulse and their state hash after an entry. It notes each answer
-// as it comes. It returns an error if the answers show that this node's state is wrong.
+// round asks all peers concurrently for their health and for their state hash after the Raft entry at index. It records
+// each answer as it arrives. It returns an error if the answers show that this node's state is wrong.
 func (m *Monitor) round(ctx context.Context, index uint64) error {
 	own, others := m.config.Hashes.at(index), m.config.Members.Others()
 	hashes := make([][]byte, len(others))

@@ -7,13 +7,13 @@ import (
 	"gavel/coordinator/members"
 )
 
-// Trailers of a pulse. Earlier releases send neither.
+// These are the gRPC trailers of a pulse (health message). Earlier releases send neither.
 const (
 	damagedKey = "gavel-damaged" // "true" while the coordinator may lack what it had
 	termKey    = "gavel-term"    // Raft's
 )
 
-// Survey is what the other members say to a coordinator that wants to copy from them.
+// Survey summarises the health of the other members, for a coordinator that wants to copy their data.
 type Survey struct {
 	Others int
 	Whole  int    // those that run, and know of no loss
