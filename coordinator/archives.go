@@ -20,7 +20,7 @@ import (
 // members are replaced.
 
 // ReadArchive implements gavelv1.MembershipServer.
-func (e *entrance) ReadArchive(ctx context.Context, in *gavelv1.ReadArchiveRequest) (*gavelv1.ReadArchiveResponse, error) {
+func (e *membershipServer) ReadArchive(ctx context.Context, in *gavelv1.ReadArchiveRequest) (*gavelv1.ReadArchiveResponse, error) {
 	if _, err := e.node.service.Coordinator(ctx); err != nil {
 		return nil, err
 	}

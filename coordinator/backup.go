@@ -37,7 +37,7 @@ const (
 )
 
 // Backup implements gavelv1.MembershipServer.
-func (e *entrance) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServer[gavelv1.BackupPart]) error {
+func (e *membershipServer) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStreamingServer[gavelv1.BackupPart]) error {
 	n, ctx := e.node, out.Context()
 	// Accept only a token that is addressed to this node, not a farm-wide token. Every coordinator sees the
 	// admin's farm-wide tokens, and could reuse one of them to fetch this node's keys.
@@ -108,7 +108,7 @@ func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err e
 	if w.Writer, err = backup.NewWriter(to); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{w.awaitWhole, w.addSettings, w.addRecords, w.addState, w.addStore} {
+	for _, step := range []func(context.Context) error{w.awaitCaughtUp, w.addSettings, w.addRecords, w.addState, w.addStore} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -116,8 +116,8 @@ func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err e
 	return w.End(&w.head)
 }
 
-// awaitWhole waits until this node has all data that the farm has acknowledged.
-func (w *backupWriter) awaitWhole(ctx context.Context) error {
+// awaitCaughtUp waits until this node has all data that the farm has acknowledged.
+func (w *backupWriter) awaitCaughtUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, backupPatience)
 	defer cancel()
 	_, _, err := w.members.raft.Load().Propose(ctx, nil)

@@ -43,7 +43,7 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 	if remote.Is(w.config.Store) {
 		w.head.Service = w.config.Store
 	}
-	if err := errors.Join(w.moveAgain(ctx, w.stores), w.stores.mirror.CopyAll(ctx)); err != nil { // first fetch the data that only other coordinators have so far
+	if err := errors.Join(w.migrateNewData(ctx, w.stores), w.stores.mirror.CopyAll(ctx)); err != nil { // first fetch the data that only other coordinators have so far
 		w.head.Lacks = err.Error()
 	}
 	if err := w.copyEngine(ctx); err != nil {

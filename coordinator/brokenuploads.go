@@ -26,7 +26,7 @@ func (s *stores) removeBrokenUploads(ctx context.Context, from remote.Service, l
 		RemoveBroken(ctx context.Context, before time.Time) (uploads int, err error)
 	})
 	for ; ok; ok = retry.Pause(ctx, brokenEvery) {
-		n, err := bucket.RemoveBroken(ctx, s.outlived(brokenAfter))
+		n, err := bucket.RemoveBroken(ctx, s.expiryCutoff(brokenAfter))
 		if n > 0 {
 			log.Info("removed the parts of broken uploads", "uploads", n)
 		}

@@ -95,9 +95,9 @@ func (c *Config) keepsLogs(farm keeping.Periods) bool {
 	return own == 0
 }
 
-// recordUse returns the interval at which the store must update the last-use time of a blob that is in
+// recordUseInterval returns the interval at which the store must update the last-use time of a blob that is in
 // use.
-func (s *stores) recordUse() time.Duration {
+func (s *stores) recordUseInterval() time.Duration {
 	return min(budget.UseEvery(s.retained().Lease), retention.UseEvery(cmp.Or(s.retained().Blobs, retention.Least)))
 }
 
@@ -107,9 +107,9 @@ func (n *node) bounded(s *stores) bool {
 	return s.budget.Config().Bytes > 0 && !remote.Is(n.config.Store)
 }
 
-// unswept returns the hashes of the blobs that a sweep must not delete. If the store has a size limit, the results of
+// neededBlobs returns the hashes of the blobs that a sweep must not delete. If the store has a size limit, the results of
 // settled builds are not included, because eviction does not protect them either.
-func (n *node) unswept(ctx context.Context) (map[string]bool, error) {
+func (n *node) neededBlobs(ctx context.Context) (map[string]bool, error) {
 	s := n.stores
 	if !n.bounded(s) {
 		return s.access.Needed(ctx)
@@ -174,8 +174,8 @@ func (n *node) copyEvidence(ctx context.Context) error {
 	return n.stores.mirror.CopyAll(ctx)
 }
 
-// routine wraps a background loop so that its reads do not update the last-use time of blobs.
-func routine(loop func(context.Context)) func(context.Context) {
+// asMaintenance wraps a background loop so that its reads do not update the last-use time of blobs.
+func asMaintenance(loop func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) { loop(lastuse.Routine(ctx, nil)) }
 }
 
@@ -189,13 +189,13 @@ func (l evictedLogs) Each(ctx context.Context, visit func(bytes int64, written t
 	})
 }
 
-// beginEvicting starts the evictor and the disk reserves. Call it after the file index is open and
+// startEvictor starts the evictor and the disk reserves. Call it after the file index is open and
 // before the mirror runs.
-func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
+func (n *node) startEvictor(s *stores, results *actioncache.Server) {
 	e := s.evictor
-	s.here.blobs.SetRecordUse(s.recordUse()) // the store was opened before the farm's retention was read
-	e.Store = linked{s.here.blobs, n.config.linkedBlobs()}
-	e.Rooms, e.Reclaim, e.Logs = s.rooms, s.here.db.ReclaimDead, evictedLogs{s.logs}
+	s.here.blobs.SetRecordUse(s.recordUseInterval()) // the store was opened before the farm's retention was read
+	e.Store = hardLinkedStore{s.here.blobs, n.config.linkedBlobs()}
+	e.Rooms, e.Reclaim, e.Logs = s.diskUsage, s.here.db.ReclaimDead, evictedLogs{s.logs}
 	_ = os.RemoveAll(filepath.Join(s.dir, budget.BackupDir)) // of a backup that a crash has ended; the next one tries again
 	if remote.Is(n.config.Store) {
 		e.Needs = func(context.Context) (budget.Needs, error) { return budget.Needs{Known: time.Now()}, nil }
@@ -210,16 +210,16 @@ func (n *node) beginEvicting(s *stores, results *actioncache.Server) {
 	}
 	e.Holdings, s.access.RoomFor = n.holdings, s.budget.Check
 	e.Elsewhere = func(d cas.Digest) bool { return s.budget.ServiceFull != nil || s.here.imageBlobs.Has(d) }
-	n.begin(e.Run)
+	n.startLoop(e.Run)
 	for _, r := range n.config.reserves() {
-		n.begin(func(ctx context.Context) { r.Run(ctx, s.budget, s.here.db.RoomToReclaim, n.log) })
+		n.startLoop(func(ctx context.Context) { r.Run(ctx, s.budget, s.here.db.RoomToReclaim, n.log) })
 	}
 }
 
-// rooms returns disk usage in bytes for budget.Evictor.Rooms. `kept` is the size of the blobs that the
+// diskUsage returns disk usage in bytes for budget.Evictor.Rooms. `kept` is the size of the blobs that the
 // transparency log needs, plus the recorded cache hits of CI jobs. `small` is the size of the small blobs
 // in the database.
-func (s *stores) rooms(ctx context.Context) (kept, small int64, err error) {
+func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 	sharers := int64(s.budget.Config().Sharers)
 	rows := func(first, last kv.Table) int64 {
 		size, failed := s.here.db.TablesSize(first, last)
@@ -236,8 +236,8 @@ func (s *stores) rooms(ctx context.Context) (kept, small int64, err error) {
 // proposal and no remote call. While the node or its file index is still catching up, the list may be
 // incomplete. Needs.Known then does not advance, so no further blobs become old enough to evict.
 func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
-	k := &knowledge{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
-	n.begin(func(ctx context.Context) {
+	k := &upToDateTime{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
+	n.startLoop(func(ctx context.Context) {
 		k.run(ctx, func() bool { return n.catchUp.reached.Load() && n.lineage.AwaitIndexed(ctx, indexPatience) == nil })
 	})
 	here := service.Store{Store: s.here.blobs, Kept: s.here.kept}
@@ -251,10 +251,10 @@ func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
 	}
 }
 
-// knowledge records the last time at which this node was up to date, that is, knew all builds and the
+// upToDateTime records the last time at which this node was up to date, that is, knew all builds and the
 // blobs that their proofs need. The time is saved as an empty file's modification time, so it survives a
 // restart and needs no disk space.
-type knowledge struct {
+type upToDateTime struct {
 	path         string
 	asked, moved chan struct{} // each buffers at most one signal
 
@@ -274,7 +274,7 @@ func (c *Config) forgetKnown() error {
 
 // run serves the requests from refresh until ctx ends. For each request it calls complete, and if the
 // result is true, it sets k.at to the time at which that call began.
-func (k *knowledge) run(ctx context.Context, complete func() bool) {
+func (k *upToDateTime) run(ctx context.Context, complete func() bool) {
 	if info, err := os.Stat(k.path); err == nil && info.ModTime().Before(time.Now()) {
 		k.set(info.ModTime())
 	}
@@ -295,14 +295,14 @@ func (k *knowledge) run(ctx context.Context, complete func() bool) {
 	}
 }
 
-func (k *knowledge) set(at time.Time) {
+func (k *upToDateTime) set(at time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.at = at
 }
 
 // refresh asks the run loop to update k.at, waits up to indexWait for the update, and returns k.at.
-func (k *knowledge) refresh(ctx context.Context) time.Time {
+func (k *upToDateTime) refresh(ctx context.Context) time.Time {
 	select {
 	case <-k.moved:
 	default:
@@ -330,16 +330,16 @@ func (c *Config) linkedBlobs() (dirs []string) {
 	return dirs
 }
 
-// linked is a store that also removes other coordinators' hard links when it evicts a large blob. Disk space is
+// hardLinkedStore is a store that also removes other coordinators' hard links when it evicts a large blob. Disk space is
 // freed only when all links are gone, and a stopped coordinator cannot remove its own link. All links of a file
 // share one last-use time.
-type linked struct {
+type hardLinkedStore struct {
 	*disk.Store
 	others []string
 }
 
 // Evict implements budget.Store.
-func (l linked) Evict(ctx context.Context, blobs []cas.Digest, before time.Time) ([]cas.Digest, error) {
+func (l hardLinkedStore) Evict(ctx context.Context, blobs []cas.Digest, before time.Time) ([]cas.Digest, error) {
 	gone, err := l.Store.Evict(ctx, blobs, before)
 	for _, dir := range l.others {
 		err = errors.Join(err, disk.EvictLinks(ctx, dir, gone, before))

@@ -9,18 +9,18 @@ import (
 	"gavel/raftfsm"
 )
 
-// copying is one kind of data that a candidate must copy from the members
+// copyTask is one kind of data that a candidate must copy from the members
 // before it becomes a member.
-type copying struct {
+type copyTask struct {
 	what string // such as "the blobs"
 	copy func(context.Context) error
 }
 
-// beforeCounting registers data that the node must copy if it is a candidate. Call it while the node
+// addCandidateCopy registers data that the node must copy if it is a candidate. Call it while the node
 // starts. The copy function runs after the node has caught up with Raft's log, and is retried until it
 // returns nil.
-func (n *node) beforeCounting(what string, copy func(context.Context) error) {
-	n.copies = append(n.copies, copying{what, copy})
+func (n *node) addCandidateCopy(what string, copy func(context.Context) error) {
+	n.copies = append(n.copies, copyTask{what, copy})
 }
 
 // announce reports to the farm until ctx ends. If this node is a candidate, announce copies the members'
@@ -69,13 +69,13 @@ func (m *membership) copyAll(ctx context.Context) error {
 	return nil
 }
 
-// begin starts the membership loops. Raft must already be running.
-func (m *membership) begin(duties *duty.Duties) {
-	m.node.begin(m.follow)
-	m.node.begin(m.reconfigure)
-	m.node.begin(m.introduce)
-	m.node.begin(func(ctx context.Context) { m.announce(ctx, duties) })
+// startLoops starts the membership loops. Raft must already be running.
+func (m *membership) startLoops(duties *duty.Duties) {
+	m.node.startLoop(m.follow)
+	m.node.startLoop(m.reconfigure)
+	m.node.startLoop(m.introduce)
+	m.node.startLoop(func(ctx context.Context) { m.announce(ctx, duties) })
 	if m.node.config.Farm != "" {
-		m.node.begin(m.keepFarmFile)
+		m.node.startLoop(m.keepFarmFile)
 	}
 }

@@ -61,7 +61,7 @@ func (n *node) damages() []string {
 		all = append(all, "it copies the transparency log and the archive of builds from the others")
 	}
 	if n.losses.answers.Load() {
-		all = append(all, fmt.Sprintf("its record of cache hits was damaged, so gavel confirm cannot list earlier ones. Delete %s to end this message", n.config.aside(n.config.answersFile())))
+		all = append(all, fmt.Sprintf("its record of cache hits was damaged, so gavel confirm cannot list earlier ones. Delete %s to end this message", n.config.damagedPath(n.config.answersFile())))
 	}
 	if n.members.raft.Load().Health().Owing {
 		all = append(all, "it has dropped a part of Raft's log, and waits for the leader to send it again")
@@ -81,10 +81,10 @@ func hasWholePeer(s vitals.Survey) bool { return s.Whole > 0 }
 // has no peers, or the wait times out, awaitPeers returns the error with which the node refuses to start.
 func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.Survey) bool) error {
 	n.noteDamage(damage)
-	if !n.hasCompany() {
+	if !n.hasOtherMember() {
 		return fmt.Errorf("%w. No other coordinator has a copy, and nothing was changed: %s", damage, restoreAdvice)
 	}
-	n.starting.begin("it has found damage, and waits for the other coordinators")
+	n.starting.setStep("it has found damage, and waits for the other coordinators")
 	for began := time.Now(); !enough(vitals.Ask(ctx, n.links.Set)); {
 		if !retry.Pause(ctx, membersPause) || time.Since(began) > peersPatience {
 			return fmt.Errorf("%w. Too few other coordinators run and are whole, and nothing was changed: start them first, or %s", damage, restoreAdvice)
@@ -99,9 +99,9 @@ func markIncomplete(dir string) error {
 	return errors.Join(os.MkdirAll(aside, 0o700), durable.File{}.Write(filepath.Join(aside, incompleteName), nil), durable.SyncDir(dir))
 }
 
-// replace waits for a healthy peer, and then moves the given files out of the way. It does nothing if damage is nil.
+// setAsideDamaged waits for a healthy peer, and then moves the given files out of the way. It does nothing if damage is nil.
 // copyRecords later copies their contents from the peers.
-func (n *node) replace(ctx context.Context, damage error, paths ...string) error {
+func (n *node) setAsideDamaged(ctx context.Context, damage error, paths ...string) error {
 	if damage == nil {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (n *node) replace(ctx context.Context, damage error, paths ...string) error
 // checkFiles checks the node's bbolt files before they are opened.
 func (n *node) checkFiles(ctx context.Context) error {
 	c := &n.config
-	n.starting.begin("it checks its files")
+	n.starting.setStep("it checks its files")
 	if damage := boltcheck.File(c.lineageFile(), false); damage != nil {
 		n.noteDamage(damage)
 		if err := os.Remove(c.lineageFile()); err != nil {
@@ -122,18 +122,18 @@ func (n *node) checkFiles(ctx context.Context) error {
 		}
 	}
 	logged := exists(filepath.Join(publish.LogDir(c.Dir), "sealed"))
-	if err := n.replace(ctx, boltcheck.File(c.archiveFile(), logged), c.archiveFile()); err != nil {
+	if err := n.setAsideDamaged(ctx, boltcheck.File(c.archiveFile(), logged), c.archiveFile()); err != nil {
 		return err
 	}
-	if err := n.replace(ctx, boltcheck.File(c.outboxFile(), logged), c.evidenceFiles()...); err != nil {
+	if err := n.setAsideDamaged(ctx, boltcheck.File(c.outboxFile(), logged), c.evidenceFiles()...); err != nil {
 		return err
 	}
 	damage := boltcheck.File(c.answersFile(), false)
-	if damage != nil && !n.hasCompany() {
+	if damage != nil && !n.hasOtherMember() {
 		n.noteDamage(damage)
 		return fmt.Errorf("%w. Nothing was changed: delete that file to start without it. `gavel confirm` then cannot list earlier cache hits", damage)
 	}
-	if err := n.replace(ctx, damage, c.answersFile()); err != nil {
+	if err := n.setAsideDamaged(ctx, damage, c.answersFile()); err != nil {
 		return err
 	}
 	damage = boltcheck.File(filepath.Join(c.raftDir(), "raft.db"), n.in.OpenDisk == nil && exists(filepath.Join(c.raftDir(), "snapshots")))
@@ -153,10 +153,10 @@ func (n *node) checkFiles(ctx context.Context) error {
 // copyRecords copies the archive and waits for the transparency log, if one of them was set aside.
 func (n *node) copyRecords() {
 	c := &n.config
-	mark, answers, copyArchive := c.aside(incompleteName), c.aside(c.answersFile()), n.archiveCopier()
+	mark, answers, copyArchive := c.damagedPath(incompleteName), c.damagedPath(c.answersFile()), n.archiveCopier()
 	n.losses.records.Store(exists(mark))
 	n.losses.answers.Store(exists(answers))
-	n.begin(func(ctx context.Context) {
+	n.startLoop(func(ctx context.Context) {
 		for (n.losses.records.Load() || n.losses.answers.Load()) && retry.Pause(ctx, membersRest) {
 			n.losses.answers.Store(exists(answers))
 			if !n.losses.records.Load() || !n.catchUp.reached.Load() {
@@ -177,7 +177,7 @@ func (n *node) copyRecords() {
 // empty one, which repairStore fills from the peers.
 func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err error) {
 	dir, aside := format.Engine(store), filepath.Join(store, asideName)
-	n.starting.begin("it checks its store")
+	n.starting.setStep("it checks its store")
 	defer func() { n.found.opened.Store(db) }()
 	damage := n.found.engine.Swap(nil)
 	if !exists(dir) && exists(format.Files(store, "kept")) && !exists(filepath.Join(aside, incompleteName)) {
@@ -209,7 +209,7 @@ func (n *node) repairStore() {
 	if exists(filepath.Join(aside, incompleteName)) {
 		s.mirror.Emptied()
 	}
-	n.begin(func(ctx context.Context) {
+	n.startLoop(func(ctx context.Context) {
 		trouble, noted := n.warner("the store is not copied from the other coordinators yet"), false
 		var next time.Time
 		for retry.Pause(ctx, membersRest) {

@@ -56,10 +56,10 @@ func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	return d
 }
 
-// foreign returns the certificate for programs other than gavel, such as Bazel and browsers. That is the operator's
+// publicCertificate returns the certificate for programs other than gavel, such as Bazel and browsers. That is the operator's
 // certificate, or else the self-signed one. Until grpcMux has loaded the self-signed certificate, the log is served
 // with the node's own certificate.
-func (e *encryption) foreign() *tls.Certificate {
+func (e *encryption) publicCertificate() *tls.Certificate {
 	if e.operator != nil {
 		return e.operator.Current()
 	}
@@ -74,9 +74,9 @@ func (e *encryption) warnings() []string {
 	return slices.DeleteFunc([]string{e.operator.Warning()}, func(w string) bool { return w == "" })
 }
 
-// watch registers the expiry metrics of the operator's TLS certificate. The gauge for alerts, gavel_certificate_ending,
+// addMetrics registers the expiry metrics of the operator's TLS certificate. The gauge for alerts, gavel_certificate_ending,
 // has a value even if no certificate is configured.
-func (e *encryption) watch(r *watch.Registry) {
+func (e *encryption) addMetrics(r *watch.Registry) {
 	r.Gauge("gavel_certificate_left_seconds", "Time until the operator's TLS certificate expires; below 0 after that.", nil, func(set watch.Set) {
 		if e.operator != nil {
 			set(time.Until(e.operator.Current().Leaf.NotAfter).Seconds())
@@ -92,7 +92,7 @@ func (e *encryption) watch(r *watch.Registry) {
 // file is not enough to impersonate the node to gavel.
 func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 	d := e.mux(secure.GRPC, nil)
-	d.Foreign = e.foreign
+	d.Foreign = e.publicCertificate
 	if e.operator != nil {
 		return d, nil
 	}
@@ -102,9 +102,9 @@ func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 	return d, err
 }
 
-// plain returns a function that warns that a connection to a coordinator is not encrypted. If unencrypted
-// connections are forbidden, plain returns nil.
-func (e *encryption) plain(name, what string) func() {
+// plainTextWarner returns a function that warns that a connection to a coordinator is not encrypted. If unencrypted
+// connections are forbidden, it returns nil.
+func (e *encryption) plainTextWarner(name, what string) func() {
 	if e.only {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (e *encryption) plain(name, what string) func() {
 // toPeer returns the option for gRPC connections to a coordinator.
 func (e *encryption) toPeer(m members.Member) grpc.DialOption {
 	var fallback *secure.Fallback
-	if report := e.plain(m.Name, "gRPC"); report != nil {
+	if report := e.plainTextWarner(m.Name, "gRPC"); report != nil {
 		fallback = &secure.Fallback{Report: report}
 	}
 	return grpc.WithTransportCredentials(secure.Dialing(m.Address, secure.Only(e.cluster, m.ID), fallback))

@@ -42,7 +42,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	}
 	n.evidence, err = publish.Open(config)
 	if errors.Is(err, tlog.ErrDamaged) {
-		if err = n.replace(ctx, err, n.config.evidenceFiles()...); err == nil {
+		if err = n.setAsideDamaged(ctx, err, n.config.evidenceFiles()...); err == nil {
 			n.evidence, err = publish.Open(config)
 		}
 	} else if err != nil {
@@ -53,7 +53,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	}
 	n.onStop(n.evidence.Close)
 	n.states = monthstate.Open(filepath.Join(n.config.Dir, "states"))
-	n.begin(func(ctx context.Context) {
+	n.startLoop(func(ctx context.Context) {
 		n.states.Run(ctx, func(epoch uint64) bool {
 			_, err := n.evidence.ReadFile(evidence.EpochPath(epoch), evidence.MaxEpochBytes)
 			return err == nil
@@ -68,7 +68,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	})
 	n.standings = standing.Open(filepath.Join(n.config.Dir, "standing.json"), n.log)
 	n.fsm.Inspect(n.standings.Observe)
-	n.begin(func(ctx context.Context) { n.standings.Run(ctx, n.log) })
+	n.startLoop(func(ctx context.Context) { n.standings.Run(ctx, n.log) })
 	return n.serveWeb()
 }
 

@@ -94,9 +94,9 @@ func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool
 	return n.stores.keeper.Hear(records)
 }
 
-// beginRetaining starts the loop that keeps stores.retained up to date and logs each change. It also sets
+// startRetentionLoop starts the loop that keeps stores.retained up to date and logs each change. It also sets
 // n.currentRetention.
-func (n *node) beginRetaining(duties *duty.Duties) {
+func (n *node) startRetentionLoop(duties *duty.Duties) {
 	n.currentRetention = func(ctx context.Context) error {
 		if !n.catchUp.reached.Load() {
 			return errBehind
@@ -104,8 +104,8 @@ func (n *node) beginRetaining(duties *duty.Duties) {
 		n.followLeader(ctx)
 		return n.learnRetention(ctx, duties, true)
 	}
-	n.beforeCounting("the farm's retention", n.currentRetention)
-	n.begin(func(ctx context.Context) {
+	n.addCandidateCopy("the farm's retention", n.currentRetention)
+	n.startLoop(func(ctx context.Context) {
 		trouble := n.warner("cannot agree on the farm's retention yet")
 		var asked time.Time
 		var logged keeping.Periods
@@ -124,7 +124,7 @@ func (n *node) beginRetaining(duties *duty.Duties) {
 			}
 			if now := n.stores.retained(); now != logged {
 				logged = now
-				n.stores.here.blobs.SetRecordUse(n.stores.recordUse())
+				n.stores.here.blobs.SetRecordUse(n.stores.recordUseInterval())
 				n.log.Info("applies the farm's retention", "periods", now.Texts(), "all members have stated theirs", now.Known)
 			}
 		}

@@ -135,7 +135,7 @@ func TestANodeWithAnotherStateTakesThatOfTheOthers(t *testing.T) {
 		return err == nil
 	})
 	for i, config := range c.configs {
-		if kept := exists(filepath.Join(config.Dir, "damaged", "evidence.db")); kept != (i == 0) || exists(config.oddMark()) {
+		if kept := exists(filepath.Join(config.Dir, "damaged", "evidence.db")); kept != (i == 0) || exists(config.wrongStateMarker()) {
 			t.Errorf("node %d has set its state aside: %v", i, kept)
 		}
 	}
@@ -147,7 +147,7 @@ func TestANodeAloneNeverDiscardsItsState(t *testing.T) {
 	c.ready(0)
 	c.stops[0]()
 	config := c.configs[0]
-	check(t, os.WriteFile(config.oddMark(), nil, 0o600))
+	check(t, os.WriteFile(config.wrongStateMarker(), nil, 0o600))
 	if err := Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "no other coordinator") || exists(filepath.Join(config.Dir, "damaged")) {
 		t.Errorf("it ends with %v", err)
 	}

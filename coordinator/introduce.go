@@ -42,7 +42,7 @@ func MarkRemoved(dir string) error {
 }
 
 // Introduce implements gavelv1.MembershipServer.
-func (e *entrance) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) (*gavelv1.IntroduceResponse, error) {
+func (e *membershipServer) Introduce(ctx context.Context, in *gavelv1.IntroduceRequest) (*gavelv1.IntroduceResponse, error) {
 	caller, err := api.Authenticate(ctx, e.node.cluster, api.AudienceNode(e.self), time.Now())
 	if err != nil {
 		return nil, err

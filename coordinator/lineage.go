@@ -36,7 +36,7 @@ func (n *node) openLineage(files *stores) error {
 	})
 	n.answers.Refuted = n.lineage.Refuted
 	files.swept = n.lineage.Keeping(files.swept)
-	n.begin(routine(n.lineage.Run))
+	n.startLoop(asMaintenance(n.lineage.Run))
 	return nil
 }
 

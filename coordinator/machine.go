@@ -52,7 +52,7 @@ func exitAtOtherDraft() {
 // Snapshot encodes the present state.
 func (m machine) Snapshot() (raft.FSMSnapshot, error) {
 	index, raw := m.FSM.Snapshot()
-	return persisted{raw, func() error { return m.durable(index) }}, nil
+	return encodedSnapshot{raw, func() error { return m.durable(index) }}, nil
 }
 
 // Restore replaces the state with that of a snapshot.
@@ -63,15 +63,15 @@ func (m machine) Restore(r io.ReadCloser) error {
 	return err
 }
 
-// persisted is an encoded snapshot that is not written yet.
-type persisted struct {
+// encodedSnapshot is an encoded snapshot that is not written yet.
+type encodedSnapshot struct {
 	raw     []byte
 	durable func() error
 }
 
 // Persist calls p.durable, which waits until the transparency log's data is on disk, and then writes the
 // snapshot.
-func (p persisted) Persist(sink raft.SnapshotSink) error {
+func (p encodedSnapshot) Persist(sink raft.SnapshotSink) error {
 	err := p.durable()
 	if err == nil {
 		_, err = sink.Write(p.raw)
@@ -84,7 +84,7 @@ func (p persisted) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release does nothing; the garbage collector frees the bytes.
-func (p persisted) Release() {}
+func (p encodedSnapshot) Release() {}
 
 // expiresBefore reports whether an assignment of b expires before the farm time at, unless its worker renews it.
 func expiresBefore(b *build.Build, at int64) bool {

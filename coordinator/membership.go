@@ -123,7 +123,7 @@ func (m *membership) reconfigure(ctx context.Context) {
 		changed, wait := m.node.links.Changed(), membersRest
 		if !m.raftMatches() {
 			wait = membersPause
-			err := m.markCompany()
+			err := m.writeJoinedMarker()
 			if err == nil {
 				_, err = m.raft.Load().Reseat(m.wantedServers)
 			}
@@ -135,26 +135,26 @@ func (m *membership) reconfigure(ctx context.Context) {
 	}
 }
 
-// companyMark returns the path of a marker file beside the node's keys. The file records that other
+// joinedMarker returns the path of a marker file beside the node's keys. The file records that other
 // coordinators have joined this one. If the file exists and the node's directory is empty, the node has
 // lost its data and must not start. A node writes the file only if the node is the sole member of the
 // genesis and was not set up by gavel cluster init.
-func (c *Config) companyMark() string { return c.SealKey + ".joined" }
+func (c *Config) joinedMarker() string { return c.SealKey + ".joined" }
 
-func (m *membership) markCompany() error {
+func (m *membership) writeJoinedMarker() error {
 	c := &m.node.config
-	if c.Prepared || len(m.founders) > 1 || exists(c.companyMark()) {
+	if c.Prepared || len(m.founders) > 1 || exists(c.joinedMarker()) {
 		return nil
 	}
-	if err := farmdir.WriteFile(c.companyMark(), []byte("Other coordinators have joined this one. It must not start with an empty directory.\n"), 0o600); err != nil {
+	if err := farmdir.WriteFile(c.joinedMarker(), []byte("Other coordinators have joined this one. It must not start with an empty directory.\n"), 0o600); err != nil {
 		return fmt.Errorf(`%w; or set "prepared" in the configuration`, err)
 	}
 	return nil
 }
 
-// changing describes the step that a membership change is waiting for. It returns "" if no change is
+// describeChange describes the step that a membership change is waiting for. It returns "" if no change is
 // under way.
-func (m *membership) changing() (what string) {
+func (m *membership) describeChange() (what string) {
 	if own := m.copying.Load(); own != nil {
 		return *own
 	}

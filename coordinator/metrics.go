@@ -191,7 +191,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	n.watchStoreSize(r)
 	n.watchBudget(r)
 	n.watchCheckpoint(r)
-	n.encryption.watch(r)
+	n.encryption.addMetrics(r)
 	stop, err := watch.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.progress.Ready)
 	if err == nil {
 		n.onStop(stop)

@@ -32,7 +32,7 @@ func (n *node) openMirror(s *stores) error {
 	c := mirror.Config{
 		Members: n.links.Set, Disk: health.New(s.dir+" of "+n.config.Name, n.log), Place: "a mirrored directory", Log: n.log,
 	}
-	n.begin(func(ctx context.Context) { c.Disk.Run(ctx, s.here.blobs) })
+	n.startLoop(func(ctx context.Context) { c.Disk.Run(ctx, s.here.blobs) })
 	if remote.Is(n.config.Store) {
 		if err := n.openRemote(s, &c); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (n *node) openMirror(s *stores) error {
 	s.imageBlobs = blobs("layers", s.here.imageBlobs, s.registry.Needed)
 	if c.Service == nil {
 		all := blobs("blobs", s.here.blobs, nil)
-		n.begin(all.ShareUses(s.recordUse))
+		n.startLoop(all.ShareUses(s.recordUseInterval))
 		s.served.Store, s.swept = all, s.evictor
 	}
 	if s.bucket != nil {
@@ -124,8 +124,8 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 		})
 		service, probed, s.swept = s.bucket, s.bucket.Probed(), s.bucket
 	}
-	n.begin(func(ctx context.Context) { c.Service.Run(ctx, probed) })
-	n.begin(func(ctx context.Context) { s.removeBrokenUploads(ctx, direct, n.log) })
+	n.startLoop(func(ctx context.Context) { c.Service.Run(ctx, probed) })
+	n.startLoop(func(ctx context.Context) { s.removeBrokenUploads(ctx, direct, n.log) })
 	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
 	if s.budget.Config().Bytes > 0 {
 		s.served.Store = budget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
@@ -137,9 +137,9 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 func (n *node) serveMirror(g *grpc.Server) {
 	s := n.stores
 	s.mirror.Register(g, n.service.Coordinator)
-	n.begin(s.mirror.Run)
-	n.begin(n.leaveOldStore)
-	n.begin(func(ctx context.Context) {
+	n.startLoop(s.mirror.Run)
+	n.startLoop(n.leaveOldStore)
+	n.startLoop(func(ctx context.Context) {
 		for retry.Pause(ctx, tidyImagesEvery) {
 			if s.uptime.Doubt(tidyImagesEvery) > 0 { // the layers of an upload in progress would look old
 				continue

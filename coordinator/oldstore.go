@@ -37,7 +37,7 @@ func (n *node) moveOldStore(ctx context.Context, s *stores) error {
 	to := n.moveTarget(&s.here)
 	to.Progress = func(files int, path string) {
 		step := fmt.Sprintf("it converts its store: %d files are done since this start, and the next is in %s", files, filepath.Dir(path))
-		n.starting.begin(step)
+		n.starting.setStep(step)
 		if files == 0 {
 			n.progress.Set(daemon.Starting, step)
 		}
@@ -45,7 +45,7 @@ func (n *node) moveOldStore(ctx context.Context, s *stores) error {
 	if err := oldstore.Move(ctx, s.dir, to); err != nil {
 		return err
 	}
-	n.starting.begin("it removes the old files of its store")
+	n.starting.setStep("it removes the old files of its store")
 	if err := oldstore.Remove(s.dir); err != nil {
 		n.log.Warn("the old files of the store stay until the next start", "why", err)
 	}
@@ -70,9 +70,9 @@ func (n *node) linkSharedFiles() error {
 	return nil
 }
 
-// moveAgain migrates the data that earlier releases have written to the shared
+// migrateNewData migrates the data that earlier releases have written to the shared
 // directory since this node started.
-func (n *node) moveAgain(ctx context.Context, s *stores) error {
+func (n *node) migrateNewData(ctx context.Context, s *stores) error {
 	if !n.config.needsSharedStore() {
 		return nil
 	}
@@ -101,7 +101,7 @@ func (n *node) shareOldStore(s *stores) error {
 func (n *node) leaveOldStore(ctx context.Context) {
 	said := ""
 	for pause := leaveEvery; n.config.sharedDir() != "" && oldstore.Present(n.config.Store) && retry.Pause(ctx, pause); {
-		awaited, err := n.leave(ctx)
+		awaited, err := n.advanceMigration(ctx)
 		pause = leaveEvery
 		if err != nil && ctx.Err() == nil {
 			n.log.Warn("the old files of the store stay for now", "why", err)
@@ -113,17 +113,17 @@ func (n *node) leaveOldStore(ctx context.Context) {
 	}
 }
 
-// leave advances the migration from the old shared store as far as possible, and returns the coordinators
+// advanceMigration advances the migration from the old shared store as far as possible, and returns the coordinators
 // that the migration is waiting for. Only upgraded coordinators mirror their stores. So once all
 // coordinators mirror, the old store gets no data that is missing from the new stores, and one last copy
 // from it is enough.
-func (n *node) leave(ctx context.Context) (awaited []string, err error) {
+func (n *node) advanceMigration(ctx context.Context) (awaited []string, err error) {
 	c, s := &n.config, n.stores
 	if c.needsSharedStore() {
 		if awaited = s.mirror.Unmirrored(); len(awaited) > 0 {
 			return awaited, nil
 		}
-		if err := n.moveAgain(ctx, s); err != nil {
+		if err := n.migrateNewData(ctx, s); err != nil {
 			return nil, err
 		}
 		s.mirror.Share(nil)

@@ -76,13 +76,13 @@ func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.caller.Connect(ctx, string(to), secure.Only(s.encryption.cluster, others[i].ID), s.plain(others[i].Member))
+	return s.caller.Connect(ctx, string(to), secure.Only(s.encryption.cluster, others[i].ID), s.plainTextWarner(others[i].Member))
 }
 
-// plain returns a function that logs, once per peer, that the connection to the peer is not encrypted. It returns nil
+// plainTextWarner returns a function that logs, once per peer, that the connection to the peer is not encrypted. It returns nil
 // if the peer must use TLS.
-func (s *raftStream) plain(m members.Member) func() {
-	report := s.encryption.plain(m.Name, "Raft")
+func (s *raftStream) plainTextWarner(m members.Member) func() {
+	report := s.encryption.plainTextWarner(m.Name, "Raft")
 	if report == nil {
 		return nil
 	}

@@ -29,7 +29,7 @@ func TestRaftBetweenMachines(t *testing.T) {
 		config.Peers[0].RaftAddress, config.Peers[1].RaftAddress = "192.0.2.1:7401", "192.0.2.2:7401"
 		e, err := newEncryption(config, c.genesis, commandKey{loadKey(t, config.Key)}, slog.New(slog.NewTextHandler(&said, nil)))
 		check(t, err)
-		links := newPeers(config, c.genesis, commandKey{loadKey(t, config.Key)}, e, Surroundings{}.dialing())
+		links := newPeers(config, c.genesis, commandKey{loadKey(t, config.Key)}, e, Surroundings{}.dialOption())
 		t.Cleanup(func() { links.Close() })
 		other := config.Peers[1-i]
 		check(t, links.Replace([]members.Member{{ID: loadKey(t, c.configs[1-i].Key).ID, Name: other.Name, Address: other.Address, RaftAddress: other.RaftAddress}}))

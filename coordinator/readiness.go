@@ -21,7 +21,7 @@ func (n *node) watchReadiness(ctx context.Context) {
 	defer look.Stop()
 	for {
 		changed := n.fsm.Changed()
-		condition, sentence := n.condition(n.service.Info(ctx, &gavelv1.InfoRequest{}))
+		condition, sentence := n.readiness(n.service.Info(ctx, &gavelv1.InfoRequest{}))
 		n.progress.Set(condition, sentence)
 		if now := condition == daemon.Ready; now != ready {
 			ready = now
@@ -44,9 +44,9 @@ func (n *node) watchReadiness(ctx context.Context) {
 	}
 }
 
-// condition returns the node's readiness and a sentence that explains it. info
+// readiness returns the node's readiness and a sentence that explains it. info
 // is the node's own answer to Info.
-func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Condition, string) {
+func (n *node) readiness(info *gavelv1.InfoResponse, err error) (daemon.Condition, string) {
 	if err != nil {
 		return daemon.Waiting, status.Convert(err).Message()
 	}
@@ -60,7 +60,7 @@ func (n *node) condition(info *gavelv1.InfoResponse, err error) (daemon.Conditio
 	self, _ := n.links.Now()
 	switch {
 	case !n.members.chain.Names(self.ID):
-		return daemon.Waiting, "it does not count yet: " + n.members.changing()
+		return daemon.Waiting, "it does not count yet: " + n.members.describeChange()
 	case self.Standing != members.Counting:
 		return daemon.Waiting, "it was removed, and stops when no build needs it"
 	case info.Ready && n.catchUp.reached.Load():

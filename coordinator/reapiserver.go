@@ -64,7 +64,7 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 		n.log.Warn("this coordinator has an unsafe setting", "why", warning)
 	}
 	times := runtimes.Open(filepath.Join(n.config.Dir, "run-times"), n.log)
-	n.begin(func(ctx context.Context) { times.Run(ctx, n.log) })
+	n.startLoop(func(ctx context.Context) { times.Run(ctx, n.log) })
 	d := reapiserver.New(reapiserver.Config{
 		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Times: times, Pages: secure.Pages(n.config.logURL()), Log: n.log,
 		Results: actioncache.Config{
@@ -78,16 +78,16 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	})
 	n.onStop(d.Close)
 	n.answers.Keyless, n.answers.Judged = d.Keyless, d.Cache.Judged
-	n.begin(d.Run)
+	n.startLoop(d.Run)
 	if n.in.Opened != nil {
 		n.in.Opened(d.Parts)
 	}
 	return d, nil
 }
 
-// greet returns the function that GetCapabilities calls to learn whether the caller may upload results. Bazel begins
+// capabilitiesHook returns the function that GetCapabilities calls to learn whether the caller may upload results. Bazel begins
 // each invocation with GetCapabilities, so the function also records the start of the invocation.
-func (n *node) greet(d *reapiserver.Service, files *stores) func(context.Context) bool {
+func (n *node) capabilitiesHook(d *reapiserver.Service, files *stores) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		if assured.MetadataOf(ctx).GetToolInvocationId() != "" {
 			if caller, err := d.Caller(ctx); err == nil && n.service.Known(files.access.AccountOf(caller)) {

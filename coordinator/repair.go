@@ -30,11 +30,11 @@ type findings struct {
 	engine              atomic.Pointer[kv.Damage] // why the next start must set the engine aside
 }
 
-// oddMark returns the path of the file that marks the node's state as wrong.
-func (c *Config) oddMark() string { return filepath.Join(c.Dir, "state-is-wrong") }
+// wrongStateMarker returns the path of the file that marks the node's state as wrong.
+func (c *Config) wrongStateMarker() string { return filepath.Join(c.Dir, "state-is-wrong") }
 
 // StateIsWrong reports whether a stopped node will drop its state at its next start.
-func (c *Config) StateIsWrong() bool { return exists(c.oddMark()) }
+func (c *Config) StateIsWrong() bool { return exists(c.wrongStateMarker()) }
 
 // runWithRepairs runs a node, and restarts the node whenever its state is found to be wrong or its engine damaged.
 func runWithRepairs(ctx context.Context, c Config, in Surroundings) error {
@@ -47,7 +47,7 @@ func runWithRepairs(ctx context.Context, c Config, in Surroundings) error {
 			found.engine.Store(db.Damage())
 			continue
 		}
-		if !errors.Is(err, vitals.ErrOdd) || ctx.Err() != nil || !exists(c.oddMark()) {
+		if !errors.Is(err, vitals.ErrOdd) || ctx.Err() != nil || !exists(c.wrongStateMarker()) {
 			return err
 		}
 		if time.Since(repaired) < minRepairGap {
@@ -57,18 +57,18 @@ func runWithRepairs(ctx context.Context, c Config, in Surroundings) error {
 	}
 }
 
-// markOdd marks the state as wrong on disk and gives up Raft's leadership.
-func (n *node) markOdd(why error) error {
+// markStateWrong marks the state as wrong on disk and gives up Raft's leadership.
+func (n *node) markStateWrong(why error) error {
 	n.members.raft.Load().Resign()
 	n.log.Error("this coordinator sets its state aside, and takes that of the others", "why", why)
-	if err := (durable.File{}).Write(n.config.oddMark(), []byte(why.Error()+"\n")); err != nil {
+	if err := (durable.File{}).Write(n.config.wrongStateMarker(), []byte(why.Error()+"\n")); err != nil {
 		return fmt.Errorf("marking the state as wrong: %w", err)
 	}
 	return nil
 }
 
-// aside returns the path to which a damaged file of the node's directory is moved.
-func (c *Config) aside(path string) string {
+// damagedPath returns the path to which a damaged file of the node's directory is moved.
+func (c *Config) damagedPath(path string) string {
 	return filepath.Join(c.Dir, asideName, filepath.Base(path))
 }
 
@@ -81,7 +81,7 @@ func (c *Config) setAside(paths ...string) error {
 		if !exists(path) {
 			continue // an earlier start moved the file and then crashed
 		}
-		to := c.aside(path)
+		to := c.damagedPath(path)
 		if err := errors.Join(os.RemoveAll(to), os.Rename(path, to), durable.SyncDir(c.Dir)); err != nil {
 			return fmt.Errorf("setting damaged files aside: %w", err)
 		}
@@ -105,11 +105,11 @@ func (c *Config) raftDir() string     { return filepath.Join(c.Dir, "raft") }
 // discardState moves aside the files derived from a wrong state. Raft's files
 // are handled by consensus.Config.Discard.
 func (n *node) discardState() error {
-	if n.odd = exists(n.config.oddMark()); !n.odd {
+	if n.odd = exists(n.config.wrongStateMarker()); !n.odd {
 		return nil
 	}
-	if !n.hasCompany() {
-		return fmt.Errorf("the file %s marks this node's state as corrupt, and no other coordinator has a copy: remove that file, or restore a backup", n.config.oddMark())
+	if !n.hasOtherMember() {
+		return fmt.Errorf("the file %s marks this node's state as corrupt, and no other coordinator has a copy: remove that file, or restore a backup", n.config.wrongStateMarker())
 	}
 	return n.config.setAside(append(n.config.evidenceFiles(), n.config.archiveFile())...)
 }
@@ -119,14 +119,14 @@ func (n *node) finishDiscard() error {
 	if !n.odd {
 		return nil
 	}
-	if err := os.Remove(n.config.oddMark()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(n.config.wrongStateMarker()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return durable.SyncDir(n.config.Dir)
 }
 
-// hasCompany reports whether there is another member to copy the state from.
-func (n *node) hasCompany() bool {
+// hasOtherMember reports whether there is another member to copy the state from.
+func (n *node) hasOtherMember() bool {
 	for _, p := range n.links.Others() {
 		if p.Standing == members.Counting {
 			return true

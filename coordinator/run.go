@@ -70,7 +70,7 @@ func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) er
 	}
 	n.log.Info("serving", "address", n.listener.Addr().String(), "cluster", fmt.Sprintf("%x", n.cluster[:6]))
 	n.progress.Set(daemon.Waiting, "it has started")
-	n.begin(n.watchReadiness)
+	n.startLoop(n.watchReadiness)
 	select {
 	case <-ctx.Done():
 		if n.members.raft.Load().Resign() {
@@ -83,7 +83,7 @@ func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) er
 		}
 		if errors.Is(err, vitals.ErrOdd) {
 			n.found.damaged.Add(n.members.raft.Load().Damages())
-			err = errors.Join(err, n.markOdd(err))
+			err = errors.Join(err, n.markStateWrong(err))
 		}
 		err = fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
@@ -121,10 +121,10 @@ type node struct {
 	scrubber   scrubber
 	found      *findings
 	losses     losses
-	starting   starting
+	starting   startProgress
 	admission  []grpc.ServerOption
 	odd        bool // the node discarded a wrong state at this start
-	copies     []copying
+	copies     []copyTask
 	progress   *daemon.Progress
 	metrics    *metrics
 	failed     chan error // receives the error that stops the node
@@ -188,7 +188,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err != nil {
 		return nil, err
 	}
-	n.cluster, n.admission = g.Digest(), admission(g)
+	n.cluster, n.admission = g.Digest(), ownerOnlyOptions(g)
 	signer, err := keys.Load(ctx, c.Key)
 	if err != nil {
 		return nil, fmt.Errorf("loading the signing key: %w", err)
@@ -203,7 +203,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if n.encryption, err = newEncryption(&c, g, commandKey{signer}, n.log); err != nil {
 		return nil, err
 	}
-	links := newPeers(&c, g, commandKey{signer}, n.encryption, in.dialing())
+	links := newPeers(&c, g, commandKey{signer}, n.encryption, in.dialOption())
 	n.links = links
 	n.onStop(links.Close)
 	if err := n.markFormat(); err != nil {
@@ -223,7 +223,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	if err := n.checkFiles(ctx); err != nil {
 		return nil, err
 	}
-	n.starting.begin("it reads its logs and the farm state")
+	n.starting.setStep("it reads its logs and the farm state")
 	if err := n.openEvidence(ctx, g, signer, links, files); err != nil {
 		return nil, err
 	}
@@ -305,7 +305,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 		Discard:  n.odd,
 		Synced:   n.metrics.synced,
 		OpenDisk: n.in.OpenDisk,
-		Find:     links.find, Joins: n.members.joined(), Prepared: c.Prepared || exists(c.companyMark()),
+		Find:     links.find, Joins: n.members.joined(), Prepared: c.Prepared || exists(c.joinedMarker()),
 		Recovered: n.members.chain.Rosters().LastRecovery() != nil,
 	}
 	var err error
@@ -357,28 +357,28 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	}
 	n.service = service.New(service.Config{
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Clock: &n.clock, Consensus: raft, Duties: duties,
-		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.changing, Behind: n.members.storeBehind,
+		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.describeChange, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, States: n.states, LogURL: c.logURL(), PublicLog: c.publicLog(), Logs: files.logs, Stores: files, Log: n.log,
 		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Warnings: c.warnings(), Expiring: n.encryption.warnings, Reuse: n.reuse, Standings: n.standings,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
-	n.begin(n.answers.Run)
-	n.begin(files.hits.Run)
-	n.begin(func(ctx context.Context) { files.bazel.Run(ctx, n.log) })
-	n.begin(func(ctx context.Context) {
+	n.startLoop(n.answers.Run)
+	n.startLoop(files.hits.Run)
+	n.startLoop(func(ctx context.Context) { files.bazel.Run(ctx, n.log) })
+	n.startLoop(func(ctx context.Context) {
 		select {
 		case err := <-raft.Failed():
 			n.failed <- err
 		case <-ctx.Done():
 		}
 	})
-	n.begin(func(ctx context.Context) { n.catchUp.await(ctx, raft) })
-	n.begin(n.watchVitals)
-	n.begin(routine(n.scrub))
-	n.begin(duties.Run)
-	n.begin(n.countSettled)
-	n.begin(n.evidence.Run)
+	n.startLoop(func(ctx context.Context) { n.catchUp.await(ctx, raft) })
+	n.startLoop(n.watchVitals)
+	n.startLoop(asMaintenance(n.scrub))
+	n.startLoop(duties.Run)
+	n.startLoop(n.countSettled)
+	n.startLoop(n.evidence.Run)
 	if err := n.openLineage(files); err != nil {
 		return err
 	}
@@ -386,35 +386,35 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err != nil {
 		return err
 	}
-	n.beginRetaining(duties)
-	n.beginSweeping(files, reapi.Cache, raft)
-	n.beginEvicting(files, reapi.Cache)
+	n.startRetentionLoop(duties)
+	n.startSweeper(files, reapi.Cache, raft)
+	n.startEvictor(files, reapi.Cache)
 	n.repairStore()
 	n.copyRecords()
-	n.begin(n.expireLogs)
+	n.startLoop(n.expireLogs)
 	n.provenance = provenance.New(n.service, n.lineage.InProcess, n.clusterKeys)
 	n.openWindow()
 	n.serve(reapi, server.New(server.Config{
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,
 		Instances: map[string]server.Instance{api.ImagesInstance: {Store: files.imageBlobs, Access: files.access.ImageAccess()}},
 		Executes:  true, // always true, so that a client without a key calls Execute and gets instructions in the error
-		Uploads:   n.greet(reapi, files),
+		Uploads:   n.capabilitiesHook(reapi, files),
 		Names:     files.names,
 		Stream:    reapi.Stream, ReadsAtOnce: files.readsAtOnce,
 	}))
-	n.begin(n.service.CallRoll) // stops before the gRPC server, so that workers cut off by the shutdown do not count as absent
+	n.startLoop(n.service.CallRoll) // stops before the gRPC server, so that workers cut off by the shutdown do not count as absent
 	n.watchFleet()
-	n.beforeCounting("the archive of builds", n.archiveCopier())
-	n.beforeCounting("the blobs", files.mirror.CopyAll)
-	n.beforeCounting("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
-	n.beforeCounting("the evidence", n.copyEvidence)
-	n.members.begin(duties)
+	n.addCandidateCopy("the archive of builds", n.archiveCopier())
+	n.addCandidateCopy("the blobs", files.mirror.CopyAll)
+	n.addCandidateCopy("the transparency log", func(context.Context) error { return n.evidence.CaughtUp() })
+	n.addCandidateCopy("the evidence", n.copyEvidence)
+	n.members.startLoops(duties)
 	return nil
 }
 
-// begin runs loop in a new goroutine. When the node stops, it cancels the loop's context and waits for the loop to
+// startLoop runs loop in a new goroutine. When the node stops, it cancels the loop's context and waits for the loop to
 // return.
-func (n *node) begin(loop func(context.Context)) {
+func (n *node) startLoop(loop func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { loop(ctx) })
@@ -443,7 +443,7 @@ func (n *node) serve(reapi *reapiserver.Service, storage *server.Server) {
 	gavelv1.RegisterLineageServer(g, n.lineage)
 	gavelv1.RegisterExplainerServer(g, explainer.New(n.service))
 	gavelv1.RegisterProvenanceServer(g, n.provenance)
-	gavelv1.RegisterMembershipServer(g, &entrance{membership: n.members})
+	gavelv1.RegisterMembershipServer(g, &membershipServer{membership: n.members})
 	gavelv1.RegisterStoreServer(g, storeService{node: n})
 	storage.Register(g)
 	n.window.Load().Register(g)

@@ -10,16 +10,16 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// starting holds a description of the startup step that the node is currently in.
-type starting struct{ step atomic.Pointer[string] }
+// startProgress holds a description of the startup step that the node is currently in.
+type startProgress struct{ step atomic.Pointer[string] }
 
-func (s *starting) begin(step string) { s.step.Store(&step) }
+func (s *startProgress) setStep(step string) { s.step.Store(&step) }
 
 // reportStart regularly reports the current startup step to the log and to the host program, so that systemd keeps
 // waiting. The reports end when stop is called.
 func (n *node) reportStart() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	n.starting.begin("it opens its files")
+	n.starting.setStep("it opens its files")
 	began, done := time.Now(), make(chan struct{})
 	go func() {
 		defer close(done)

@@ -56,7 +56,7 @@ func (n *node) watchStoreSize(r *watch.Registry) {
 	}
 	var sizes sync.Map // place name to size in bytes (int64)
 	for name, place := range places {
-		n.begin(func(ctx context.Context) {
+		n.startLoop(func(ctx context.Context) {
 			for pause := time.Duration(0); ctx.Err() == nil; retry.Pause(ctx, pause) {
 				began := time.Now()
 				if bytes, err := place.Size(ctx); err == nil {

@@ -83,7 +83,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if err := n.openBudget(s); err != nil {
 		return nil, err
 	}
-	if s.here, err = n.openDirectory(ctx, s.dir, s.recordUse(), s.budget); err != nil {
+	if s.here, err = n.openDirectory(ctx, s.dir, s.recordUseInterval(), s.budget); err != nil {
 		return nil, err
 	}
 	n.uptime = uptime.Open(filepath.Join(n.config.Dir, uptime.File), n.log) // the engine's lock keeps a second process out
@@ -104,7 +104,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if err := s.logs.OpenJournal(filepath.Join(n.config.Dir, "logs.journal")); err != nil {
 		n.log.Warn("the logs of the last builds before a power cut may be missing until the next start", "error", err)
 	}
-	n.begin(func(ctx context.Context) { s.logs.RunJournal(ctx, n.log) })
+	n.startLoop(func(ctx context.Context) { s.logs.RunJournal(ctx, n.log) })
 	s.served = service.Store{Store: s.here.blobs, Kept: s.here.kept}
 	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {

@@ -121,7 +121,7 @@ func (s *stores) removeOldLogs(ctx context.Context) (logs int, err error) {
 	if retain == 0 {
 		return 0, nil
 	}
-	return s.logs.RemoveBefore(ctx, s.outlived(retain))
+	return s.logs.RemoveBefore(ctx, s.expiryCutoff(retain))
 }
 
 // expireLogs removes old build logs until ctx ends.

@@ -41,9 +41,9 @@ type Surroundings struct {
 	Opened func(parts func(call context.Context) (pipeline.Config, error))
 }
 
-// dialing returns the gRPC dial option for connections to other coordinators. These connections ignore HTTPS_PROXY,
+// dialOption returns the gRPC dial option for connections to other coordinators. These connections ignore HTTPS_PROXY,
 // which is meant for registries and buckets, and which Raft's connections cannot use either.
-func (s Surroundings) dialing() grpc.DialOption {
+func (s Surroundings) dialOption() grpc.DialOption {
 	if s.Dial == nil {
 		return grpc.WithNoProxy()
 	}

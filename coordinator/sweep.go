@@ -17,10 +17,10 @@ import (
 // so the next sweep waits for 1/rowSweepsPerRetain of the period.
 const rowSweepsPerRetain = 32
 
-// beginSweeping sets s.sweep, and starts a loop that calls it regularly.
-func (n *node) beginSweeping(s *stores, results *actioncache.Server, raft *consensus.Node) {
+// startSweeper sets s.sweep, and starts a loop that calls it regularly.
+func (n *node) startSweeper(s *stores, results *actioncache.Server, raft *consensus.Node) {
 	s.sweep = func(ctx context.Context) (int, int64, error) { return n.sweep(ctx, s, results, raft) }
-	n.begin(func(ctx context.Context) {
+	n.startLoop(func(ctx context.Context) {
 		retention.Repeat(ctx, n.log, func() time.Duration { return s.retained().Blobs }, s.sweep)
 	})
 }
@@ -32,10 +32,10 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	}
 	p := s.retained()
 	if p.Proofs > 0 {
-		err = s.hits.Sweep(ctx, s.outlived(p.Proofs))
+		err = s.hits.Sweep(ctx, s.expiryCutoff(p.Proofs))
 	}
 	if p.Proofs > 0 && p.Blobs > 0 { // evidence stays for the longer of the two
-		err = errors.Join(err, n.lineage.Expire(ctx, s.outlived(max(p.Proofs, p.Blobs))))
+		err = errors.Join(err, n.lineage.Expire(ctx, s.expiryCutoff(max(p.Proofs, p.Blobs))))
 	}
 	if p.Blobs == 0 && s.bucket != nil { // the listing still shows which blobs have vanished
 		_, _, unlisted := s.bucket.Sweep(ctx, time.Time{}, func(string) bool { return true })
@@ -45,7 +45,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 		return 0, 0, err
 	}
 	sweeper, invalid := retention.New(retention.Config{
-		Retain: p.Blobs, Now: func() time.Time { return s.outlived(p.Blobs).Add(p.Blobs) }, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
+		Retain: p.Blobs, Now: func() time.Time { return s.expiryCutoff(p.Blobs).Add(p.Blobs) }, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
 			if before.Sub(time.UnixMilli(s.rowsSwept.Load())).Abs() < p.Blobs/rowSweepsPerRetain {
 				return nil
@@ -68,7 +68,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 			if err := n.currentRetention(ctx); err != nil || s.retained().Blobs != p.Blobs {
 				return nil, cmp.Or(err, errors.New("the farm's retention has just changed"))
 			}
-			return n.unswept(lastuse.Routine(ctx, nil))
+			return n.neededBlobs(lastuse.Routine(ctx, nil))
 		},
 	})
 	if invalid != nil {

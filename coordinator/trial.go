@@ -16,9 +16,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// admission returns the gRPC server options for a farm that uses the weak sandbox. They restrict the farm to the user
+// ownerOnlyOptions returns the gRPC server options for a farm that uses the weak sandbox. They restrict the farm to the user
 // who started it. For any other farm admission returns nil.
-func admission(g *raftfsm.Genesis) []grpc.ServerOption {
+func ownerOnlyOptions(g *raftfsm.Genesis) []grpc.ServerOption {
 	if !trial.Founded(g) {
 		return nil
 	}

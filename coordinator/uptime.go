@@ -26,7 +26,7 @@ func (n *node) tickDoubt() (millis, recentMillis int64) {
 	return max(recent, n.uptime.Doubt(jumpBelievedAfter)).Milliseconds(), recent.Milliseconds()
 }
 
-// outlived returns the cutoff time for a retention period: data written before that wall time is older than the period.
-func (s *stores) outlived(period time.Duration) time.Time {
+// expiryCutoff returns the cutoff time for a retention period: data written before that wall time is older than the period.
+func (s *stores) expiryCutoff(period time.Duration) time.Time {
 	return time.Now().Add(-s.uptime.Age(period))
 }

@@ -46,7 +46,7 @@ func (n *node) serveWeb() error {
 	}
 	// The log is public and signed, so even a secure farm serves it in plain text too.
 	mux := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
-	mux.Foreign = n.encryption.foreign
+	mux.Foreign = n.encryption.publicCertificate
 	go func() {
 		if err := web.Serve(mux.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
 			n.failed <- fmt.Errorf("serving the log: %w", err)
@@ -63,7 +63,7 @@ func (n *node) openWindow() {
 		Farm: n.service, Files: n.evidence.Files(), DB: n.stores.here.db, Logged: n.evidence.LoggedBuilds, Store: n.stores.served,
 		BudgetBytes: room.Bytes / int64(room.Sharers), Full: n.vitals.Load().Full,
 	})
-	n.begin(routine(func(ctx context.Context) { builds.Run(ctx, n.log) }))
+	n.startLoop(asMaintenance(func(ctx context.Context) { builds.Run(ctx, n.log) }))
 	n.window.Store(window.New(window.Config{
 		Farm:  n.service,
 		Files: n.evidence.Files(),

@@ -16,15 +16,15 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// entrance implements the Membership service.
-type entrance struct {
+// membershipServer implements the Membership service.
+type membershipServer struct {
 	gavelv1.UnimplementedMembershipServer
 	*membership
 	backingUp sync.Mutex // held while a backup is written
 }
 
 // Welcome implements gavelv1.MembershipServer.
-func (e *entrance) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gavelv1.WelcomeResponse, error) {
+func (e *membershipServer) Welcome(ctx context.Context, _ *gavelv1.WelcomeRequest) (*gavelv1.WelcomeResponse, error) {
 	n := e.node
 	caller, err := n.service.Caller(ctx)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // the limit never delays commands.
 type barriers struct {
 	hurry chan struct{} // buffered; signals that a queued call must not wait
-	spent time.Time     // rate limiter: each barrier moves this time forward; used only by hold
+	spent time.Time     // rate limiter: each barrier moves this time forward; used only by awaitTurn
 }
 
 // queued must be called for each call that enters the proposal queue. If the rate limit may not delay the call, queued
@@ -26,8 +26,8 @@ func (b *barriers) queued(c *call) {
 	retry.Wake(b.hurry)
 }
 
-// hold waits until the entry that starts with the call `first` may be proposed.
-func (b *barriers) hold(ctx context.Context, first *call) {
+// awaitTurn waits until the entry that starts with the call `first` may be proposed.
+func (b *barriers) awaitTurn(ctx context.Context, first *call) {
 	if !first.mayWait() {
 		return
 	}

@@ -13,7 +13,7 @@ func TestBarriersAreBoundedAndDelayNoCommand(t *testing.T) {
 		took := func(c *call, times int) time.Duration {
 			began := time.Now()
 			for range times {
-				b.hold(t.Context(), c)
+				b.awaitTurn(t.Context(), c)
 			}
 			return time.Since(began)
 		}

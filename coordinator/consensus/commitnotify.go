@@ -20,15 +20,15 @@ import (
 // each follower's clients and duties.
 type notifier struct {
 	mu        sync.Mutex
-	last      map[raft.ServerID]heard
+	last      map[raft.ServerID]acceptedMessage
 	committed position // the newest entry that this node knows to be committed
 }
 
 // position names an entry of the log.
 type position struct{ term, index uint64 }
 
-// heard is the last message that a follower has accepted, with the follower's answer.
-type heard struct {
+// acceptedMessage is the last message that a follower has accepted, with the follower's answer.
+type acceptedMessage struct {
 	term, entry, commit uint64
 	answer              raft.AppendEntriesResponse
 	at                  time.Time
@@ -50,8 +50,8 @@ func (t *notifier) reuseLastAnswer(id raft.ServerID, m *raft.AppendEntriesReques
 	return true
 }
 
-// hears records a message, its send time, and the follower's answer.
-func (t *notifier) hears(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, sent time.Time) {
+// recordAnswer records a message, its send time, and the follower's answer.
+func (t *notifier) recordAnswer(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse, sent time.Time) {
 	if m.PrevLogEntry == 0 && len(m.Entries) == 0 {
 		return // a heartbeat, or an empty log
 	}
@@ -69,17 +69,17 @@ func (t *notifier) hears(id raft.ServerID, target raft.ServerAddress, m *raft.Ap
 	if before.term == m.Term && before.entry > again.PrevLogEntry {
 		return // the answer to a newer message arrived first
 	}
-	t.last[id] = heard{term: m.Term, entry: again.PrevLogEntry, commit: m.LeaderCommitIndex, answer: *answer, at: sent, again: again, target: target, telling: before.telling}
+	t.last[id] = acceptedMessage{term: m.Term, entry: again.PrevLogEntry, commit: m.LeaderCommitIndex, answer: *answer, at: sent, again: again, target: target, telling: before.telling}
 }
 
-// news returns a message with the new commit index for a follower that has not received that index yet. If
+// nextCommitMessage returns a message with the new commit index for a follower that has not received that index yet. If
 // ok is true, the caller must send the message and then call news again with sent set to true.
 //
 // There is a message only if the committed entry has the same term as the last message that the follower
 // accepted. If the terms differ, a later leader may have replaced the entries that this node had sent. A
 // follower that has not heard of that leader would still accept a message of the old term, and would apply
 // the replaced entries, which were never committed.
-func (t *notifier) news(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
+func (t *notifier) nextCommitMessage(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, known := t.last[id]
@@ -93,8 +93,8 @@ func (t *notifier) news(id raft.ServerID, sent bool) (m raft.AppendEntriesReques
 	return m, h.target, h.telling
 }
 
-// commits tells the followers that an entry is committed. Call it in log order.
-func (t transport) commits(entry position) {
+// notifyCommitted tells the followers that an entry is committed. Call it in log order.
+func (t transport) notifyCommitted(entry position) {
 	t.notifier.mu.Lock()
 	t.notifier.committed = entry
 	ids := slices.Collect(maps.Keys(t.notifier.last))
@@ -106,12 +106,12 @@ func (t transport) commits(entry position) {
 
 // sendCommitIndex sends the commit index to one follower in the background, if the index has advanced.
 func (t transport) sendCommitIndex(id raft.ServerID) {
-	m, target, ok := t.notifier.news(id, false)
+	m, target, ok := t.notifier.nextCommitMessage(id, false)
 	if !ok {
 		return
 	}
 	go func() {
-		for ; ok; m, target, ok = t.notifier.news(id, true) {
+		for ; ok; m, target, ok = t.notifier.nextCommitMessage(id, true) {
 			var answer raft.AppendEntriesResponse
 			if t.send(id, target, &m, &answer) != nil {
 				t.notifier.forget(id) // raft tries again
@@ -121,9 +121,9 @@ func (t transport) sendCommitIndex(id raft.ServerID) {
 	}()
 }
 
-// reached returns a follower's last entry, if the follower has recently
+// lastAccepted returns a follower's last entry, if the follower has recently
 // accepted a message of this term.
-func (t *notifier) reached(id raft.ServerID, term uint64, within time.Duration) (entry uint64, ok bool) {
+func (t *notifier) lastAccepted(id raft.ServerID, term uint64, within time.Duration) (entry uint64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, known := t.last[id]
@@ -164,6 +164,6 @@ func (t transport) send(id raft.ServerID, target raft.ServerAddress, m *raft.App
 	if err := t.NetworkTransport.AppendEntries(id, target, &covered, answer); err != nil {
 		return err
 	}
-	t.notifier.hears(id, target, &covered, answer, sent)
+	t.notifier.recordAnswer(id, target, &covered, answer, sent)
 	return nil
 }

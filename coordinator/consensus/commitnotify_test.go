@@ -34,8 +34,8 @@ func TestOnlyNewsIsSent(t *testing.T) {
 			"heartbeats":             {message(3, 0, 0), accepted, message(3, 0, 0), "a", 0, false},
 			"a heartbeat in between": {message(3, 7, 7), accepted, message(3, 0, 0), "a", 0, false},
 		} {
-			notifier := &notifier{last: map[raft.ServerID]heard{}}
-			notifier.hears("a", "", c.first, &c.answer, time.Now())
+			notifier := &notifier{last: map[raft.ServerID]acceptedMessage{}}
+			notifier.recordAnswer("a", "", c.first, &c.answer, time.Now())
 			time.Sleep(c.after)
 			var got raft.AppendEntriesResponse
 			if known := notifier.reuseLastAnswer(c.to, c.then, &got); known != c.known {
@@ -49,11 +49,11 @@ func TestOnlyNewsIsSent(t *testing.T) {
 
 // A follower learns at once which of its entries are committed, and only these.
 func TestNewsForAFollower(t *testing.T) {
-	notifier := &notifier{last: map[raft.ServerID]heard{}}
+	notifier := &notifier{last: map[raft.ServerID]acceptedMessage{}}
 	accepted := raft.AppendEntriesResponse{Term: 3, Success: true}
-	hears := func(m *raft.AppendEntriesRequest) { notifier.hears("a", "", m, &accepted, time.Now()) }
+	hears := func(m *raft.AppendEntriesRequest) { notifier.recordAnswer("a", "", m, &accepted, time.Now()) }
 	news := func(sent bool) (commit uint64) {
-		m, _, ok := notifier.news("a", sent)
+		m, _, ok := notifier.nextCommitMessage("a", sent)
 		if !ok {
 			return 0
 		}

@@ -27,13 +27,15 @@ type countingFSM struct {
 
 func newCountingFSM(fsm FSM, commits func(position)) *countingFSM {
 	c := &countingFSM{FSM: fsm, commits: commits, due: make(chan struct{}, 1)}
-	c.enough.Store(commandsOf(0))
+	c.enough.Store(commandsUntilSnapshot(0))
 	return c
 }
 
-// commandsOf returns after how many commands the next snapshot is due, given the size of the last
+// commandsUntilSnapshot returns after how many commands the next snapshot is due, given the size of the last
 // snapshot.
-func commandsOf(bytes int64) int64 { return snapshotCommands + bytes/snapshotBytesPerCommand }
+func commandsUntilSnapshot(bytes int64) int64 {
+	return snapshotCommands + bytes/snapshotBytesPerCommand
+}
 
 // Apply implements raft.FSM.
 func (c *countingFSM) Apply(l *raft.Log) any {
@@ -71,7 +73,7 @@ func (n *Node) snapshot(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	n.counted.enough.Store(commandsOf(n.store.files.lastBytes.Load()))
+	n.counted.enough.Store(commandsUntilSnapshot(n.store.files.lastBytes.Load()))
 }
 
 // snapshotBeforeStop takes a last snapshot before the node stops, so that the next start has no entries to

@@ -79,9 +79,9 @@ func newFounding(c *Config, bolt raft.StableStore) (*founding, error) {
 	return f, nil
 }
 
-// begin puts an empty node into the blank stage. A node without peers skips the stages and counts as
+// enterBlank puts an empty node into the blank stage. A node without peers skips the stages and counts as
 // founded, because no other node can depend on its earlier votes.
-func (f *founding) begin() error {
+func (f *founding) enterBlank() error {
 	if len(f.peers) == 0 {
 		return nil
 	}
@@ -107,9 +107,9 @@ const (
 	answerPledged = 1
 )
 
-// standing returns this node's stage, encoded as a term, for a peer that asks. If the cluster is founded, standing
+// stageAsTerm returns this node's stage, encoded as a term, for a peer that asks. If the cluster is founded, it
 // waits for raft to start.
-func (f *founding) standing(term func() uint64) uint64 {
+func (f *founding) stageAsTerm(term func() uint64) uint64 {
 	switch f.stage.Load() {
 	case stageBlank:
 		return answerBlank
@@ -177,7 +177,7 @@ func (f *founding) advance() error {
 			return fmt.Errorf("%w (%s has already taken part in an election)", ErrForgotten, led)
 		}
 		if len(missing) > 0 {
-			f.say(missing)
+			f.logMissing(missing)
 			return nil
 		}
 		if err := f.enter(stagePledged); err != nil {
@@ -209,17 +209,17 @@ func (f *founding) missing() (names []string) {
 	return names
 }
 
-// say logs the missing members when they change.
-func (f *founding) say(missing []string) {
+// logMissing logs the missing members when they change.
+func (f *founding) logMissing(missing []string) {
 	if names := strings.Join(missing, ", "); names != f.said {
 		f.said = names
 		f.log.Info("the cluster is founded when every member is there", "missing", names)
 	}
 }
 
-// look asks the peers once for their founding stages, before raft runs. A node that lost its disk usually
+// pollOnce asks the peers once for their founding stages, before raft runs. A node that lost its disk usually
 // detects the loss here.
-func (f *founding) look(t transport) error {
+func (f *founding) pollOnce(t transport) error {
 	if f.done() {
 		return nil
 	}

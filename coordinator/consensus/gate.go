@@ -33,7 +33,7 @@ func newGate(t transport, f *founding, st *store) *gate {
 		transport: t, founding: f, store: st, rpcs: make(chan raft.RPC), closed: make(chan struct{}),
 		running: make(chan struct{}), turned: make(chan struct{}),
 	}
-	g.owing.Store(st.owes())
+	g.owing.Store(st.lacksDroppedEntries())
 	go g.receive()
 	return g
 }
@@ -115,7 +115,7 @@ func (g *gate) take(rpc raft.RPC) {
 
 // answer replies to a peer with this node's founding stage.
 func (g *gate) answer(rpc raft.RPC) {
-	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header(), Term: g.founding.standing(g.term)}, nil)
+	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header(), Term: g.founding.stageAsTerm(g.term)}, nil)
 }
 
 // pass hands a message to raft.

@@ -84,9 +84,9 @@ func (u *stallTimer) duration() time.Duration {
 
 var errSilent = errors.New("this leader's disk does not answer, so the leader steps down")
 
-// silent reports whether this node must stop acting as leader. That is the case if its disk hangs and the
+// mustStopLeading reports whether this node must stop acting as leader. That is the case if its disk hangs and the
 // other voters can form a majority without it.
-func (g *gate) silent() bool {
+func (g *gate) mustStopLeading() bool {
 	if stalled, _ := g.store.bolt.trouble(); stalled < stallElections*g.founding.config.Timing.Election {
 		return false
 	}
@@ -105,7 +105,7 @@ func otherVoters(c raft.Configuration, self string) (n int) {
 
 // AppendEntries implements raft.Transport.
 func (g *gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, m *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
-	if g.silent() {
+	if g.mustStopLeading() {
 		return errSilent
 	}
 	return g.transport.AppendEntries(id, target, m, answer)

@@ -90,7 +90,7 @@ func (s *store) setAside(log hclog.Logger) error {
 	if whole == nil {
 		return errors.Join(append(why, errDamaged)...)
 	}
-	if err := follows(s.bolt, whole.Index); err != nil {
+	if err := checkEntriesAfter(s.bolt, whole.Index); err != nil {
 		return errors.Join(append(why, fmt.Errorf("after the snapshot %s: %w", whole.ID, err), errDamaged)...)
 	}
 	place := filepath.Join(filepath.Dir(s.path), "damaged")
@@ -107,8 +107,8 @@ func (s *store) setAside(log hclog.Logger) error {
 	return nil
 }
 
-// follows checks that the log has every entry after index.
-func follows(entries raft.LogStore, index uint64) error {
+// checkEntriesAfter checks that the log has every entry after index.
+func checkEntriesAfter(entries raft.LogStore, index uint64) error {
 	last, err := entries.LastIndex()
 	if err != nil {
 		return err

@@ -20,10 +20,10 @@ type installation struct{ term uint64 }
 func (g *gate) install(rpc raft.RPC, m *raft.InstallSnapshotRequest) {
 	in := &installation{term: m.Term}
 	reply := make(chan raft.RPCResponse, 1)
-	g.pass(raft.RPC{Command: m, Reader: &firstReadHook{Reader: rpc.Reader, began: func() { g.begin(in) }}, RespChan: reply})
+	g.pass(raft.RPC{Command: m, Reader: &firstReadHook{Reader: rpc.Reader, began: func() { g.beginInstall(in) }}, RespChan: reply})
 	select {
 	case r := <-reply:
-		g.end(in)
+		g.endInstall(in)
 		rpc.RespChan <- r // the channel is buffered
 	case <-g.closed:
 	}
@@ -42,29 +42,29 @@ func (w *firstReadHook) Read(p []byte) (int, error) {
 	return w.Reader.Read(p)
 }
 
-// begin records that raft has started to install a snapshot. It runs in raft's main loop, so the term
+// beginInstall records that raft has started to install a snapshot. It runs in raft's main loop, so the term
 // cannot change during the call.
-func (g *gate) begin(in *installation) {
+func (g *gate) beginInstall(in *installation) {
 	if g.term() != in.term {
 		return // raft refused the snapshot, because its sender is no longer the leader
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.installing = in
-	g.turn()
+	g.wakeHeartbeats()
 }
 
-func (g *gate) end(in *installation) {
+func (g *gate) endInstall(in *installation) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.installing == in {
 		g.installing = nil
-		g.turn()
+		g.wakeHeartbeats()
 	}
 }
 
-// turn wakes the waiting heartbeats. The caller must hold g.mu.
-func (g *gate) turn() {
+// wakeHeartbeats wakes the waiting heartbeats. The caller must hold g.mu.
+func (g *gate) wakeHeartbeats() {
 	close(g.turned)
 	g.turned = make(chan struct{})
 }

@@ -234,9 +234,9 @@ func replaceDir(dir, aside string) error {
 	return errors.Join(os.Rename(dir, aside), os.Mkdir(dir, 0o755), durable.SyncDir(filepath.Dir(dir)))
 }
 
-// owes reports whether the node is still missing entries that it dropped as damaged, that is, whether its
+// lacksDroppedEntries reports whether the node is still missing entries that it dropped as damaged, that is, whether its
 // log is still shorter than before.
-func (s *store) owes() bool {
+func (s *store) lacksDroppedEntries() bool {
 	if s.owed == (position{}) {
 		return false
 	}
@@ -244,12 +244,12 @@ func (s *store) owes() bool {
 	return err != nil || v.fresh > 0 || v.end.before(s.owed)
 }
 
-// repay waits until the log is as long as it was before damaged entries were dropped, and then lets raft
+// awaitDroppedEntries waits until the log is as long as it was before damaged entries were dropped, and then lets raft
 // stand for election again. Until then, raft's election timeouts are disabled. Blocking only this node's
 // vote requests would not be enough: an old configuration in the log may name this node as the only voter,
 // and the node would then elect itself.
-func (n *Node) repay(ctx context.Context) {
-	for n.store.owes() {
+func (n *Node) awaitDroppedEntries(ctx context.Context) {
+	for n.store.lacksDroppedEntries() {
 		if !retry.Pause(ctx, repayEvery) {
 			return
 		}

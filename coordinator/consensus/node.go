@@ -86,10 +86,10 @@ func Open(c Config) (*Node, error) {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), trans.Close(), st.bolt.Close())
 	}
 	g := newGate(trans, f, st)
-	if err := f.look(trans); err != nil {
+	if err := f.pollOnce(trans); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting node %s: %w", c.Name, err), g.Close(), st.bolt.Close())
 	}
-	fsm := newCountingFSM(c.FSM, trans.commits)
+	fsm := newCountingFSM(c.FSM, trans.notifyCommitted)
 	rc := c.raft()
 	if g.owing.Load() {
 		rc.HeartbeatTimeout, rc.ElectionTimeout = noElectionTimeout, noElectionTimeout
@@ -153,7 +153,7 @@ func bootstrapCluster(c *Config, st *store, trans transport) (*founding, error) 
 	if !known && !c.Joins {
 		// The stage must be written first, because a node with a configuration and without
 		// a stage counts as founded.
-		if err := f.begin(); err != nil {
+		if err := f.enterBlank(); err != nil {
 			return nil, err
 		}
 		if err := raft.BootstrapCluster(c.raft(), st.log, st.bolt, st.snapshots, trans, c.members()); err != nil {
@@ -180,7 +180,7 @@ func (n *Node) start(trans transport) {
 	n.restart.unrenewed = n.config.Unrenewed
 	n.ticker = &ticker{
 		interval: n.config.Tick, pending: n.config.Pending, due: n.config.Due, changed: n.config.FSM.Changed,
-		paused:  func() bool { return n.restart.waits() || n.config.Paused != nil && n.config.Paused() },
+		paused:  func() bool { return n.restart.pausesTime() || n.config.Paused != nil && n.config.Paused() },
 		leading: n.raft.LeaderCh(), propose: n.tick, flush: n.flushTime, doubt: n.config.Doubt,
 	}
 	n.loops.Go(n.batchLoop)
@@ -194,7 +194,7 @@ func (n *Node) start(trans transport) {
 	n.loops.Go(func() { n.compact(n.ctx) })
 	n.loops.Go(func() { n.scrub(n.ctx) })
 	if n.gate.owing.Load() {
-		n.loops.Go(func() { n.repay(n.ctx) })
+		n.loops.Go(func() { n.awaitDroppedEntries(n.ctx) })
 	}
 }
 
@@ -232,7 +232,7 @@ func (n *Node) LeaderChanged() <-chan struct{} {
 // Leader returns the present leader, as far as this node knows.
 func (n *Node) Leader() (Peer, bool) {
 	_, id := n.raft.LeaderWithID()
-	if n.gate.silent() {
+	if n.gate.mustStopLeading() {
 		return Peer{}, false
 	}
 	return n.config.find(string(id))
@@ -240,7 +240,7 @@ func (n *Node) Leader() (Peer, bool) {
 
 // Leads reports whether this node believes that it is the leader. Another node may already have become
 // leader.
-func (n *Node) Leads() bool { return n.raft.State() == raft.Leader && !n.gate.silent() }
+func (n *Node) Leads() bool { return n.raft.State() == raft.Leader && !n.gate.mustStopLeading() }
 
 // Status is this node's own view of the cluster. It has no applied index, because raft counts an entry as
 // applied before the FSM has finished applying it. Get the applied index from the FSM.
@@ -257,7 +257,7 @@ func (n *Node) Status() Status {
 	switch n.raft.State() {
 	case raft.Leader:
 		s.State = "leader"
-		if n.gate.silent() {
+		if n.gate.mustStopLeading() {
 			s.State = "follower" // this node will step down once its disk responds
 		}
 	case raft.Follower:

@@ -144,18 +144,18 @@ func (n *Node) batchLoop() {
 				return
 			}
 		}
-		n.barriers.hold(n.ctx, first)
+		n.barriers.awaitTurn(n.ctx, first)
 		var batch []*call
 		batch, first = n.gather(nil, first)
 		switch {
 		case len(batch) == 0:
 		case first != nil || !n.unhurried(batch):
-			n.decide(batch)
+			n.proposeBatch(batch)
 		case n.raft.State() == raft.Leader:
 			batch, first = n.linger(batch)
-			n.decide(batch)
+			n.proposeBatch(batch)
 		default: // the leader may keep this batch until it has the next one
-			forwarding.Go(func() error { n.decide(batch); return nil })
+			forwarding.Go(func() error { n.proposeBatch(batch); return nil })
 		}
 	}
 }
@@ -185,13 +185,13 @@ func (n *Node) gather(batch []*call, first *call) (_ []*call, next *call) {
 	}
 }
 
-// decide proposes one batch if this node is the leader. Otherwise it forwards the batch to the leader.
-func (n *Node) decide(batch []*call) {
+// proposeBatch proposes one batch if this node is the leader. Otherwise it forwards the batch to the leader.
+func (n *Node) proposeBatch(batch []*call) {
 	if n.raft.State() == raft.Leader {
 		n.undecided.begin()
-		outcomes, index, err := n.leadInTime(concat(batch))
+		outcomes, index, err := n.commitWithTick(concat(batch))
 		n.undecided.end(err)
-		answer(batch, outcomes, index, false, err)
+		replyToBatch(batch, outcomes, index, false, err)
 		return
 	}
 	var direct, own []*call
@@ -202,31 +202,31 @@ func (n *Node) decide(batch []*call) {
 			own = append(own, c)
 		}
 	}
-	answer(direct, nil, 0, false, fmt.Errorf("%w: node %s is not the leader", ErrNoLeader, n.config.Name))
+	replyToBatch(direct, nil, 0, false, fmt.Errorf("%w: node %s is not the leader", ErrNoLeader, n.config.Name))
 	if len(own) > 0 {
 		n.undecided.begin()
 		outcomes, index, err := n.forward(concat(own))
 		n.undecided.end(err)
-		answer(own, outcomes, index, true, err)
+		replyToBatch(own, outcomes, index, true, err)
 	}
 }
 
-// leadInTime is like lead, but first proposes a tick if the farm's clock is stale. A tick is the command that advances that clock.
-func (n *Node) leadInTime(commands []build.Command) ([]build.Outcome, uint64, error) {
+// commitWithTick is like commit, but first proposes a tick if the farm's clock is stale. A tick is the command that advances that clock.
+func (n *Node) commitWithTick(commands []build.Command) ([]build.Outcome, uint64, error) {
 	stale, age := n.ticker.stale()
 	if !stale || len(commands) == 0 && !n.ticker.behind() {
-		return n.lead(commands)
+		return n.commit(commands)
 	}
-	tick := n.ticker.take(false)
+	tick := n.ticker.nextTick(false)
 	if age > clockAge { // wait for the tick, or the commands might see an old time and accept an expired invitation
 		if err := n.tick(tick); err != nil {
 			n.ticker.markLost()
 			return nil, 0, fmt.Errorf("%w: the farm's clock could not be updated: %v", ErrNoLeader, err)
 		}
-		return n.lead(commands)
+		return n.commit(commands)
 	}
 	ticked := n.apply(n.tickOf(tick)) // do not wait, so that Raft writes the tick and the commands to disk together
-	outcomes, index, err := n.lead(commands)
+	outcomes, index, err := n.commit(commands)
 	if n.await(ticked) != nil {
 		n.ticker.markLost()
 	}
@@ -241,8 +241,8 @@ func concat(batch []*call) []build.Command {
 	return out
 }
 
-// answer sends each call of a batch the outcomes of that call's own commands.
-func answer(batch []*call, outcomes []build.Outcome, index uint64, forwarded bool, err error) {
+// replyToBatch sends each call of a batch the outcomes of that call's own commands.
+func replyToBatch(batch []*call, outcomes []build.Outcome, index uint64, forwarded bool, err error) {
 	for _, c := range batch {
 		r := reply{index: index, forwarded: forwarded, err: err}
 		if err == nil {
@@ -253,9 +253,9 @@ func answer(batch []*call, outcomes []build.Outcome, index uint64, forwarded boo
 	}
 }
 
-// lead proposes commands as one Raft entry, and waits until this node has applied the entry. If this node loses leadership,
+// commit proposes commands as one Raft entry, and waits until this node has applied the entry. If this node loses leadership,
 // Raft ends the wait.
-func (n *Node) lead(commands []build.Command) ([]build.Outcome, uint64, error) {
+func (n *Node) commit(commands []build.Command) ([]build.Outcome, uint64, error) {
 	future := n.apply(commands)
 	switch err := n.await(future); {
 	case err == nil:
@@ -343,21 +343,21 @@ func (n *Node) whileLeading(ctx context.Context, leader Peer) {
 // tick proposes a command that advances farm time. The command bypasses the queue, so it never waits for other commands and
 // is never forwarded.
 func (n *Node) tick(t build.Tick) error {
-	_, _, err := n.lead(n.tickOf(t))
+	_, _, err := n.commit(n.tickOf(t))
 	return err
 }
 
 // flushTime proposes a tick, so that farm time catches up after the cluster was idle.
 func (n *Node) flushTime(ctx context.Context) {
 	if n.ticker.behind() {
-		_, _, _ = n.ProposeHere(ctx, nil) // on an empty call, leadInTime proposes the tick and handles a failure
+		_, _, _ = n.ProposeHere(ctx, nil) // on an empty call, commitWithTick proposes the tick and handles a failure
 	}
 }
 
 // tickOf encodes a tick as the commands of one Raft entry. A command's request id is the Raft term followed by a counter, so
 // the id is unique without randomness.
 func (n *Node) tickOf(t build.Tick) (entry []build.Command) {
-	for _, part := range split(t) {
+	for _, part := range splitTick(t) {
 		c := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&part)}
 		binary.BigEndian.PutUint64(c.Request[:8], n.raft.CurrentTerm())
 		binary.BigEndian.PutUint64(c.Request[8:], n.ticks.Add(1))

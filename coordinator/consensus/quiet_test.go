@@ -34,7 +34,7 @@ func unbonding(t *testing.T, rules build.Rules, takes time.Duration, play func(b
 			mu.Lock()
 			defer mu.Unlock()
 			var entry []build.Command
-			for _, part := range split(tick) {
+			for _, part := range splitTick(tick) {
 				entry = append(entry, build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&part)})
 			}
 			for _, out := range w.Send(entry...) {
@@ -44,7 +44,7 @@ func unbonding(t *testing.T, rules build.Rules, takes time.Duration, play func(b
 			}
 			return nil
 		}
-		b.ticker.flush = func(context.Context) { _ = b.ticker.propose(b.ticker.take(false)) }
+		b.ticker.flush = func(context.Context) { _ = b.ticker.propose(b.ticker.nextTick(false)) }
 		play(b, func() bool {
 			mu.Lock()
 			defer mu.Unlock()

@@ -17,7 +17,7 @@ func (n *Node) HandOver(suits func(id string) bool) bool {
 	defer cancel()
 	n.flushTime(ctx)
 	for _, s := range n.Seats() {
-		if !n.Leads() || !s.Votes || !n.follows(s.ID) || !suits(s.ID) {
+		if !n.Leads() || !s.Votes || !n.isCaughtUp(s.ID) || !suits(s.ID) {
 			continue
 		}
 		done := make(chan error, 1)

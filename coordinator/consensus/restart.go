@@ -19,9 +19,9 @@ type restart struct {
 	over  bool      // guarded by mu
 }
 
-// waits reports whether farm time must stay paused after a restart. Only a leader calls it. After it has returned false
+// pausesTime reports whether farm time must stay paused after a restart. Only a leader calls it. After it has returned false
 // once, it always returns false.
-func (r *restart) waits() bool {
+func (r *restart) pausesTime() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {

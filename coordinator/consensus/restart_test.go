@@ -14,7 +14,7 @@ func TestARestartWaitsOnceAndNotForEver(t *testing.T) {
 		fresh := func() *restart { return &restart{unrenewed: func() bool { return unrenewed }} }
 		want := func(r *restart, waits bool, when string) {
 			t.Helper()
-			if r.waits() != waits {
+			if r.pausesTime() != waits {
 				t.Errorf("%s: waits is %v, want %v", when, !waits, waits)
 			}
 		}

@@ -28,7 +28,7 @@ func (s *retryingStableStore) close() { s.once.Do(func() { close(s.closed) }) }
 
 // Set implements raft.StableStore.
 func (s *retryingStableStore) Set(key, value []byte) error {
-	s.insist(func() error { return s.StableStore.Set(key, value) })
+	s.retryWrite(func() error { return s.StableStore.Set(key, value) })
 	return nil
 }
 
@@ -39,11 +39,11 @@ func (s *retryingStableStore) SetUint64(key []byte, value uint64) error {
 	if old, err := s.GetUint64(key); err == nil && old == value {
 		return nil
 	}
-	s.insist(func() error { return s.StableStore.SetUint64(key, value) })
+	s.retryWrite(func() error { return s.StableStore.SetUint64(key, value) })
 	return nil
 }
 
-func (s *retryingStableStore) insist(write func() error) {
+func (s *retryingStableStore) retryWrite(write func() error) {
 	for tries := 0; ; tries++ {
 		err := write()
 		if err == nil {

@@ -52,7 +52,7 @@ func (t *ticker) run(ctx context.Context) {
 			next = time.Now().Add(t.interval)
 			if t.behind() {
 				t.flush(ctx)
-			} else if t.propose(t.take(true)) != nil {
+			} else if t.propose(t.nextTick(true)) != nil {
 				t.markLost() // this node is losing the lead; if it leads again later, the time between is not counted
 			}
 			timer.Reset(0)
@@ -75,9 +75,9 @@ func (t *ticker) pause() {
 	t.last, t.owed = time.Time{}, 0
 }
 
-// count adds the time since its last call to t.owed, the farm time that no tick has recorded yet. It adds nothing while
+// accumulate adds the time since its last call to t.owed, the farm time that no tick has recorded yet. It adds nothing while
 // farm time is paused. The caller must hold t.mu.
-func (t *ticker) count(stands bool) {
+func (t *ticker) accumulate(stands bool) {
 	if t.last.IsZero() {
 		return
 	}
@@ -100,7 +100,7 @@ func (t *ticker) untilNext(elected time.Time) time.Duration {
 	stands := t.stands()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.count(stands)
+	t.accumulate(stands)
 	switch {
 	case t.last.IsZero():
 		return 0
@@ -143,16 +143,16 @@ func (t *ticker) stale() (stale bool, age time.Duration) {
 	return age > clockAge || !t.last.IsZero() && age >= t.interval, age
 }
 
-// take returns a tick that covers the time since the previous tick. The caller must propose the new tick. If
+// nextTick returns a tick that covers the time since the previous tick. The caller must propose the new tick. If
 // resume is true, the tick ends a pause.
-func (t *ticker) take(resume bool) (tick build.Tick) {
+func (t *ticker) nextTick(resume bool) (tick build.Tick) {
 	if t.doubt != nil { // after the clock is read and mu is free, so that the doubt covers a jump in between
 		defer func() { tick.DoubtMillis, tick.RecentDoubtMillis = t.doubt() }()
 	}
 	stands := t.stands()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.count(stands)
+	t.accumulate(stands)
 	t.sent = time.Now()
 	if resume && t.last.IsZero() {
 		t.last = t.sent
@@ -170,9 +170,9 @@ func (t *ticker) markLost() {
 	t.last, t.sent, t.owed = time.Time{}, time.Time{}, 0
 }
 
-// split divides a tick into ticks of at most maxTickMillis each, as the rules require. The caller proposes them in one
+// splitTick divides a tick into ticks of at most maxTickMillis each, as the rules require. The caller proposes them in one
 // Raft entry.
-func split(t build.Tick) (parts []build.Tick) {
+func splitTick(t build.Tick) (parts []build.Tick) {
 	for part := t; ; t.ElapsedMillis -= part.ElapsedMillis {
 		part.ElapsedMillis = min(t.ElapsedMillis, maxTickMillis)
 		parts = append(parts, part)

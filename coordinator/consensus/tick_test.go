@@ -74,7 +74,7 @@ func runTicker(t *testing.T, play func(b *tickBench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &tickBench{ch: make(chan struct{}), begin: time.Now(), leading: make(chan bool, 1)}
 		tk := &ticker{interval: 100 * time.Millisecond, pending: b.pending, paused: b.paused.Load, changed: b.changed, leading: b.leading, propose: b.propose}
-		tk.flush = func(context.Context) { _ = b.propose(tk.take(false)) }
+		tk.flush = func(context.Context) { _ = b.propose(tk.nextTick(false)) }
 		b.ticker = tk
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -161,7 +161,7 @@ func TestTicksComeWhereTheyMatter(t *testing.T) {
 			t.Error("a command 50 ms after a tick needs another")
 		}
 		pass(80 * time.Millisecond)
-		if stale, tick := stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 130 {
+		if stale, tick := stale(), b.ticker.nextTick(false); !stale || tick.ElapsedMillis != 130 {
 			t.Errorf("a command 130 ms after a tick needs another: %v, of %d ms", stale, tick.ElapsedMillis)
 		}
 		left.Store(int64(230 * time.Millisecond))
@@ -172,7 +172,7 @@ func TestTicksComeWhereTheyMatter(t *testing.T) {
 		want(t, b, "at the deadline", 230)
 		b.set(false)
 		pass(2 * time.Second)
-		if stale, tick := stale(), b.ticker.take(false); !stale || tick.ElapsedMillis != 0 {
+		if stale, tick := stale(), b.ticker.nextTick(false); !stale || tick.ElapsedMillis != 0 {
 			t.Errorf("a command in a pause needs a tick: %v, of %d ms", stale, tick.ElapsedMillis)
 		}
 		pass(time.Minute)

@@ -27,7 +27,7 @@ type transport struct {
 }
 
 func newsOnly(n *raft.NetworkTransport) transport {
-	return transport{n, &notifier{last: map[raft.ServerID]heard{}}}
+	return transport{n, &notifier{last: map[raft.ServerID]acceptedMessage{}}}
 }
 
 // SetHeartbeatHandler ignores the handler; see transport.

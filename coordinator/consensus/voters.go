@@ -91,7 +91,7 @@ func majorityWithout(id, leader string, servers []Seat, follows func(string) boo
 // node leads. It reports whether the configuration changed. `want` must read the applied state. A new
 // node starts as a learner. A leader that must lose its vote hands over leadership first.
 func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
-	next := func() (move, Seat) { return nextMove(n.config.id(), n.Seats(), want(), n.follows) }
+	next := func() (move, Seat) { return nextMove(n.config.id(), n.Seats(), want(), n.isCaughtUp) }
 	if !n.Leads() {
 		return false, nil
 	}
@@ -121,7 +121,7 @@ func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 	}
 	err = n.await(done)
 	if err == nil && m != yield {
-		_, _, err = n.lead(nil) // raft takes no snapshot after a configuration change until a state machine entry follows
+		_, _, err = n.commit(nil) // raft takes no snapshot after a configuration change until a state machine entry follows
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s %s: %w", m, s.ID, err)
@@ -135,15 +135,15 @@ func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 func (n *Node) LeadsCurrent() bool {
 	term := n.raft.CurrentTerm()
 	if n.Leads() && n.currentIn.Load() != term {
-		if _, _, err := n.lead(nil); err == nil {
+		if _, _, err := n.commit(nil); err == nil {
 			n.currentIn.Store(term)
 		}
 	}
 	return n.Leads() && n.currentIn.Load() == n.raft.CurrentTerm()
 }
 
-// follows reports whether a node has recently answered this leader and is at most one message behind.
-func (n *Node) follows(id string) bool {
-	entry, ok := n.notifier.reached(raft.ServerID(id), n.raft.CurrentTerm(), n.config.Timing.Lease)
+// isCaughtUp reports whether a node has recently answered this leader and is at most one message behind.
+func (n *Node) isCaughtUp(id string) bool {
+	entry, ok := n.notifier.lastAccepted(raft.ServerID(id), n.raft.CurrentTerm(), n.config.Timing.Lease)
 	return ok && entry+maxAppendEntries >= n.raft.LastIndex()
 }

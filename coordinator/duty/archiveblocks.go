@@ -76,8 +76,8 @@ func (s blocks) read(tx *bbolt.Tx, n uint64) (b block, err error) {
 	return b, nil
 }
 
-// placeOf returns the number of the block that has a build.
-func placeOf(tx *bbolt.Tx, id ID) (n uint64, ok bool) {
+// blockNumberOf returns the number of the block that has a build.
+func blockNumberOf(tx *bbolt.Tx, id ID) (n uint64, ok bool) {
 	raw := tx.Bucket(bucketPlaces).Get(id[:])
 	if len(raw) != 8 {
 		return 0, false
@@ -87,7 +87,7 @@ func placeOf(tx *bbolt.Tx, id ID) (n uint64, ok bool) {
 
 // record returns a build's canonical record, or nil if the archive lacks it. It is valid during tx.
 func (s blocks) record(tx *bbolt.Tx, id ID) ([]byte, error) {
-	n, ok := placeOf(tx, id)
+	n, ok := blockNumberOf(tx, id)
 	if !ok {
 		return tx.Bucket(bucketBuilds).Get(id[:]), nil
 	}
@@ -111,7 +111,7 @@ func (s blocks) write(tx *bbolt.Tx, builds []*build.Build) error {
 		return maps.Clone(b)
 	}
 	for _, b := range builds {
-		n, placed := placeOf(tx, b.ID)
+		n, placed := blockNumberOf(tx, b.ID)
 		if !placed {
 			n = all.Sequence()
 		}

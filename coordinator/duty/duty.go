@@ -91,7 +91,7 @@ type Duties struct {
 	cluster ID
 	log     *slog.Logger
 
-	keys     *keeper
+	keys     *keyManager
 	partials *partials
 	crypto   chan struct{}        // a semaphore that allows one signature or decryption per processor
 	seen     atomic.Pointer[Look] // the last snapshot of the farm state; never nil, and read-only
@@ -124,19 +124,19 @@ func (d *Duties) Run(ctx context.Context) {
 	keys := newTasks[keyStep](ctx, &d.loops, d.keys.step)
 	beacons := newTasks[keyedDemand](ctx, &d.loops, d.answerDemand)
 	endorsements := newTasks[string](ctx, &d.loops, d.endorse)
-	acts := newTasks[build.Auctioneer](ctx, &d.loops, d.act)
+	acts := newTasks[build.Auctioneer](ctx, &d.loops, d.actAsAuctioneer)
 	openings := newTasks[string](ctx, &d.loops, d.openRound)
 	for {
 		changed := d.config.Source.Changed() // get the channel before reading the state, so that no change is missed
-		look := d.look()
+		look := d.readState()
 		d.seen.Store(look)
 		keys.reconcile(d.keys.due(look))
 		beacons.reconcile(d.signings(look))
 		d.keys.forgetOthers(look)
-		endorsements.reconcile(wanted(look.Endorse, func(msg []byte) string { return string(msg) }))
-		d.partials.demanded(look.Demands)
-		acts.reconcile(wanted(look.Acts, func(x build.Auctioneer) build.Auctioneer { return x }))
-		openings.reconcile(d.rounds(look))
+		endorsements.reconcile(byKey(look.Endorse, func(msg []byte) string { return string(msg) }))
+		d.partials.setDemands(look.Demands)
+		acts.reconcile(byKey(look.Acts, func(x build.Auctioneer) build.Auctioneer { return x }))
+		openings.reconcile(d.openingsByBuild(look))
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -19,10 +19,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// keeper manages this node's shares of the beacon's group keys, and takes part in key generations. It stores the share
+// keyManager manages this node's shares of the beacon's group keys, and takes part in key generations. It stores the share
 // of the key in use and, during a handover, the share of the next key. Shares of replaced keys stay in memory while
 // builds need them. After a restart they are recomputed from the deals in the farm state.
-type keeper struct {
+type keyManager struct {
 	d  *Duties
 	mu sync.Mutex // guards held; also held while a file of a share or polynomial changes
 
@@ -36,12 +36,12 @@ type heldShare struct {
 	group  *beacon.Group
 }
 
-func newKeeper(d *Duties) *keeper {
-	return &keeper{d: d, held: make(map[beacon.GroupKey]*heldShare)}
+func newKeeper(d *Duties) *keyManager {
+	return &keyManager{d: d, held: make(map[beacon.GroupKey]*heldShare)}
 }
 
 // shareFor returns the entry of k.held for a group key, and creates it if necessary. The caller must hold k.mu.
-func (k *keeper) shareFor(key beacon.GroupKey) *heldShare {
+func (k *keyManager) shareFor(key beacon.GroupKey) *heldShare {
 	h := k.held[key]
 	if h == nil {
 		h = &heldShare{stored: make(chan struct{})}
@@ -50,8 +50,8 @@ func (k *keeper) shareFor(key beacon.GroupKey) *heldShare {
 	return h
 }
 
-// wait blocks until this node's share of a group key is on disk, and then returns the share.
-func (k *keeper) wait(ctx context.Context, key beacon.GroupKey) (beacon.Share, *beacon.Group, error) {
+// awaitShare blocks until this node's share of a group key is on disk, and then returns the share.
+func (k *keyManager) awaitShare(ctx context.Context, key beacon.GroupKey) (beacon.Share, *beacon.Group, error) {
 	k.mu.Lock()
 	h := k.shareFor(key)
 	k.mu.Unlock()
@@ -90,14 +90,14 @@ type keyDuty struct {
 }
 
 // due returns the key generation steps that the farm state currently requires of this node.
-func (k *keeper) due(look *Look) map[keyStep]keyDuty {
+func (k *keyManager) due(look *Look) map[keyStep]keyDuty {
 	out := make(map[keyStep]keyDuty)
 	k.dueFor(&look.Generation, false, out)
 	if look.Next != nil {
 		k.dueFor(look.Next, true, out)
 	}
 	for i := range look.Old {
-		if g := &look.Old[i]; k.member(g) != 0 {
+		if g := &look.Old[i]; k.memberIndex(g) != 0 {
 			s := keyStep{kind: stepRecall, round: g.Ceremony.Round}
 			out[s] = keyDuty{s, g}
 		}
@@ -105,8 +105,8 @@ func (k *keeper) due(look *Look) map[keyStep]keyDuty {
 	return out
 }
 
-func (k *keeper) dueFor(g *Generation, next bool, out map[keyStep]keyDuty) {
-	if k.member(g) == 0 {
+func (k *keyManager) dueFor(g *Generation, next bool, out map[keyStep]keyDuty) {
+	if k.memberIndex(g) == 0 {
 		return
 	}
 	add := func(s keyStep) {
@@ -140,19 +140,19 @@ func dealsDigest(deals [][]byte) [32]byte {
 
 // step carries out one step. An error is only logged, because a retry would fail too. The
 // generation continues without this node, by the others' deals and deadlines.
-func (k *keeper) step(ctx context.Context, duty keyDuty) {
+func (k *keyManager) step(ctx context.Context, duty keyDuty) {
 	var err error
 	switch duty.kind {
 	case stepDeal:
 		err = k.deal(ctx, duty.of, duty.next)
 	case stepCheck:
-		err = k.check(ctx, duty.of)
+		err = k.checkDeals(ctx, duty.of)
 	case stepJustify:
 		err = k.justify(ctx, duty.of, duty.accuser, duty.next)
 	case stepRecall:
-		err = k.recall(duty.of)
+		err = k.recoverOldShare(duty.of)
 	case stepShare:
-		err = k.settle(ctx, duty.of, duty.next)
+		err = k.loadShare(ctx, duty.of, duty.next)
 	}
 	if err != nil && ctx.Err() == nil {
 		k.d.log.Error("key generation", "error", err)
@@ -161,28 +161,28 @@ func (k *keeper) step(ctx context.Context, duty keyDuty) {
 
 // dealingPath returns the path of the file with this node's polynomial. If next is true, it is the file for the key of
 // a handover, which has a name of its own until that key is in use.
-func (k *keeper) dealingPath(next bool) string { return k.path("beacon-dealing", next) }
-func (k *keeper) sharePath(next bool) string   { return k.path("beacon-share", next) }
+func (k *keyManager) dealingPath(next bool) string { return k.path("beacon-dealing", next) }
+func (k *keyManager) sharePath(next bool) string   { return k.path("beacon-share", next) }
 
-func (k *keeper) path(name string, next bool) string {
+func (k *keyManager) path(name string, next bool) string {
 	if next {
 		name += "-next"
 	}
 	return filepath.Join(k.d.config.Dir, name+".pem")
 }
 
-// member returns this node's number in a key generation, counted from 1, or 0 if the node does not take part.
-func (k *keeper) member(of *Generation) uint32 { return k.d.number(of.Members) }
+// memberIndex returns this node's number in a key generation, counted from 1, or 0 if the node does not take part.
+func (k *keyManager) memberIndex(of *Generation) uint32 { return k.d.indexIn(of.Members) }
 
 // deal publishes this node's deal. The polynomial is written to disk first, because the
 // node must be able to justify the deal even after a crash.
-func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
+func (k *keyManager) deal(ctx context.Context, of *Generation, next bool) error {
 	if err := k.d.checkSealKey(of.Members); err != nil {
 		return err
 	}
 	deal, err := k.storedDeal(k.dealingPath(next), of)
 	if err != nil {
-		dealing, err := beacon.NewDealing(rand.Reader, of.Ceremony, k.member(of))
+		dealing, err := beacon.NewDealing(rand.Reader, of.Ceremony, k.memberIndex(of))
 		if err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (k *keeper) deal(ctx context.Context, of *Generation, next bool) error {
 			return err
 		}
 	}
-	k.d.insist(ctx, build.TypeDeal, &build.Deal{Deal: wire.Encode(deal)})
+	k.d.proposeUntilApplied(ctx, build.TypeDeal, &build.Deal{Deal: wire.Encode(deal)})
 	return nil
 }
 
@@ -217,7 +217,7 @@ func dealTo(members []build.Coordinator, dealing *beacon.Dealing) (*beacon.Deal,
 }
 
 // storedDeal returns the deal of a polynomial that an earlier run of this node stored.
-func (k *keeper) storedDeal(path string, of *Generation) (*beacon.Deal, error) {
+func (k *keyManager) storedDeal(path string, of *Generation) (*beacon.Deal, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -230,15 +230,15 @@ func (k *keeper) storedDeal(path string, of *Generation) (*beacon.Deal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if deal.Dealer != k.member(of) {
+	if deal.Dealer != k.memberIndex(of) {
 		return nil, errors.New("the stored key generation data belongs to another coordinator")
 	}
 	return deal, deal.Verify(of.Ceremony)
 }
 
-// check decrypts the shares that the dealers sent to this node, and proposes a complaint that lists the dealers of bad
+// checkDeals decrypts the shares that the dealers sent to this node, and proposes a complaint that lists the dealers of bad
 // shares. An empty list confirms all deals.
-func (k *keeper) check(ctx context.Context, of *Generation) error {
+func (k *keyManager) checkDeals(ctx context.Context, of *Generation) error {
 	var bad []uint32
 	for i, raw := range of.Key.Deals {
 		if raw == nil {
@@ -248,7 +248,7 @@ func (k *keeper) check(ctx context.Context, of *Generation) error {
 		if err := wire.Decode(raw, &deal); err != nil {
 			return fmt.Errorf("reading the key shares dealt by %s: %w", of.Members[i].Name, err)
 		}
-		switch _, err := beacon.OpenShare(of.Ceremony, &deal, k.member(of), k.d.config.SealKey.HPKE()); {
+		switch _, err := beacon.OpenShare(of.Ceremony, &deal, k.memberIndex(of), k.d.config.SealKey.HPKE()); {
 		case errors.Is(err, beacon.ErrBadShare):
 			k.d.log.Warn("complaining of a deal", "dealer", of.Members[i].Name, "error", err)
 			bad = append(bad, deal.Dealer)
@@ -256,12 +256,12 @@ func (k *keeper) check(ctx context.Context, of *Generation) error {
 			return fmt.Errorf("opening the share from %s: %w", of.Members[i].Name, err)
 		}
 	}
-	k.d.insist(ctx, build.TypeComplain, &build.Complain{Round: of.Ceremony.Round, Dealers: bad})
+	k.d.proposeUntilApplied(ctx, build.TypeComplain, &build.Complain{Round: of.Ceremony.Round, Dealers: bad})
 	return nil
 }
 
 // justify publishes the share of a member that complained.
-func (k *keeper) justify(ctx context.Context, of *Generation, accuser uint32, next bool) error {
+func (k *keyManager) justify(ctx context.Context, of *Generation, accuser uint32, next bool) error {
 	data, err := os.ReadFile(k.dealingPath(next))
 	if err != nil {
 		return fmt.Errorf("answering a complaint from %s: %w", of.Members[accuser-1].Name, err)
@@ -274,21 +274,21 @@ func (k *keeper) justify(ctx context.Context, of *Generation, accuser uint32, ne
 	if err != nil {
 		return err
 	}
-	k.d.insist(ctx, build.TypeJustify, &build.Justify{Justification: wire.Encode(&j)})
+	k.d.proposeUntilApplied(ctx, build.TypeJustify, &build.Justify{Justification: wire.Encode(&j)})
 	return nil
 }
 
-// settle makes this node's share of a group key available for signing. It reads the share from its file. If the file is
+// loadShare makes this node's share of a group key available for signing. It reads the share from its file. If the file is
 // missing or belongs to another key, it computes the share from the deals in the farm state. The share is written to
 // disk before anyone uses it, and a crash before that only makes the node compute it again. The node's polynomial is
 // then deleted. The share of a new key replaces the share of the former key.
-func (k *keeper) settle(ctx context.Context, of *Generation, next bool) error {
+func (k *keyManager) loadShare(ctx context.Context, of *Generation, next bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err := ctx.Err(); err != nil { // a later step may have moved the files
 		return err
 	}
-	share, err := k.stored(of, next)
+	share, err := k.shareOnDisk(of, next)
 	if err != nil {
 		if !errors.Is(err, os.ErrNotExist) {
 			k.d.log.Warn("computing the beacon share again", "error", err)
@@ -306,18 +306,18 @@ func (k *keeper) settle(ctx context.Context, of *Generation, next bool) error {
 	if _, err := k.storedDeal(k.dealingPath(true), of); err == nil {
 		k.deleteDealing(true)
 	}
-	k.hold(of, share)
+	k.publishShare(of, share)
 	return nil
 }
 
-func (k *keeper) deleteDealing(next bool) {
+func (k *keyManager) deleteDealing(next bool) {
 	if err := os.Remove(k.dealingPath(next)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		k.d.log.Warn("removing the dealing of a finished key generation", "error", err)
 	}
 }
 
-// hold makes a share available for signing, and wakes the goroutines that wait for it. The caller must hold k.mu.
-func (k *keeper) hold(of *Generation, share beacon.Share) {
+// publishShare makes a share available for signing, and wakes the goroutines that wait for it. The caller must hold k.mu.
+func (k *keyManager) publishShare(of *Generation, share beacon.Share) {
 	if h := k.shareFor(of.Group.Key); h.group == nil {
 		group := of.Group
 		h.share, h.group = share, &group
@@ -325,9 +325,9 @@ func (k *keeper) hold(of *Generation, share beacon.Share) {
 	}
 }
 
-// recall recomputes this node's share of a replaced group key from the deals, and makes the share available for
+// recoverOldShare recomputes this node's share of a replaced group key from the deals, and makes the share available for
 // signing.
-func (k *keeper) recall(of *Generation) error {
+func (k *keyManager) recoverOldShare(of *Generation) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.shareFor(of.Group.Key).group != nil {
@@ -337,12 +337,12 @@ func (k *keeper) recall(of *Generation) error {
 	if err != nil {
 		return fmt.Errorf("computing the share of a replaced group key: %w; this node cannot sign for the builds that began under that key", err)
 	}
-	k.hold(of, share)
+	k.publishShare(of, share)
 	return nil
 }
 
 // forgetOthers drops the shares of keys that the state no longer names.
-func (k *keeper) forgetOthers(look *Look) {
+func (k *keyManager) forgetOthers(look *Look) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	named := look.generations()
@@ -351,9 +351,9 @@ func (k *keeper) forgetOthers(look *Look) {
 	})
 }
 
-// stored reads this node's share from disk. Just after a handover, the share of the key in use is still in the file for
+// shareOnDisk reads this node's share from disk. Just after a handover, the share of the key in use is still in the file for
 // the next key. In that case the file is renamed.
-func (k *keeper) stored(of *Generation, next bool) (beacon.Share, error) {
+func (k *keyManager) shareOnDisk(of *Generation, next bool) (beacon.Share, error) {
 	share, err := k.readShare(k.sharePath(next), of)
 	if err == nil || next {
 		return share, err
@@ -366,7 +366,7 @@ func (k *keeper) stored(of *Generation, next bool) (beacon.Share, error) {
 }
 
 // readShare reads a share's file and checks that it belongs to the key in the state.
-func (k *keeper) readShare(path string, of *Generation) (beacon.Share, error) {
+func (k *keyManager) readShare(path string, of *Generation) (beacon.Share, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return beacon.Share{}, err
@@ -375,41 +375,41 @@ func (k *keeper) readShare(path string, of *Generation) (beacon.Share, error) {
 	if err != nil {
 		return beacon.Share{}, err
 	}
-	if f.Ceremony != of.Ceremony || f.Group != of.Group.Key || f.Share.Index != k.member(of) {
+	if f.Ceremony != of.Ceremony || f.Group != of.Group.Key || f.Share.Index != k.memberIndex(of) {
 		return beacon.Share{}, errors.New("the stored key share belongs to a different group key")
 	}
-	return f.Share, f.Share.Check(of.Group.Shares[k.member(of)-1])
+	return f.Share, f.Share.Check(of.Group.Shares[k.memberIndex(of)-1])
 }
 
 // openShares adds up the shares that the qualified dealers dealt to this node. If a dealer
 // sent a wrong share and had to publish the right one, it uses the published one.
-func (k *keeper) openShares(of *Generation) (beacon.Share, error) {
+func (k *keyManager) openShares(of *Generation) (beacon.Share, error) {
 	var parts []beacon.Secret
 	for _, dealer := range of.Key.Qualified {
 		var deal beacon.Deal
 		if err := wire.Decode(of.Key.Deals[dealer-1], &deal); err != nil {
 			return beacon.Share{}, err
 		}
-		part, err := beacon.OpenShare(of.Ceremony, &deal, k.member(of), k.d.config.SealKey.HPKE())
+		part, err := beacon.OpenShare(of.Ceremony, &deal, k.memberIndex(of), k.d.config.SealKey.HPKE())
 		if errors.Is(err, beacon.ErrBadShare) {
-			part, err = k.justified(of, &deal, err)
+			part, err = k.justifiedShare(of, &deal, err)
 		}
 		if err != nil {
 			return beacon.Share{}, err
 		}
 		parts = append(parts, part)
 	}
-	return beacon.CombineShares(k.member(of), parts, of.Group.Shares[k.member(of)-1])
+	return beacon.CombineShares(k.memberIndex(of), parts, of.Group.Shares[k.memberIndex(of)-1])
 }
 
-// justified returns the share that a dealer published after this node complained.
-func (k *keeper) justified(of *Generation, deal *beacon.Deal, why error) (beacon.Secret, error) {
+// justifiedShare returns the share that a dealer published after this node complained.
+func (k *keyManager) justifiedShare(of *Generation, deal *beacon.Deal, why error) (beacon.Secret, error) {
 	for _, raw := range of.Justified {
 		var j beacon.Justification
 		if err := wire.Decode(raw, &j); err != nil {
 			return beacon.Secret{}, err
 		}
-		if j.Dealer == deal.Dealer && j.Accuser == k.member(of) {
+		if j.Dealer == deal.Dealer && j.Accuser == k.memberIndex(of) {
 			return j.Open(of.Ceremony, deal)
 		}
 	}

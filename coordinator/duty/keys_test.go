@@ -343,7 +343,7 @@ func TestRevokedMemberDoesNotVouch(t *testing.T) {
 		d := b.members[0].duties
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		_, err := d.collect(ctx, d.roster(), build.TypeStored, ID{1}, ID{2}, ID{3}, func(context.Context, ID, ID) ([]byte, error) {
+		_, err := d.collectVouches(ctx, d.roster(), build.TypeStored, ID{1}, ID{2}, ID{3}, func(context.Context, ID, ID) ([]byte, error) {
 			return b.members[0].Sign(build.VouchBytes(build.TypeStored, d.cluster, ID{1}, ID{2}, ID{3}))
 		})
 		if !errors.Is(err, errRevoked) {

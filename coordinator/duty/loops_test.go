@@ -184,7 +184,7 @@ func TestEarlyPartials(t *testing.T) {
 		t.Errorf("%d sets kept", len(p.sets))
 	}
 	last := 3*maxEarly - 1
-	p.demanded([]raftfsm.Demand{demand(0), demand(last)})
+	p.setDemands([]raftfsm.Demand{demand(0), demand(last)})
 	for i := range 2 * maxEarly { // crowds out what is early, never what is wanted
 		p.add(demand(10*maxEarly+i), ID{1}, beacon.Partial{Index: 1})
 		p.add(demand(10*maxEarly+i), ID{2}, beacon.Partial{Index: 2})
@@ -192,11 +192,11 @@ func TestEarlyPartials(t *testing.T) {
 	if len(has(0)) != 1 || len(has(last)) != 1 {
 		t.Errorf("wanted partials were crowded out: %v, %v", has(0), has(last))
 	}
-	p.demanded([]raftfsm.Demand{demand(last)})
+	p.setDemands([]raftfsm.Demand{demand(last)})
 	if _, _, ok := p.get(demand(0), group); ok {
 		t.Error("a demand that passed is kept")
 	}
-	p.demanded(nil)
+	p.setDemands(nil)
 	if len(p.sets) > 2*maxEarly {
 		t.Errorf("%d sets kept", len(p.sets))
 	}
@@ -216,7 +216,7 @@ func TestReconcile(t *testing.T) {
 			}
 			note(fmt.Sprint("end ", v))
 		})
-		want := func(v ...int) map[int]int { return wanted(v, func(v int) int { return v }) }
+		want := func(v ...int) map[int]int { return byKey(v, func(v int) int { return v }) }
 		tasks.reconcile(want(1, 2, 3))
 		settle()
 		tasks.reconcile(want(2, 3))

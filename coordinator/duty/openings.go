@@ -19,38 +19,38 @@ import (
 // errNoMatch is wrapped if an opening cannot be decrypted or does not match its commitment.
 var errNoMatch = errors.New("the encrypted opening does not match its commitment")
 
-// lodgement is a worker's encrypted result (the opening of its commitment), with the coordinators for which it is
+// sealedOpening is a worker's encrypted result (the opening of its commitment), with the coordinators for which it is
 // encrypted.
-type lodgement struct {
+type sealedOpening struct {
 	raftfsm.OpeningDuty
 	members []build.Coordinator
 }
 
-// lodgements returns the encrypted openings that this node has a key for and may decrypt now.
-func (d *Duties) lodgements(look *Look) map[assignmentKey]lodgement {
-	out := make(map[assignmentKey]lodgement, len(look.Openings))
+// sealedOpenings returns the encrypted openings that this node has a key for and may decrypt now.
+func (d *Duties) sealedOpenings(look *Look) map[assignmentKey]sealedOpening {
+	out := make(map[assignmentKey]sealedOpening, len(look.Openings))
 	for _, o := range look.Openings {
 		members, named := look.Lodged[o.Build]
 		if !named {
 			members = look.Members
 		}
-		if d.number(members) != 0 {
-			out[assignmentKey{o.Build, o.Lease}] = lodgement{o, members}
+		if d.indexIn(members) != 0 {
+			out[assignmentKey{o.Build, o.Lease}] = sealedOpening{o, members}
 		}
 	}
 	return out
 }
 
-// rounds groups the openings that this node may decrypt by their build. A group's map key consists of all its
+// openingsByBuild groups the openings that this node may decrypt by their build. A group's map key consists of all its
 // assignment ids. So when some openings are decided, the key changes and a new task starts for the remaining ones.
-func (d *Duties) rounds(look *Look) map[string][]lodgement {
-	own, byBuild := d.lodgements(look), map[ID][]lodgement{}
+func (d *Duties) openingsByBuild(look *Look) map[string][]sealedOpening {
+	own, byBuild := d.sealedOpenings(look), map[ID][]sealedOpening{}
 	for _, o := range look.Openings {
 		if l, ok := own[assignmentKey{o.Build, o.Lease}]; ok {
 			byBuild[o.Build] = append(byBuild[o.Build], l)
 		}
 	}
-	return wanted(slices.Collect(maps.Values(byBuild)), func(round []lodgement) (key string) {
+	return byKey(slices.Collect(maps.Values(byBuild)), func(round []sealedOpening) (key string) {
 		for _, o := range round {
 			key += string(o.Lease[:])
 		}
@@ -60,8 +60,8 @@ func (d *Duties) rounds(look *Look) map[string][]lodgement {
 
 // openRound decrypts the openings of one build, and proposes the valid ones together in one Raft entry. If that
 // proposal fails, or no opening is valid, openRound handles each opening separately.
-func (d *Duties) openRound(ctx context.Context, round []lodgement) {
-	if !d.turn(ctx) {
+func (d *Duties) openRound(ctx context.Context, round []sealedOpening) {
+	if !d.awaitTurn(ctx) {
 		return
 	}
 	var right []wire.Record
@@ -86,11 +86,11 @@ func (d *Duties) openRound(ctx context.Context, round []lodgement) {
 
 // decrypt decrypts an opening and checks it against the commitment. The error wraps
 // errNoMatch if the worker is at fault.
-func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
+func (d *Duties) decrypt(o sealedOpening) (*build.Opening, error) {
 	if err := d.checkSealKey(o.members); err != nil {
 		return nil, err
 	}
-	opening, err := seal.OpenLodgement(d.config.SealKey, int(d.number(o.members))-1, len(o.members), d.cluster, o.Build, o.Lease, o.Commitment, o.Lodged)
+	opening, err := seal.OpenLodgement(d.config.SealKey, int(d.indexIn(o.members))-1, len(o.members), d.cluster, o.Build, o.Lease, o.Commitment, o.Lodged)
 	if errors.Is(err, seal.ErrOpen) {
 		return nil, fmt.Errorf("%w: %w", errNoMatch, err)
 	}
@@ -109,7 +109,7 @@ func (d *Duties) decrypt(o lodgement) (*build.Opening, error) {
 // open decrypts and proposes the opening of a commitment. If the opening does not match the commitment, open instead
 // collects and proposes a threshold of coordinators' signatures that confirm the mismatch. A worker may have sent the
 // right opening to some coordinators and a wrong one to others. In that case the first proposal counts.
-func (d *Duties) open(ctx context.Context, o lodgement) {
+func (d *Duties) open(ctx context.Context, o sealedOpening) {
 	var opening *build.Opening
 	var err error
 	if e := d.compute(ctx, func() { opening, err = d.decrypt(o) }); e != nil {
@@ -117,12 +117,12 @@ func (d *Duties) open(ctx context.Context, o lodgement) {
 	}
 	switch {
 	case err == nil:
-		d.insist(ctx, build.TypeOpening, &build.OpeningOf{Build: o.Build, Lease: o.Lease, Opening: *opening})
+		d.proposeUntilApplied(ctx, build.TypeOpening, &build.OpeningOf{Build: o.Build, Lease: o.Lease, Opening: *opening})
 	case errors.Is(err, errNoMatch):
 		d.log.Warn("asking the others about a bad opening", "build", shortid.Of(o.Build), "lease", shortid.Of(o.Lease), "error", err)
-		vouches, err := d.collect(ctx, o.members, build.TypeMismatch, o.Build, o.Lease, o.Commitment, d.VouchMismatch)
+		vouches, err := d.collectVouches(ctx, o.members, build.TypeMismatch, o.Build, o.Lease, o.Commitment, d.VouchMismatch)
 		if err == nil {
-			d.insist(ctx, build.TypeMismatch, &build.Vouched{Build: o.Build, Lease: o.Lease, Digest: o.Commitment, Vouches: vouches})
+			d.proposeUntilApplied(ctx, build.TypeMismatch, &build.Vouched{Build: o.Build, Lease: o.Lease, Digest: o.Commitment, Vouches: vouches})
 		}
 	default:
 		d.log.Error("cannot open what was lodged", "build", shortid.Of(o.Build), "error", err)
@@ -133,7 +133,7 @@ func (d *Duties) open(ctx context.Context, o lodgement) {
 // does so only if this node's own applied state allows the decryption, and its own
 // decryption shows the mismatch.
 func (d *Duties) VouchMismatch(ctx context.Context, buildID, assignment ID) ([]byte, error) {
-	o, ok := d.lodgements(d.look())[assignmentKey{buildID, assignment}]
+	o, ok := d.sealedOpenings(d.readState())[assignmentKey{buildID, assignment}]
 	if !ok {
 		return nil, errors.New("this coordinator's farm state does not yet allow decrypting the assignment's result")
 	}

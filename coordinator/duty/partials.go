@@ -72,10 +72,10 @@ func (p *partials) forget(d raftfsm.Demand, member ID) {
 	}
 }
 
-// demanded records which signatures the farm state asks for now, and drops the partial signatures that it no longer
+// setDemands records which signatures the farm state asks for now, and drops the partial signatures that it no longer
 // asks for. A partial signature that arrives after its demand has ended is treated as early, and is eventually pushed
 // out.
-func (p *partials) demanded(now []raftfsm.Demand) {
+func (p *partials) setDemands(now []raftfsm.Demand) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	stands := make(map[raftfsm.Demand]bool, len(now))
@@ -141,11 +141,11 @@ func (d *Duties) signings(look *Look) map[keyedDemand]signing {
 	out := make(map[keyedDemand]signing, len(look.Demands))
 	for _, demand := range look.Demands {
 		g := look.signer(demand)
-		if d.number(g.Members) == 0 {
+		if d.indexIn(g.Members) == 0 {
 			continue
 		}
 		k := keyedDemand{Demand: demand, key: g.Group.Key}
-		if demand.Purpose == build.PurposeHandover && look.Next != nil && d.number(look.Next.Members) != 0 {
+		if demand.Purpose == build.PurposeHandover && look.Next != nil && d.indexIn(look.Next.Members) != 0 {
 			k.next = look.Next.Group.Key
 		}
 		out[k] = signing{k, g.Members}
@@ -158,9 +158,9 @@ func (d *Duties) signings(look *Look) map[keyedDemand]signing {
 // share of a new group key, it signs that key only after the share is on disk.
 func (d *Duties) answerDemand(ctx context.Context, of signing) {
 	demand := of.Demand
-	share, group, err := d.keys.wait(ctx, of.key)
+	share, group, err := d.keys.awaitShare(ctx, of.key)
 	if err == nil && of.next != (beacon.GroupKey{}) {
-		_, _, err = d.keys.wait(ctx, of.next)
+		_, _, err = d.keys.awaitShare(ctx, of.next)
 	}
 	if err != nil {
 		return
@@ -171,20 +171,20 @@ func (d *Duties) answerDemand(ctx context.Context, of signing) {
 		return
 	}
 	d.partials.add(demand, d.config.Self, own)
-	d.spread(ctx, of.members, demand, own)
-	if !d.turn(ctx) { // wait before combining, which is the most expensive step, and one node is enough
+	d.broadcastPartial(ctx, of.members, demand, own)
+	if !d.awaitTurn(ctx) { // wait before combining, which is the most expensive step, and one node is enough
 		return
 	}
 	sig, err := d.combine(ctx, group, of.members, demand, msg)
 	if err != nil {
 		return
 	}
-	d.insist(ctx, build.TypeBeacon, &build.Beacon{Purpose: demand.Purpose, Build: demand.Build, Round: demand.Round, Signature: sig})
+	d.proposeUntilApplied(ctx, build.TypeBeacon, &build.Beacon{Purpose: demand.Purpose, Build: demand.Build, Round: demand.Round, Signature: sig})
 }
 
-// spread sends a partial signature to every peer, and retries until the peer has it or the duty ends. It sends to the
+// broadcastPartial sends a partial signature to every peer, and retries until the peer has it or the duty ends. It sends to the
 // leader at once. It sends to the other peers after half of rankDelay, by which time the duty has usually ended.
-func (d *Duties) spread(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
+func (d *Duties) broadcastPartial(ctx context.Context, members []build.Coordinator, demand raftfsm.Demand, part beacon.Partial) {
 	leader := ""
 	if d.config.Leader != nil {
 		leader = d.config.Leader.LeaderName()

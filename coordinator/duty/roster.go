@@ -8,9 +8,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// look reads this node's current duties from the farm state. If the Source lists no members for a key generation, the
+// readState reads this node's current duties from the farm state. If the Source lists no members for a key generation, the
 // coordinators of the genesis are filled in.
-func (d *Duties) look() *Look {
+func (d *Duties) readState() *Look {
 	look := d.config.Source.Look()
 	for _, g := range look.generations() {
 		if g.Members == nil {
@@ -28,8 +28,8 @@ func (d *Duties) isRoster(members []build.Coordinator) bool {
 	return slices.EqualFunc(members, d.roster(), func(a, b build.Coordinator) bool { return a.ID == b.ID })
 }
 
-// number returns this node's position in members, counted from 1, or 0 if the node is not among them.
-func (d *Duties) number(members []build.Coordinator) uint32 {
+// indexIn returns this node's position in members, counted from 1, or 0 if the node is not among them.
+func (d *Duties) indexIn(members []build.Coordinator) uint32 {
 	return uint32(build.MemberIndex(members, d.config.Self) + 1)
 }
 
@@ -37,7 +37,7 @@ func (d *Duties) number(members []build.Coordinator) uint32 {
 // wrong key every opening would look forged, and this node would help to slash honest workers.
 func (d *Duties) checkSealKey(members []build.Coordinator) error {
 	public := d.config.SealKey.Public()
-	if n := d.number(members); n != 0 && string(public[:]) != string(members[n-1].SealKey) {
+	if n := d.indexIn(members); n != 0 && string(public[:]) != string(members[n-1].SealKey) {
 		return fmt.Errorf("the sealing key of coordinator %s is not the one in the genesis or roster: check the seal_key file", members[n-1].Name)
 	}
 	return nil
@@ -60,7 +60,7 @@ func (d *Duties) endorse(ctx context.Context, msg []byte) {
 	for {
 		sig, err := d.config.Sign.Sign(msg)
 		if err == nil {
-			d.insist(ctx, build.TypeEndorse, &build.Endorse{Signature: sig})
+			d.proposeUntilApplied(ctx, build.TypeEndorse, &build.Endorse{Signature: sig})
 			return
 		}
 		d.log.Warn("signing the next roster", "error", err)

@@ -44,8 +44,8 @@ func (d *Duties) propose(ctx context.Context, t build.Type, payloads ...wire.Rec
 	return nil
 }
 
-// insist proposes a command until it is applied or the duty ends.
-func (d *Duties) insist(ctx context.Context, t build.Type, payload wire.Record) {
+// proposeUntilApplied proposes a command until it is applied or the duty ends.
+func (d *Duties) proposeUntilApplied(ctx context.Context, t build.Type, payload wire.Record) {
 	b := backoff()
 	for {
 		err := d.propose(ctx, t, payload)
@@ -59,9 +59,9 @@ func (d *Duties) insist(ctx context.Context, t build.Type, payload wire.Record) 
 	}
 }
 
-// act proposes the next step of an auction for which this node was drawn as auctioneer. It proposes at once, because no
+// actAsAuctioneer proposes the next step of an auction for which this node was drawn as auctioneer. It proposes at once, because no
 // other coordinator may take that step.
-func (d *Duties) act(ctx context.Context, a build.Auctioneer) {
+func (d *Duties) actAsAuctioneer(ctx context.Context, a build.Auctioneer) {
 	d.log.Info("acting as auctioneer", "build", shortid.Of(a.Build), "act", a.Act.String())
-	d.insist(ctx, build.TypeAuctioneer, &a)
+	d.proposeUntilApplied(ctx, build.TypeAuctioneer, &a)
 }

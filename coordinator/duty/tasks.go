@@ -41,8 +41,8 @@ func (t *tasks[K, V]) reconcile(wanted map[K]V) {
 	}
 }
 
-// wanted returns duties as a map by their keys.
-func wanted[K comparable, V any](duties []V, key func(V) K) map[K]V {
+// byKey returns duties as a map by their keys.
+func byKey[K comparable, V any](duties []V, key func(V) K) map[K]V {
 	out := make(map[K]V, len(duties))
 	for _, v := range duties {
 		out[key(v)] = v
@@ -53,12 +53,12 @@ func wanted[K comparable, V any](duties []V, key func(V) K) map[K]V {
 // backoff returns the pauses between the tries of one duty.
 func backoff() retry.Backoff { return retry.Backoff{First: retryMin, Most: retryMax} }
 
-// turn waits until it is this node's turn to make a proposal that any coordinator could make. The leader does not wait.
+// awaitTurn waits until it is this node's turn to make a proposal that any coordinator could make. The leader does not wait.
 // The other nodes wait longer the later they are in the roster. So an inactive leader causes only a short delay, and
 // the same proposal is rarely made twice. The result is false if ctx has ended.
-func (d *Duties) turn(ctx context.Context) bool {
+func (d *Duties) awaitTurn(ctx context.Context) bool {
 	roster := d.roster()
-	for range cmp.Or(int(d.number(roster)), len(roster)+1) {
+	for range cmp.Or(int(d.indexIn(roster)), len(roster)+1) {
 		if d.config.Propose.Leads() {
 			break
 		}

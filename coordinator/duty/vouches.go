@@ -91,7 +91,7 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 	}
 	proof, err := d.checkOutputs(ctx, b, attempt)
 	if err == nil {
-		proof.Vouches, err = d.collect(ctx, members, build.TypeStored, buildID, assignment, proof.Finding(), d.VouchStored)
+		proof.Vouches, err = d.collectVouches(ctx, members, build.TypeStored, buildID, assignment, proof.Finding(), d.VouchStored)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotStored, err)
@@ -116,10 +116,10 @@ func (d *Duties) collectStored(ctx context.Context, members []build.Coordinator,
 	}
 }
 
-// collect gathers a threshold of coordinators' signatures on build.VouchBytes, sorted by id. The function `own` makes
+// collectVouches gathers a threshold of coordinators' signatures on build.VouchBytes, sorted by id. The function `own` makes
 // this node's signature. A coordinator that refuses may only be behind, so it is asked again until ctx ends. The error
 // then contains each coordinator's last reason.
-func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind build.Type, buildID, assignment, digest ID,
+func (d *Duties) collectVouches(ctx context.Context, members []build.Coordinator, kind build.Type, buildID, assignment, digest ID,
 	own func(ctx context.Context, buildID, assignment ID) ([]byte, error)) ([]build.Vouch, error) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -129,7 +129,7 @@ func (d *Duties) collect(ctx context.Context, members []build.Coordinator, kind 
 	answers := make(chan answer)
 	for i := range members {
 		calls.Go(func() {
-			d.ask(ctx, i, answers, func(ctx context.Context) (sig []byte, err error) {
+			d.askUntilSigned(ctx, i, answers, func(ctx context.Context) (sig []byte, err error) {
 				if slices.Contains(d.seen.Load().Revoked, members[i].ID) {
 					return nil, errRevoked
 				}
@@ -175,8 +175,8 @@ type answer struct {
 	err  error
 }
 
-// ask asks a coordinator until it signs or ctx ends, and sends every answer to answers.
-func (d *Duties) ask(ctx context.Context, from int, answers chan<- answer, call func(context.Context) ([]byte, error)) {
+// askUntilSigned asks a coordinator until it signs or ctx ends, and sends every answer to answers.
+func (d *Duties) askUntilSigned(ctx context.Context, from int, answers chan<- answer, call func(context.Context) ([]byte, error)) {
 	b := backoff()
 	for {
 		bounded, cancel := context.WithTimeout(ctx, peerTimeout)

@@ -197,9 +197,9 @@ func (r *Registry) recordUse(img *Image) error {
 	return r.mirrored.revise(file, img, now.UnixMilli())
 }
 
-// spread copies the files that the current change has written to the other coordinators. It returns once a majority has
+// replicate copies the files that the current change has written to the other coordinators. It returns once a majority has
 // them.
-func (r *Registry) spread(ctx context.Context) error {
+func (r *Registry) replicate(ctx context.Context) error {
 	if r.mirrored == nil {
 		return nil
 	}

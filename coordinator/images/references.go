@@ -26,14 +26,14 @@ type Manifest struct {
 	By     [32]byte `json:"by"`
 }
 
-// keep writes the record of a new image, with `used` as its last-use time. If the image already has a record, keep adds
+// addRecord writes the record of a new image, with `used` as its last-use time. If the image already has a record, it adds
 // the new manifest digests to it. Call it only inside Registry.change.
-func (r *Registry) keep(img *Image, by [32]byte, used time.Time) error {
+func (r *Registry) addRecord(img *Image, by [32]byte, used time.Time) error {
 	file := r.recordFile(img.Config.Hash)
 	old, err := r.record(img.Config.Hash)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		if err := r.roomFor(by); err != nil {
+		if err := r.checkImageQuota(by); err != nil {
 			return err
 		}
 		first := *img // a pull may pass a record that other callers read

@@ -169,7 +169,7 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 	if err := f(); err != nil {
 		return err
 	}
-	return r.spread(ctx)
+	return r.replicate(ctx)
 }
 
 // Put records an image and gives it the name n. The name must be free or belong to the account `by`, unless admin is
@@ -199,7 +199,7 @@ func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, a
 		if err := stored(); err != nil {
 			return err
 		}
-		if err := r.keep(img, by, used); err != nil || n == "" {
+		if err := r.addRecord(img, by, used); err != nil || n == "" {
 			return err
 		}
 		// A crash between the two writes leaves a record without a name, which is collected
@@ -246,8 +246,8 @@ func (r *Registry) mayTake(all []name, n string, by [32]byte, admin bool) error 
 	return nil
 }
 
-// roomFor returns an error if the account or the farm has reached its limit of images.
-func (r *Registry) roomFor(by [32]byte) error {
+// checkImageQuota returns an error if the account or the farm has reached its limit of images.
+func (r *Registry) checkImageQuota(by [32]byte) error {
 	all, err := r.records()
 	if err != nil {
 		return err

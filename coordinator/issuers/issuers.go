@@ -72,7 +72,7 @@ func (c *Checker) CheckRun(ctx context.Context, cluster build.ID, rules []*build
 // verify checks a token's signature, issuer and times. It does not cache an oidc.Provider, because that would keep
 // trusting a key after the issuer has withdrawn it.
 func (c *Checker) verify(ctx context.Context, issuer, token string, now time.Time) (*oidc.IDToken, error) {
-	v := &visit{site: c.site(issuer), now: now}
+	v := &tokenTransport{site: c.site(issuer), now: now}
 	ctx = oidc.ClientContext(ctx, &http.Client{Transport: v})
 	provider, err := oidc.NewProvider(ctx, issuer)
 	if err != nil {

@@ -75,15 +75,15 @@ func fetch(q *http.Request) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r.Body, maxDocumentBytes))
 }
 
-// visit is the HTTP transport through which go-oidc reads an issuer's cached documents while it checks one token.
-type visit struct {
+// tokenTransport is the HTTP transport through which go-oidc reads an issuer's cached documents while it checks one token.
+type tokenTransport struct {
 	site   *site
 	now    time.Time
 	failed atomic.Bool // go-oidc does not tell a failed fetch from a wrong signature
 }
 
 // RoundTrip implements http.RoundTripper.
-func (v *visit) RoundTrip(q *http.Request) (*http.Response, error) {
+func (v *tokenTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	body, err := v.site.get(q, v.now)
 	if err != nil {
 		v.failed.Store(true)

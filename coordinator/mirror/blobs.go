@@ -60,7 +60,7 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if err == nil && !routine && d != cas.Empty {
 		b.shelf.used(d)
 	}
-	return r, b.shelf.named(err)
+	return r, b.shelf.wrapLocalError(err)
 }
 
 // ReadMany implements bulk.Reader. It reads only this machine's copies, and asks no peer.
@@ -79,7 +79,7 @@ func (b *Blobs) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	if d.Validate() != nil || d.Size == 0 || d.Size > linkBytes {
 		if err := b.here.PutNoting(ctx, d, r, note); err != nil || d == cas.Empty {
-			return b.shelf.named(err)
+			return b.shelf.wrapLocalError(err)
 		}
 		return b.shelf.Spread(ctx, d.String())
 	}
@@ -123,7 +123,7 @@ func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) (errs []error) 
 		err = b.shelf.Spread(ctx, rest...)
 	}
 	for i := range errs {
-		errs[i] = cmp.Or(b.shelf.named(errs[i]), err)
+		errs[i] = cmp.Or(b.shelf.wrapLocalError(errs[i]), err)
 	}
 	return errs
 }

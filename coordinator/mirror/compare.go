@@ -81,7 +81,7 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 		of := Stamp{there.Key, there.Version, began.Add(-unused)}
 		version, err := s.local.Version(of.Key, of.Used)
 		if err != nil {
-			return s.named(err)
+			return s.wrapLocalError(err)
 		}
 		if version >= of.Version || copies == nothing {
 			continue

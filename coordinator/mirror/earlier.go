@@ -51,8 +51,8 @@ func (m *Mirror) Unmirrored() (names []string) {
 	return names
 }
 
-// level syncs items between this machine and the shared directory, so that both have the newer version of each.
-func (s *Shelf) level(ctx context.Context, keys ...string) error {
+// syncShared syncs items between this machine and the shared directory, so that both have the newer version of each.
+func (s *Shelf) syncShared(ctx context.Context, keys ...string) error {
 	old := s.mirror.shared()[s.name]
 	if old == nil {
 		return nil
@@ -68,7 +68,7 @@ func (s *Shelf) level(ctx context.Context, keys ...string) error {
 			err = copyItem(ctx, old, s.local, key, here)
 		}
 		if err != nil && !errors.Is(err, cas.ErrNotFound) && !errors.Is(err, cas.ErrDigestMismatch) { // ignore swept and damaged items
-			return s.named(err)
+			return s.wrapLocalError(err)
 		}
 	}
 	return nil

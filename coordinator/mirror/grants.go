@@ -42,7 +42,7 @@ func parseGrant(key string) ([32]byte, cas.Digest, error) {
 
 func (g grants) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	if ok, err := g.Accounts.MayRead(ctx, account, d); ok || err != nil {
-		return ok, g.shelf.named(err)
+		return ok, g.shelf.wrapLocalError(err)
 	}
 	closed, err := g.Unreadable(ctx, account, []cas.Digest{d})
 	return err == nil && len(closed) == 0, err
@@ -57,11 +57,11 @@ func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	here, synced := later.Collect(ctx)
 	if err := g.Accounts.Grant(here, account, ds); err != nil {
-		return g.shelf.named(err)
+		return g.shelf.wrapLocalError(err)
 	}
 	spread := make(chan error, 1)
 	go func() { spread <- g.shelf.Spread(ctx, keysOf(ds, grantKey(account))...) }()
-	return later.Do(ctx, func() error { return cmp.Or(g.shelf.named(synced()), <-spread) })
+	return later.Do(ctx, func() error { return cmp.Or(g.shelf.wrapLocalError(synced()), <-spread) })
 }
 
 // localGrants is the Local of the grants. A grant consists only of its key, so the items have no content.

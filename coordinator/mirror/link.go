@@ -28,11 +28,11 @@ func (l *links) possible(key string) bool {
 	return err == nil && d.Size > linkBytes && l.here.Has(d)
 }
 
-// take hard-links a peer's blob, and reports whether it succeeded. l may be nil.
+// linkFromPeer hard-links a peer's blob, and reports whether it succeeded. l may be nil.
 //
-// Unless the blob was just uploaded (fresh), take reads it to verify it, because the peer's file may be a link to the file
-// that this node has set aside as damaged. If so, take fails, a normal transfer follows, and the peer finds the damage too.
-func (l *links) take(ctx context.Context, from members.Peer, key string, fresh bool) bool {
+// Unless the blob was just uploaded (fresh), linkFromPeer reads it to verify it, because the peer's file may be a link to the file
+// that this node has set aside as damaged. If so, the link fails, a normal transfer follows, and the peer finds the damage too.
+func (l *links) linkFromPeer(ctx context.Context, from members.Peer, key string, fresh bool) bool {
 	d, err := cas.ParseDigest(key)
 	if l == nil || err != nil {
 		return false

@@ -164,14 +164,14 @@ func (m *Mirror) peer(id build.ID, use func(*peerState)) {
 	use(m.peers[id])
 }
 
-// named adds the store's name to an error if the error comes from this machine's files.
-func (s *Shelf) named(err error) error { return s.mirror.config.Disk.OfFiles(err) }
+// wrapLocalError adds the store's name to an error if the error comes from this machine's files.
+func (s *Shelf) wrapLocalError(err error) error { return s.mirror.config.Disk.OfFiles(err) }
 
 // Failed converts an error of this machine's files to a *cas.StoreError, which makes clients try another coordinator.
 // It returns nil for any other error, and if s is nil.
 func (s *Shelf) Failed(err error) error {
 	if s != nil {
-		if err = s.named(err); cas.StoreFailed(err) {
+		if err = s.wrapLocalError(err); cas.StoreFailed(err) {
 			return err
 		}
 	}
@@ -184,7 +184,7 @@ func (s *Shelf) versions(keys []string) (out []uint64, err error) {
 	now := time.Now()
 	for i, key := range keys {
 		if out[i], err = s.local.Version(key, now); err != nil {
-			return nil, s.named(err)
+			return nil, s.wrapLocalError(err)
 		}
 	}
 	return out, nil

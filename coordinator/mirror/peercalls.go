@@ -52,8 +52,8 @@ func linger[T any](ctx context.Context, m *Mirror, r *majority.Round[T]) {
 	})
 }
 
-// leave lets the open calls continue in the background. It cancels the call to a peer that already has maxLate background calls.
-func leave[T any](m *Mirror, r *majority.Round[T]) {
+// continueInBackground lets the open calls continue in the background. It cancels the call to a peer that already has maxLate background calls.
+func continueInBackground[T any](m *Mirror, r *majority.Round[T]) {
 	if len(r.Open) == 0 {
 		return
 	}

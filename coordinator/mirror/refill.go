@@ -80,8 +80,8 @@ func lossAfter(r *majority.Round[any], wholes int) int32 {
 	return partial
 }
 
-// testifies reports whether this store's answer "absent" can be trusted. If certain is set, the store must have lost nothing.
-func (m *Mirror) testifies(certain bool) bool {
+// absenceIsReliable reports whether this store's answer "absent" can be trusted. If certain is set, the store must have lost nothing.
+func (m *Mirror) absenceIsReliable(certain bool) bool {
 	loss := m.loss.Load()
 	return loss == whole || loss == partial && !certain
 }
@@ -90,13 +90,13 @@ func asksCertain(ctx context.Context) bool {
 	return slices.Contains(metadata.ValueFromIncomingContext(ctx, certainHeader), "1")
 }
 
-// witnesses returns the context and the roster for asking peers about items. This node has no vote if its answer "absent" cannot be trusted.
-func (m *Mirror) witnesses(ctx context.Context) (context.Context, majority.Roster) {
+// lookupRoster returns the context and the roster for asking peers about items. This node has no vote if its answer "absent" cannot be trusted.
+func (m *Mirror) lookupRoster(ctx context.Context) (context.Context, majority.Roster) {
 	r, certain := m.roster(), ctx.Value(certainKey{}) != nil
 	if certain {
 		ctx = metadata.AppendToOutgoingContext(ctx, certainHeader, "1")
 	}
-	if !m.testifies(certain) {
+	if !m.absenceIsReliable(certain) {
 		r.Own = 0
 	}
 	return ctx, r

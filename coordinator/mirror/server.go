@@ -63,7 +63,7 @@ func (s *server) Have(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.Mirr
 	if err != nil {
 		return nil, err
 	}
-	if !s.mirror.testifies(asksCertain(ctx)) {
+	if !s.mirror.absenceIsReliable(asksCertain(ctx)) {
 		return nil, errEmptied
 	}
 	versions, err := shelf.versions(q.Keys)
@@ -107,7 +107,7 @@ func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServe
 	if errors.Is(err, cas.ErrNotFound) {
 		return status.Error(codes.NotFound, err.Error())
 	}
-	return shelf.named(err)
+	return shelf.wrapLocalError(err)
 }
 
 func sendParts(r io.Reader, size int64, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
@@ -130,7 +130,7 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 	if err != nil {
 		return err
 	}
-	if !s.mirror.testifies(false) {
+	if !s.mirror.absenceIsReliable(false) {
 		return errEmptied
 	}
 	// Report a disk error, because a missing directory would look empty and the caller would believe that it lacks nothing.
@@ -151,7 +151,7 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 		return to.Send(full)
 	})
 	if err != nil {
-		return shelf.named(err)
+		return shelf.wrapLocalError(err)
 	}
 	return to.Send(page)
 }

@@ -39,7 +39,7 @@ func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error 
 // nil when `here` has succeeded and a majority has the batch.
 func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func() error) error {
 	if s.mirror.roster().Alone() {
-		return s.named(here())
+		return s.wrapLocalError(here())
 	}
 	keys, bytes := make([]string, len(batch.Items)), 0
 	for i, item := range batch.Items {
@@ -54,9 +54,9 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 		wait = call.wait
 	}
 	if err := here(); err != nil {
-		return s.named(err)
+		return s.wrapLocalError(err)
 	}
-	if err := s.level(ctx, keys...); err != nil {
+	if err := s.syncShared(ctx, keys...); err != nil {
 		return err
 	}
 	of, err := wait(ctx)
@@ -72,14 +72,14 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority
 	r := majority.Ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if m.shares(err) {
-			return nil, nil // Shelf.level writes the batch to the shared directory
+			return nil, nil // Shelf.syncShared writes the batch to the shared directory
 		}
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
 		}
 		return nil, err
 	})
-	defer leave(m, r)
+	defer continueInBackground(m, r)
 	return r.Roster, await(ctx, r)
 }
 
@@ -92,7 +92,7 @@ type survey struct {
 
 // survey asks a majority for the versions of items. If thorough is set and an item seems absent, it waits briefly for the other peers too.
 func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
-	if err := s.level(ctx, keys...); err != nil {
+	if err := s.syncShared(ctx, keys...); err != nil {
 		return nil, err
 	}
 	here, err := s.versions(keys) // check locally first, so that a malformed key cannot fail a call that other callers share
@@ -119,11 +119,11 @@ func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*surv
 
 // have asks all peers for their versions of items.
 func (s *Shelf) have(ctx context.Context, keys []string) *majority.Round[[]uint64] {
-	ctx, of := s.mirror.witnesses(ctx)
+	ctx, of := s.mirror.lookupRoster(ctx)
 	return majority.Ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
-			return make([]uint64, len(keys)), nil // Shelf.level has already copied the shared directory's items
+			return make([]uint64, len(keys)), nil // Shelf.syncShared has already copied the shared directory's items
 		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
@@ -280,7 +280,7 @@ func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.D
 	}
 	lost, err := lacking(ctx, known)
 	if err != nil {
-		return nil, s.named(err)
+		return nil, s.wrapLocalError(err)
 	}
 	known = scope.Without(known, lost)
 	if s.uses != nil && s.uses.every() < confirmedFor { // report the use, or the peers might evict the items meanwhile

@@ -26,7 +26,7 @@ func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, 
 		if errors.Is(err, cas.ErrNotFound) {
 			item = &gavelv1.MirrorItem{Key: key, Absent: true}
 		} else if err != nil {
-			return nil, s.named(err)
+			return nil, s.wrapLocalError(err)
 		}
 		batch.Items = append(batch.Items, item)
 		if total += len(item.Content); total >= batchBytes {
@@ -71,7 +71,7 @@ func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.Mi
 		}
 	}
 	if err := s.local.Put(ctx, small); err != nil {
-		return false, s.named(err)
+		return false, s.wrapLocalError(err)
 	}
 	err = cas.Parallel(ctx, streams, large, func(ctx context.Context, key string) error {
 		err := s.read(ctx, from, key, batch.Enough)
@@ -79,7 +79,7 @@ func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.Mi
 			gone.Store(true)
 			return nil
 		}
-		return s.named(err)
+		return s.wrapLocalError(err)
 	})
 	return !gone.Load(), err
 }
@@ -107,7 +107,7 @@ func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enou
 // read copies a large item from a peer. Concurrent callers for the same item take turns. If `enough` is not 0 and this
 // machine already has at least that version, read does nothing.
 func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough uint64) error {
-	leave, err := s.mirror.turn(ctx, s.name+"/"+key)
+	leave, err := s.mirror.lockItem(ctx, s.name+"/"+key)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough 
 	if err != nil || enough > 0 && version >= enough {
 		return err
 	}
-	if s.links.take(ctx, from, key, enough == 0) {
+	if s.links.linkFromPeer(ctx, from, key, enough == 0) {
 		return nil
 	}
 	ctx, progress, end := s.mirror.transfer(ctx, from)
@@ -128,8 +128,8 @@ func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough 
 	return s.local.Put(ctx, []Item{{Key: key, From: version, Content: &parts{stream: stream, progress: progress}}})
 }
 
-// turn waits until no other goroutine is copying the item, and then reserves the item until leave is called.
-func (m *Mirror) turn(ctx context.Context, item string) (leave func(), err error) {
+// lockItem waits until no other goroutine is copying the item, and then reserves the item until leave is called.
+func (m *Mirror) lockItem(ctx context.Context, item string) (leave func(), err error) {
 	for {
 		m.mu.Lock()
 		other := m.reading[item]

@@ -47,7 +47,7 @@ func (p *Publisher) Freeze(s *raftfsm.State) (_ *Frozen, err error) {
 	if err != nil {
 		return nil, err
 	}
-	at, err := stored(tx, position{})
+	at, err := readPosition(tx, position{})
 	if items := s.Evidence().Items; err == nil && (at.Items != items || at.Logged > items) {
 		err = errors.New("this coordinator is still catching up with the transparency log")
 	}
@@ -180,7 +180,7 @@ func StandsAlone(dir string, from, last uint64, extent raftfsm.Extent) (err erro
 	defer func() { err = errors.Join(err, o.close()) }()
 	at := o.position()
 	gap, gapErr := o.hasGap()
-	beheaded, _, epochErr := o.beheaded(0)
+	beheaded, _, epochErr := o.firstIncompleteEpoch(0)
 	open, openErr := o.entries(extent.First, extent.First)
 	switch err := errors.Join(gapErr, epochErr, openErr); {
 	case err != nil:

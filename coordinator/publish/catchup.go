@@ -21,7 +21,7 @@ import (
 func (p *Publisher) catchUp(ctx context.Context, at position) error {
 	errs := []error{fmt.Errorf("this node is missing log item %d and all later items, and no peer sent them", at.Logged)}
 	for _, m := range p.peers() {
-		err := p.takeOver(ctx, at, peerLog{p.config.Peers, m.ID})
+		err := p.copyFromPeer(ctx, at, peerLog{p.config.Peers, m.ID})
 		if err == nil {
 			p.config.Log.Info("took over what this node missed of the log", "from", m.Name, "items", p.outbox.position().Logged-at.Logged)
 			return nil
@@ -44,9 +44,9 @@ func (l peerLog) Read(ctx context.Context, path string, limit int64) ([]byte, er
 	return l.peers.ReadLog(ctx, l.id, path, limit)
 }
 
-// takeOver appends the leaves that a peer's log has and this node's log lacks, and copies their files. It stops at the
+// copyFromPeer appends the leaves that a peer's log has and this node's log lacks, and copies their files. It stops at the
 // first leaf whose files the peer has not published yet.
-func (p *Publisher) takeOver(ctx context.Context, at position, from peerLog) error {
+func (p *Publisher) copyFromPeer(ctx context.Context, at position, from peerLog) error {
 	leaves, err := p.readMissed(ctx, at, from)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (p *Publisher) takeOver(ctx context.Context, at position, from peerLog) err
 	if err != nil {
 		return err
 	}
-	to, spans, err := through(at, leaves)
+	to, spans, err := splitIntoItems(at, leaves)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (p *Publisher) readMissed(ctx context.Context, at position, from peerLog) (
 	if err != nil {
 		return nil, err
 	}
-	opened, err := p.openPeers(note)
+	opened, err := p.verifyPeerCheckpoint(note)
 	if err != nil {
 		return nil, err
 	}
@@ -132,9 +132,9 @@ func (x *span) build() (of *evidence.Build, delivered, certified bool) {
 	return last.Build, last.Record != nil, last.Record != nil || last.Build != nil
 }
 
-// through splits leaves into log items. It returns the position after the last complete item, and the span of each
+// splitIntoItems splits leaves into log items. It returns the position after the last complete item, and the span of each
 // item.
-func through(at position, leaves [][]byte) (to position, spans []span, err error) {
+func splitIntoItems(at position, leaves [][]byte) (to position, spans []span, err error) {
 	to = at
 	open := span{first: at.Leaves}
 	for i, raw := range leaves {

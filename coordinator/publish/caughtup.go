@@ -15,7 +15,7 @@ import (
 // some items are always on their way into the log. So items that arrived after the first call need only be in the
 // outbox.
 func (p *Publisher) CaughtUp() error {
-	if !p.named() {
+	if !p.isListed() {
 		return errUnnamed
 	}
 	var items, open uint64
@@ -38,7 +38,7 @@ func (p *Publisher) CaughtUp() error {
 	case at.Leaves > 0 && p.log().Published().Size == 0:
 		return errors.New("the transparency log here has no checkpoint yet")
 	}
-	e, _, err := p.outbox.beheaded(0)
+	e, _, err := p.outbox.firstIncompleteEpoch(0)
 	if err != nil {
 		return err
 	}
@@ -67,9 +67,9 @@ func (o *outbox) expect(items uint64) {
 func (o *outbox) hasGap() (gap bool, err error) {
 	items := o.position().Items
 	err = o.db.view(func(tx *bbolt.Tx) error {
-		at, err := stored(tx, position{})
+		at, err := readPosition(tx, position{})
 		for n := at.Logged; n < items && !gap; n++ {
-			gap = tx.Bucket(bucketItems).Get(number(n)) == nil
+			gap = tx.Bucket(bucketItems).Get(numberKey(n)) == nil
 		}
 		return err
 	})

@@ -54,7 +54,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := p.bind(cosigned{at.Leaves, root}); err != nil {
+	if err := p.recordBeforeSigning(cosigned{at.Leaves, root}); err != nil {
 		return err
 	}
 	signer, err := p.clusterSigner(at.Key)
@@ -65,7 +65,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("signing the checkpoint: %w", err)
 	}
-	if note, err = p.gather(ctx, note, p.origin, at.Leaves, at.Key); err != nil {
+	if note, err = p.collectCosignatures(ctx, note, p.origin, at.Leaves, at.Key); err != nil {
 		return err
 	}
 	note = p.witnessed(ctx, note)
@@ -103,9 +103,9 @@ func (p *Publisher) Unsigned() uint64 {
 	return max(p.outbox.position().Leaves, signed) - signed
 }
 
-// gather collects cosignatures for a note from a majority of the coordinators. It uses the roster that applies to a log
+// collectCosignatures collects cosignatures for a note from a majority of the coordinators. It uses the roster that applies to a log
 // of `size` leaves. If this node is in that roster, its own signature comes first.
-func (p *Publisher) gather(ctx context.Context, note []byte, origin string, size uint64, clusterKey []byte) ([]byte, error) {
+func (p *Publisher) collectCosignatures(ctx context.Context, note []byte, origin string, size uint64, clusterKey []byte) ([]byte, error) {
 	members, err := p.cosigners(size)
 	if err != nil {
 		return nil, err
@@ -228,23 +228,23 @@ func (p *Publisher) Cosign(ctx context.Context, note []byte) ([]byte, error) {
 	if c, err := tlog.ReadUnverified(note); err == nil && c.Origin == evidence.StatusOrigin(p.origin) {
 		return p.cosignStatus(ctx, note)
 	}
-	opened, _, err := p.openOwn(p.origin, note)
+	opened, _, err := p.verifyClusterNote(p.origin, note)
 	if err != nil {
 		return nil, fmt.Errorf("cosigning: %w", err)
 	}
 	if err := p.await(ctx, opened.Size); err != nil {
 		return nil, err
 	}
-	if err := p.bind(cosigned{opened.Size, opened.Root}); err != nil {
+	if err := p.recordBeforeSigning(cosigned{opened.Size, opened.Root}); err != nil {
 		return nil, err
 	}
 	return p.cosign(p.origin, opened.Size, note)
 }
 
-// bind checks that this node's log is consistent with a checkpoint and with every checkpoint that the node has signed
+// recordBeforeSigning checks that this node's log is consistent with a checkpoint and with every checkpoint that the node has signed
 // before. It then makes sure that the outbox, and a record that covers the checkpoint, are on disk. A checkpoint may be
-// signed only after bind has returned nil.
-func (p *Publisher) bind(to cosigned) error {
+// signed only after recordBeforeSigning has returned nil.
+func (p *Publisher) recordBeforeSigning(to cosigned) error {
 	p.cosigning.Lock()
 	defer p.cosigning.Unlock()
 	last, err := p.outbox.lastCosigned()
@@ -277,8 +277,8 @@ func (p *Publisher) bind(to cosigned) error {
 	return p.outbox.setCosigned(&whole)
 }
 
-// openOwn checks that a note has the given origin and is signed by one of the cluster's keys. It returns that key.
-func (p *Publisher) openOwn(origin string, note []byte) (opened *tlog.Opened, by []byte, err error) {
+// verifyClusterNote checks that a note has the given origin and is signed by one of the cluster's keys. It returns that key.
+func (p *Publisher) verifyClusterNote(origin string, note []byte) (opened *tlog.Opened, by []byte, err error) {
 	for _, s := range p.config.Cluster {
 		only := tlog.Trust{Origin: origin, LogKey: s.Public}
 		if opened, err = only.Open(note); err == nil {

@@ -105,11 +105,11 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	}
 	m, err := p.config.Blobs.Manifest(ctx, t.Build.Requester, cas.OfSum(content, int64(size)))
 	if err != nil {
-		return nil, unread(t, "the manifest of the result", err)
+		return nil, unreadableBlobError(t, "the manifest of the result", err)
 	}
 	a, err := p.config.Blobs.Action(ctx, t.Build.Requester, cas.OfSum(t.Build.Terms.ActionDigest, int64(t.Build.Terms.ActionBytes)))
 	if err != nil {
-		return nil, unread(t, "the action or the command", err)
+		return nil, unreadableBlobError(t, "the action or the command", err)
 	}
 	signer, err := p.clusterSigner(clusterKey)
 	if err != nil {
@@ -122,7 +122,7 @@ func (p *Publisher) deriveCertified(ctx context.Context, item *raftfsm.Certified
 	if o := attest.EndsToRead(m); o != nil && a.Rows() > 0 && t.Build.Rules.Has(build.RuleFailedRowsLeftOut) {
 		ends, err := p.readEnds(ctx, t.Build.Requester, cas.OfSum(o.Digest, int64(o.Size)))
 		if err != nil {
-			return nil, unread(t, "the list of how the rows ended", err)
+			return nil, unreadableBlobError(t, "the list of how the rows ended", err)
 		}
 		c.Ends = attest.Ends(ends)
 	}

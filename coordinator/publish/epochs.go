@@ -14,11 +14,11 @@ import (
 	"gavel/verify/evidence"
 )
 
-// showEpochs publishes the Raft entries of each epoch beside the log, as soon as they contain no secrets any more.
-func (p *Publisher) showEpochs(ctx context.Context) {
+// publishEpochs publishes the Raft entries of each epoch beside the log, as soon as they contain no secrets any more.
+func (p *Publisher) publishEpochs(ctx context.Context) {
 	for {
 		changed := p.config.State.Changed()
-		if err := errors.Join(p.showReady(ctx), p.completeHeld(ctx)); err != nil && ctx.Err() == nil {
+		if err := errors.Join(p.publishReadyEpochs(ctx), p.completeHeld(ctx)); err != nil && ctx.Err() == nil {
 			p.config.Log.Warn("showing the entries of an epoch waits", "error", err)
 		}
 		if !retry.Pause(ctx, epochPause) {
@@ -30,9 +30,9 @@ func (p *Publisher) showEpochs(ctx context.Context) {
 	}
 }
 
-// showReady writes, in order, the epochs that contain no secret any more. It stops at the
+// publishReadyEpochs writes, in order, the epochs that contain no secret any more. It stops at the
 // first that still has one, because readers replay epochs one after the other.
-func (p *Publisher) showReady(ctx context.Context) error {
+func (p *Publisher) publishReadyEpochs(ctx context.Context) error {
 	if gap, err := p.outbox.hasGap(); gap || err != nil {
 		return err // earlier epochs are missing, which may still have secrets
 	}
@@ -41,7 +41,7 @@ func (p *Publisher) showReady(ctx context.Context) error {
 		if err != nil || e == nil || p.hasSecrets(e) {
 			return err
 		}
-		if err := p.show(ctx, e); err != nil {
+		if err := p.publishEpoch(ctx, e); err != nil {
 			return fmt.Errorf("epoch %d: %w", e.Number, err)
 		}
 	}
@@ -58,9 +58,9 @@ func (p *Publisher) hasSecrets(e *raftfsm.EpochItem) (stands bool) {
 	return stands
 }
 
-// show publishes the entries of one epoch, and deletes them from the outbox. If this node is missing some of them, it
+// publishEpoch publishes the entries of one epoch, and deletes them from the outbox. If this node is missing some of them, it
 // copies them from a peer.
-func (p *Publisher) show(ctx context.Context, e *raftfsm.EpochItem) error {
+func (p *Publisher) publishEpoch(ctx context.Context, e *raftfsm.EpochItem) error {
 	entries, err := p.outbox.entries(e.First, e.Last)
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (p *Publisher) show(ctx context.Context, e *raftfsm.EpochItem) error {
 	if err := p.log().PutFile(evidence.EpochPath(e.Number), raw); err != nil {
 		return err
 	}
-	return p.outbox.shown(e)
+	return p.outbox.dropEpoch(e)
 }
 
 // nextEpoch returns the oldest epoch whose entries are not published, or nil.
@@ -104,7 +104,7 @@ func (o *outbox) nextEpoch() (e *raftfsm.EpochItem, err error) {
 func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err error) {
 	err = o.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEntries).Cursor()
-		for k, raw := c.Seek(number(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, raw = c.Next() {
+		for k, raw := c.Seek(numberKey(first)); k != nil && binary.BigEndian.Uint64(k) <= last; k, raw = c.Next() {
 			var e raftfsm.Entry
 			if err := wire.Decode(raw, &e); err != nil {
 				return err
@@ -119,13 +119,13 @@ func (o *outbox) entries(first, last uint64) (out evidence.EpochEntries, err err
 	return out, nil
 }
 
-// shown deletes a published epoch and its entries from the outbox.
-func (o *outbox) shown(e *raftfsm.EpochItem) error {
+// dropEpoch deletes a published epoch and its entries from the outbox.
+func (o *outbox) dropEpoch(e *raftfsm.EpochItem) error {
 	err := o.db.change(func(tx *bbolt.Tx) error {
 		if err := deleteBelow(tx.Bucket(bucketEntries), e.Last+1); err != nil {
 			return err
 		}
-		return tx.Bucket(bucketEpochs).Delete(number(e.Number))
+		return tx.Bucket(bucketEpochs).Delete(numberKey(e.Number))
 	})
 	if err != nil {
 		return fmt.Errorf("writing the evidence journal: %w", err)

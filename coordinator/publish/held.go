@@ -44,7 +44,7 @@ func (o *outbox) held(epoch string) ([]byte, error) {
 	}
 	var h heldEpoch
 	err = o.db.view(func(tx *bbolt.Tx) error {
-		raw := tx.Bucket(bucketEpochs).Get(number(n))
+		raw := tx.Bucket(bucketEpochs).Get(numberKey(n))
 		if raw == nil {
 			return missing
 		}
@@ -67,11 +67,11 @@ func (o *outbox) held(epoch string) ([]byte, error) {
 func (o *outbox) hold(h *heldEpoch) error {
 	return o.commit(func(tx *bbolt.Tx) error {
 		for i := range h.Entries {
-			if err := tx.Bucket(bucketEntries).Put(number(h.Entries[i].Index), wire.Encode(&h.Entries[i])); err != nil {
+			if err := tx.Bucket(bucketEntries).Put(numberKey(h.Entries[i].Index), wire.Encode(&h.Entries[i])); err != nil {
 				return err
 			}
 		}
-		epochs, key := tx.Bucket(bucketEpochs), number(h.Item.Number)
+		epochs, key := tx.Bucket(bucketEpochs), numberKey(h.Item.Number)
 		if epochs.Get(key) != nil {
 			return nil
 		}
@@ -108,7 +108,7 @@ func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, fro
 // completeHeld fetches the missing first entries of an unpublished epoch from a peer. They are missing if this node
 // received a snapshot in the middle of that epoch.
 func (p *Publisher) completeHeld(ctx context.Context) error {
-	e, next, err := p.outbox.beheaded(p.completed)
+	e, next, err := p.outbox.firstIncompleteEpoch(p.completed)
 	p.completed = next
 	if e == nil || err != nil {
 		return err
@@ -128,19 +128,19 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 	return p.outbox.hold(h)
 }
 
-// beheaded returns the first unpublished epoch, starting at number `from`, whose first entry is missing from the
+// firstIncompleteEpoch returns the first unpublished epoch, starting at number `from`, whose first entry is missing from the
 // outbox, or nil. The next search can start at `next`.
-func (o *outbox) beheaded(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
+func (o *outbox) firstIncompleteEpoch(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
 	next = from
 	err = o.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEpochs).Cursor()
-		for k, raw := c.Seek(number(from)); k != nil && found == nil; k, raw = c.Next() {
+		for k, raw := c.Seek(numberKey(from)); k != nil && found == nil; k, raw = c.Next() {
 			e := new(raftfsm.EpochItem)
 			if err := wire.Decode(raw, e); err != nil {
 				return err
 			}
 			next = e.Number
-			if tx.Bucket(bucketEntries).Get(number(e.First)) == nil {
+			if tx.Bucket(bucketEntries).Get(numberKey(e.First)) == nil {
 				found = e
 			}
 		}

@@ -80,7 +80,7 @@ func TestNothingIsTakenOverOnAPeersWord(t *testing.T) {
 	f.lies = l
 	late := f.open(2, t.TempDir())
 	defer func() { check(t, late.Close()) }()
-	take := func() error { return late.takeOver(t.Context(), late.outbox.position(), peerLog{l, l.who}) }
+	take := func() error { return late.copyFromPeer(t.Context(), late.outbox.position(), peerLog{l, l.who}) }
 	var other []byte
 	for what, lie := range map[string]liar{
 		"another build's summary": {read: below("vsa/", func(raw []byte) []byte {

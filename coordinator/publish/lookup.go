@@ -74,7 +74,7 @@ func (p *Publisher) Lookup(id ID) (*Logged, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, key, err := p.openOwn(p.origin, note)
+	c, key, err := p.verifyClusterNote(p.origin, note)
 	if err != nil || c.Size < at.First+leaves {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (o *outbox) place(id ID) (at *Place, err error) {
 func (p *Publisher) LoggedBuilds(from, to uint64) (out []LoggedBuild, err error) {
 	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketCertified).Cursor()
-		for k, id := c.Seek(number(from)); k != nil && len(out) < maxLoggedBuilds; k, id = c.Next() {
+		for k, id := c.Seek(numberKey(from)); k != nil && len(out) < maxLoggedBuilds; k, id = c.Next() {
 			b := LoggedBuild{Item: binary.BigEndian.Uint64(k), Build: ID(id)}
 			if b.Item >= to {
 				return nil

@@ -26,8 +26,8 @@ func (e *lostError) Error() string {
 
 func (e *lostError) Unwrap() error { return e.cause }
 
-// unread returns the error for a blob of a build that cannot be read.
-func unread(t *build.Transcript, what string, err error) error {
+// unreadableBlobError returns the error for a blob of a build that cannot be read.
+func unreadableBlobError(t *build.Transcript, what string, err error) error {
 	if !errors.Is(err, cas.ErrNotFound) {
 		return fmt.Errorf("reading %s of build %x: %w", what, t.Build.ID, err)
 	}

@@ -68,20 +68,20 @@ func (p *Publisher) peers() (out []build.Coordinator) {
 
 var errUnnamed = errors.New("this coordinator is not listed in its own farm state: the coordinator is still catching up, or was removed")
 
-// named reports whether the farm state lists this node as a member or a candidate.
-func (p *Publisher) named() (is bool) {
+// isListed reports whether the farm state lists this node as a member or a candidate.
+func (p *Publisher) isListed() (is bool) {
 	p.config.State.Read(func(s *raftfsm.State) { _, is = s.Member(p.config.Self) })
 	return is
 }
 
-// openPeers verifies a peer's checkpoint. It must be cosigned by a majority of the current roster, or of an earlier
+// verifyPeerCheckpoint verifies a peer's checkpoint. It must be cosigned by a majority of the current roster, or of an earlier
 // roster to which this node belonged. Earlier rosters count because the current one may need this node for its first
 // checkpoint. Rosters from before this node joined do not count, because one of them may consist of the founder alone.
-func (p *Publisher) openPeers(note []byte) (*tlog.Opened, error) {
-	if !p.named() {
+func (p *Publisher) verifyPeerCheckpoint(note []byte) (*tlog.Opened, error) {
+	if !p.isListed() {
 		return nil, errUnnamed
 	}
-	_, key, err := p.openOwn(p.origin, note)
+	_, key, err := p.verifyClusterNote(p.origin, note)
 	if err != nil {
 		return nil, err
 	}

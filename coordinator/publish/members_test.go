@@ -78,7 +78,7 @@ func TestTheLogOutlivesItsFounder(t *testing.T) {
 	served := &audittest.Served{World: w, Genesis: w.Genesis, Cosigners: w.Members(0)}
 	note, err := served.Checkpoint(1, shown.Root)
 	check(t, err)
-	if _, err := last.openPeers(note); !errors.Is(err, tlog.ErrSignature) {
+	if _, err := last.verifyPeerCheckpoint(note); !errors.Is(err, tlog.ErrSignature) {
 		t.Errorf("a peer's log that the founder alone has signed: %v", err)
 	}
 }
@@ -107,7 +107,7 @@ func TestHeldEpochsAreTakenOverAndStaySecret(t *testing.T) {
 		late.apply(w, back, end)
 		eventually(t, "it has caught up", func() bool { return late.CaughtUp() == nil })
 		_, err := late.ReadFile(heldPath(held.Number), evidence.MaxEpochBytes)
-		check(t, errors.Join(err, late.showReady(t.Context())))
+		check(t, errors.Join(err, late.publishReadyEpochs(t.Context())))
 		for _, path := range []string{heldPath(held.Number), evidence.EpochPath(held.Number)} {
 			if _, err := tlog.ReadPublished(late.ReadFile, path); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("anybody asks for %s: %v", path, err)

@@ -258,12 +258,12 @@ func (o *outbox) writeQueue() error {
 		return nil
 	}
 	err := o.db.change(func(tx *bbolt.Tx) error {
-		at, err := stored(tx, before)
+		at, err := readPosition(tx, before)
 		if err != nil {
 			return err
 		}
 		for i := range batch {
-			if err := keep(tx, &batch[i], at.Logged); err != nil {
+			if err := storeApplied(tx, &batch[i], at.Logged); err != nil {
 				return fmt.Errorf("entry %d: %w", batch[i].Index, err)
 			}
 		}
@@ -283,10 +283,10 @@ func (o *outbox) writeQueue() error {
 
 func (o *outbox) announce() { retry.Wake(o.news) }
 
-// keep stores one applied entry with its transcripts and log items. It skips items that the log has already copied from
+// storeApplied stores one applied entry with its transcripts and log items. It skips items that the log has already copied from
 // peers. Epochs are always stored, because this node publishes their entries itself if it has them all.
-func keep(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
-	if err := tx.Bucket(bucketEntries).Put(number(a.Index), a.Record); err != nil {
+func storeApplied(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
+	if err := tx.Bucket(bucketEntries).Put(numberKey(a.Index), a.Record); err != nil {
 		return err
 	}
 	for i := range a.Transcripts {
@@ -301,23 +301,23 @@ func keep(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
 		n := a.FirstItem + uint64(i)
 		item := &a.Items[i]
 		if e := item.Epoch; e != nil {
-			if err := tx.Bucket(bucketEpochs).Put(number(e.Number), wire.Encode(e)); err != nil {
+			if err := tx.Bucket(bucketEpochs).Put(numberKey(e.Number), wire.Encode(e)); err != nil {
 				return err
 			}
 		}
 		if n < logged {
 			continue
 		}
-		if err := tx.Bucket(bucketItems).Put(number(n), wire.Encode(item)); err != nil {
+		if err := tx.Bucket(bucketItems).Put(numberKey(n), wire.Encode(item)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// stored returns the position that is saved in the database, or `initial` if there is none. Read it again for each
+// readPosition returns the position that is saved in the database, or `initial` if there is none. Read it again for each
 // change, because two loops update different fields of it.
-func stored(tx *bbolt.Tx, initial position) (at position, err error) {
+func readPosition(tx *bbolt.Tx, initial position) (at position, err error) {
 	raw := tx.Bucket(bucketMeta).Get(keyPosition)
 	if raw == nil {
 		return initial, nil
@@ -325,13 +325,13 @@ func stored(tx *bbolt.Tx, initial position) (at position, err error) {
 	return at, wire.Decode(raw, &at)
 }
 
-// number encodes n as a database key. Such keys sort in numeric order.
-func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+// numberKey encodes n as a database key. Such keys sort in numeric order.
+func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // item returns the item with a number, or nil if this node does not have it.
 func (o *outbox) item(n uint64) (item *raftfsm.Item, err error) {
 	err = o.db.view(func(tx *bbolt.Tx) error {
-		raw := tx.Bucket(bucketItems).Get(number(n))
+		raw := tx.Bucket(bucketItems).Get(numberKey(n))
 		if raw == nil {
 			return nil
 		}
@@ -353,15 +353,15 @@ func (o *outbox) transcript(digest ID) (raw []byte, err error) {
 	return raw, err
 }
 
-// logged records that leaves were appended to the log, starting at leaf number `first`. It saves the new position
+// recordLogged records that leaves were appended to the log, starting at leaf number `first`. It saves the new position
 // (Logged, Leaves and Key of `to`), the events among the leaves, and the location of each build.
-func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
+func (o *outbox) recordLogged(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
 	events, err := eventsAmong(first, leaves)
 	if err != nil {
 		return err
 	}
 	err = o.db.change(func(tx *bbolt.Tx) error {
-		at, err := stored(tx, position{})
+		at, err := readPosition(tx, position{})
 		if err != nil {
 			return err
 		}
@@ -375,7 +375,7 @@ func (o *outbox) logged(to position, first uint64, leaves [][]byte, builds []Log
 			b := &builds[i]
 			if err := errors.Join(
 				tx.Bucket(bucketBuilds).Put(b.Build[:], wire.Encode(&b.Place)),
-				tx.Bucket(bucketCertified).Put(number(b.Item), b.Build[:]),
+				tx.Bucket(bucketCertified).Put(numberKey(b.Item), b.Build[:]),
 				tx.Bucket(bucketTranscripts).Delete(b.Place.Transcript[:]),
 			); err != nil {
 				return err

@@ -111,7 +111,7 @@ func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 		if err != nil {
 			return err
 		}
-		shown, err := p.shownLeaves(ctx, leaves)
+		shown, err := p.publishedLeaves(ctx, leaves)
 		if err != nil {
 			return err
 		}
@@ -149,8 +149,8 @@ func (p *Publisher) leaves(from, to uint64) (all []*evidence.Leaf, err error) {
 	return all, nil
 }
 
-// shownLeaves returns the number of leaves before the first epoch whose entries are not published yet.
-func (p *Publisher) shownLeaves(ctx context.Context, leaves []*evidence.Leaf) (int, error) {
+// publishedLeaves returns the number of leaves before the first epoch whose entries are not published yet.
+func (p *Publisher) publishedLeaves(ctx context.Context, leaves []*evidence.Leaf) (int, error) {
 	held, err := p.outbox.nextEpoch()
 	for i, leaf := range leaves {
 		if held != nil && leaf.Epoch != nil && leaf.Epoch.Number >= held.Number {
@@ -225,7 +225,7 @@ func (o *outbox) buildsAt(from, to uint64) (builds map[uint64]LoggedBuild, err e
 		c := tx.Bucket(bucketCertified).Cursor()
 		// next returns the first build from an item on; ok is false if there is none.
 		next := func(item uint64) (b LoggedBuild, ok bool) {
-			k, id := c.Seek(number(item))
+			k, id := c.Seek(numberKey(item))
 			if k == nil || err != nil {
 				return b, false
 			}

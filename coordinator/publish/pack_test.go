@@ -34,7 +34,7 @@ func (f *farm) finished(padding int) (n, peer *node) {
 	for i := range nodes {
 		n := f.open(i, f.t.TempDir())
 		at := position{Leaves: uint64(padding), Key: f.world.Genesis.ClusterKey}
-		check(f.t, errors.Join(n.log().AppendAt(0, slices.Repeat([][]byte{leaf}, padding)), n.outbox.logged(at, 0, nil, nil), n.Close()))
+		check(f.t, errors.Join(n.log().AppendAt(0, slices.Repeat([][]byte{leaf}, padding)), n.outbox.recordLogged(at, 0, nil, nil), n.Close()))
 		nodes[i] = f.start(i, n.config.Dir)
 	}
 	for _, n := range nodes {
@@ -159,7 +159,7 @@ func TestAHeldEpochEndsTheBundle(t *testing.T) {
 	if _, err := n.ReadFile(path, evidence.MaxEpochBytes); !errors.Is(err, fs.ErrNotExist) || n.packer.bundles.End(0) == 0 {
 		t.Errorf("the held epoch: %v; the bundle ends at %d", err, n.packer.bundles.End(0))
 	}
-	check(t, errors.Join(n.log().PutFile(path, []byte(want[path])), n.outbox.shown(last), n.packRanges(ctx, true)))
+	check(t, errors.Join(n.log().PutFile(path, []byte(want[path])), n.outbox.dropEpoch(last), n.packRanges(ctx, true)))
 	serves(t, n, want)
 	if len(loose(t, n)) > 0 {
 		t.Error("the bundle has not grown")

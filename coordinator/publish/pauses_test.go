@@ -23,7 +23,7 @@ func TestTheOutboxIsCommittedOnlyWhenSomebodyNeedsIt(t *testing.T) {
 			t.Helper()
 			time.Sleep(time.Minute)
 			var disk position
-			check(t, o.db.file.View(func(tx *bbolt.Tx) (err error) { disk, err = stored(tx, position{}); return err }))
+			check(t, o.db.file.View(func(tx *bbolt.Tx) (err error) { disk, err = readPosition(tx, position{}); return err }))
 			if o.position().Index != seen || disk.Index != saved {
 				t.Errorf("%s readers see entry %d and the disk has %d, want %d and %d", when, o.position().Index, disk.Index, seen, saved)
 			}
@@ -50,7 +50,7 @@ func TestAFailedCommitKeepsTheChangesButNotWhatWasCosigned(t *testing.T) {
 	o, err := openOutbox(filepath.Join(t.TempDir(), "evidence.db"), nil)
 	check(t, err)
 	defer o.close()
-	check(t, o.logged(position{Logged: 3, Leaves: 7}, 0, nil, nil))
+	check(t, o.recordLogged(position{Logged: 3, Leaves: 7}, 0, nil, nil))
 	o.db.write = func(*bbolt.Tx) error { return syscall.ENOSPC }
 	if err := o.setCosigned(&cosigned{Size: 7}); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("on a full disk: %v", err)
@@ -61,7 +61,7 @@ func TestAFailedCommitKeepsTheChangesButNotWhatWasCosigned(t *testing.T) {
 	o.db.write = (*bbolt.Tx).Commit
 	check(t, o.commit(nil))
 	var disk position
-	check(t, o.db.file.View(func(tx *bbolt.Tx) (err error) { disk, err = stored(tx, position{}); return err }))
+	check(t, o.db.file.View(func(tx *bbolt.Tx) (err error) { disk, err = readPosition(tx, position{}); return err }))
 	if disk.Leaves != 7 || o.savedItems() != 3 {
 		t.Errorf("the disk has %+v, and %d items count as saved", disk, o.savedItems())
 	}

@@ -373,7 +373,7 @@ func TestNothingSecretIsShown(t *testing.T) {
 	for _, e := range w.Entries {
 		fsm.Apply(e.Index, e.Data)
 		check(t, p.Durable(e.Index))
-		check(t, p.showReady(t.Context()))
+		check(t, p.publishReadyEpochs(t.Context()))
 		next, err := p.outbox.nextEpoch()
 		check(t, err)
 		if next != nil {

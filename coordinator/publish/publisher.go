@@ -89,7 +89,7 @@ type Publisher struct {
 	rooted uint64        // number of leaves that trusted_root.json covers; only used by signCheckpoints
 
 	membership membership
-	completed  uint64        // held epochs before this one are whole; only used by showEpochs
+	completed  uint64        // held epochs before this one are whole; only used by publishEpochs
 	goal       atomic.Uint64 // how many items there were when CaughtUp was first asked
 
 	unsound atomic.Bool           // the published checkpoint is damaged
@@ -170,9 +170,9 @@ func (p *Publisher) Close() error {
 func (p *Publisher) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { p.logItems(ctx) })
-	loops.Go(func() { p.showEpochs(ctx) })
+	loops.Go(func() { p.publishEpochs(ctx) })
 	loops.Go(func() { p.signCheckpoints(ctx) })
-	loops.Go(func() { p.showStatus(ctx) })
+	loops.Go(func() { p.publishStatusLists(ctx) })
 	loops.Go(func() { p.packHistory(ctx) })
 	loops.Wait()
 }
@@ -272,7 +272,7 @@ func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, er
 // advance records the log's new position, and requests a new checkpoint.
 func (p *Publisher) advance(to position, first uint64, leaves [][]byte, builds []LoggedBuild) error {
 	defer retry.Wake(p.grown) // also if only the commit has failed
-	return p.outbox.logged(to, first, leaves, builds)
+	return p.outbox.recordLogged(to, first, leaves, builds)
 }
 
 var errNoCopy = errors.New("this node has no copy of the cluster's current key")

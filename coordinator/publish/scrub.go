@@ -27,7 +27,7 @@ func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (rep
 	})
 	s := bundleScrub{Publisher: p}
 	s.run(ctx, pace)
-	s.checkpoint()
+	s.checkCheckpoint()
 	paths, p.remade = slices.Concat(paths, s.repaired, p.remade), nil
 	for _, path := range paths {
 		p.config.Log.Error("a file of the transparency log was damaged on disk, and is replaced", "file", path)
@@ -51,12 +51,12 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 	paced := func(bytes int64) bool { going = going && pace(bytes); return going }
 	for n := uint64(0); n*history.RangeLeaves < s.outbox.position().Leaves && going && ctx.Err() == nil; n++ {
 		if n >= s.packer.whole.Load() && !bundles.Has(n) || s.bucket != nil && bundles.Moved(n) {
-			s.unpacked(ctx, n, paced)
+			s.checkUnpacked(ctx, n, paced)
 			continue
 		}
 		err := bundles.Check(ctx, n, paced)
 		if err == nil {
-			s.unpacked(ctx, n, paced)
+			s.checkUnpacked(ctx, n, paced)
 		}
 		if errors.Is(err, history.ErrDamaged) {
 			err = s.repair(ctx, n, err)
@@ -76,8 +76,8 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 	}))
 }
 
-// unpacked checks, and repairs if necessary, the files of range n that are not in its bundle yet.
-func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) bool) {
+// checkUnpacked checks, and repairs if necessary, the files of range n that are not in its bundle yet.
+func (s *bundleScrub) checkUnpacked(ctx context.Context, n uint64, pace func(int64) bool) {
 	var bytes int64
 	err := s.packer.change(func() error {
 		first := s.packer.bundles.End(n)
@@ -85,7 +85,7 @@ func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) b
 		if err != nil || len(leaves) == 0 {
 			return err
 		}
-		shown, err := s.shownLeaves(ctx, leaves)
+		shown, err := s.publishedLeaves(ctx, leaves)
 		if err != nil {
 			return err
 		}
@@ -100,8 +100,8 @@ func (s *bundleScrub) unpacked(ctx context.Context, n uint64, pace func(int64) b
 	}
 }
 
-// checkpoint verifies the signatures of the published checkpoint, and requests a new checkpoint if they are invalid.
-func (s *bundleScrub) checkpoint() {
+// checkCheckpoint verifies the signatures of the published checkpoint, and requests a new checkpoint if they are invalid.
+func (s *bundleScrub) checkCheckpoint() {
 	size := s.log().Published().Size
 	members, err := s.cosigners(size)
 	if size == 0 || err != nil {
@@ -110,7 +110,7 @@ func (s *bundleScrub) checkpoint() {
 	var key []byte
 	note, err := s.ReadFile(tlog.CheckpointPath, tlog.MaxNoteBytes)
 	if err == nil {
-		_, key, err = s.openOwn(s.origin, note)
+		_, key, err = s.verifyClusterNote(s.origin, note)
 	}
 	if err == nil {
 		trust := evidence.TrustIn(s.origin, key, members)
@@ -141,7 +141,7 @@ func (p *Publisher) openLog() (err error) {
 		return g.Validate()
 	})
 	p.tiles, err = tlog.OpenLog(dir)
-	if errors.Is(err, tlog.ErrDamaged) && remake(tlog.CheckpointPath, func(raw []byte) error { _, _, err := p.openOwn(p.origin, raw); return err }) {
+	if errors.Is(err, tlog.ErrDamaged) && remake(tlog.CheckpointPath, func(raw []byte) error { _, _, err := p.verifyClusterNote(p.origin, raw); return err }) {
 		p.tiles, err = tlog.OpenLog(dir)
 	}
 	return err

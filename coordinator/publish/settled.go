@@ -82,7 +82,7 @@ func (o *outbox) newest(before uint64, limit int) (out []LoggedBuild, err error)
 	err = o.db.view(func(tx *bbolt.Tx) error {
 		c, places := tx.Bucket(bucketCertified).Cursor(), tx.Bucket(bucketBuilds)
 		var id []byte
-		k, _ := c.Seek(number(before))
+		k, _ := c.Seek(numberKey(before))
 		if before == 0 || k == nil {
 			k, id = c.Last()
 		} else {

@@ -16,10 +16,10 @@ import (
 	"gavel/verify/tlog"
 )
 
-// showStatus publishes the status list, which names withdrawn results and revoked keys, beside the log. It makes a new
+// publishStatusLists publishes the status list, which names withdrawn results and revoked keys, beside the log. It makes a new
 // list after each checkpoint. It also renews the list periodically, so that a reader can see from the signatures' times
 // that the list is recent.
-func (p *Publisher) showStatus(ctx context.Context) {
+func (p *Publisher) publishStatusLists(ctx context.Context) {
 	for {
 		wait := statusEvery
 		if err := p.status(ctx); err != nil && ctx.Err() == nil {
@@ -62,7 +62,7 @@ func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
 	if err != nil {
 		return fmt.Errorf("signing the status list: %w", err)
 	}
-	if note, err = p.gather(ctx, note, evidence.StatusOrigin(p.origin), size, key); err != nil {
+	if note, err = p.collectCosignatures(ctx, note, evidence.StatusOrigin(p.origin), size, key); err != nil {
 		return err
 	}
 	raw, err := evidence.SignedStatus(list, note)
@@ -93,7 +93,7 @@ func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err err
 func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool, err error) {
 	err = p.outbox.db.view(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketEvents).Cursor()
-		for k, entry := c.Seek(number(from)); k != nil; k, entry = c.Next() {
+		for k, entry := c.Seek(numberKey(from)); k != nil; k, entry = c.Next() {
 			leaf := binary.BigEndian.Uint64(k)
 			if leaf >= to {
 				beyond = true
@@ -130,7 +130,7 @@ func (p *Publisher) putTrustedRoot(size uint64) error {
 // occurred. The signature's time therefore shows until when the list is complete.
 func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, error) {
 	origin := evidence.StatusOrigin(p.origin)
-	opened, _, err := p.openOwn(origin, note)
+	opened, _, err := p.verifyClusterNote(origin, note)
 	if err != nil {
 		return nil, fmt.Errorf("cosigning: %w", err)
 	}
@@ -180,7 +180,7 @@ func eventsAmong(first uint64, leaves [][]byte) (events []evidence.Event, _ erro
 
 func keepEvents(tx *bbolt.Tx, events []evidence.Event) error {
 	for _, e := range events {
-		if err := tx.Bucket(bucketEvents).Put(number(e.Leaf), e.Entry); err != nil {
+		if err := tx.Bucket(bucketEvents).Put(numberKey(e.Leaf), e.Entry); err != nil {
 			return err
 		}
 	}

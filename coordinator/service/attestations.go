@@ -167,7 +167,7 @@ func (s *Server) rebuildAttestation(ctx context.Context, a *action.Action, b *bu
 		return nil, err
 	}
 	return &gavelv1.Attestation{
-		Name: by.Worker.Name, Role: string(by.Role), Bundle: string(bundle), PublicKey: string(keys.PEM(pkix)), Result: raw(attempt.Result()),
+		Name: by.Worker.Name, Role: string(by.Role), Bundle: string(bundle), PublicKey: string(keys.PEM(pkix)), Result: idBytes(attempt.Result()),
 	}, nil
 }
 

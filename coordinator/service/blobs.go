@@ -24,7 +24,7 @@ import (
 // store before the verdict.
 type Blobs struct {
 	store      Store
-	accounts   charging // the blobs that each account uploaded or was granted
+	accounts   chargingAccess // the blobs that each account uploaded or was granted
 	images     *images.Registry
 	imageBlobs ImageStore // the store of the images' blobs
 	fsm        *raftfsm.FSM
@@ -56,17 +56,17 @@ type Blobs struct {
 type rights struct {
 	index   uint64
 	actions []assignedAction
-	uploads []awaited // the manifests and annexes of the results that the account must upload
-	images  []string  // the platforms of the account's assignments
-	payer   build.ID  // who is charged for the account's blobs
+	uploads []pendingListing // the manifests and annexes of the results that the account must upload
+	images  []string         // the platforms of the account's assignments
+	payer   build.ID         // who is charged for the account's blobs
 	worker  bool
 	admin   bool
 	job     bool // the account belongs to a CI job
 	writes  bool // the account is a requester or an admin, and may store anything
 }
 
-// awaited is a manifest or an annex whose blobs a worker may upload, with the requester that they are for.
-type awaited struct {
+// pendingListing is a manifest or an annex whose blobs a worker may upload, with the requester that they are for.
+type pendingListing struct {
 	listing
 	to recipient
 }
@@ -104,7 +104,7 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 		store: store, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
 		rights: derived, sets: sets, commands: commands, visited: visited,
 	}
-	b.accounts = charging{users, b}
+	b.accounts = chargingAccess{users, b}
 	if registry != nil {
 		registry.IsMember = b.isMember
 	}
@@ -113,7 +113,7 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 
 // Access returns the access rules for the blob store's gRPC server.
 func (b *Blobs) Access() scope.Access {
-	return scope.WithLeases(uploading{b.accounts}, b.mayRead, b.mayWrite)
+	return scope.WithLeases(uploadAccess{b.accounts}, b.mayRead, b.mayWrite)
 }
 
 // mayRead reports whether d belongs to an action that is assigned to the account. For the admin it also returns true if
@@ -179,9 +179,9 @@ func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) 
 	return all, err
 }
 
-func uploadsOf(listings []listing, to recipient) (out []awaited) {
+func uploadsOf(listings []listing, to recipient) (out []pendingListing) {
 	for _, l := range listings {
-		u := awaited{l, to}
+		u := pendingListing{l, to}
 		u.to.reports = to.reports && l.annex
 		out = append(out, u)
 	}
@@ -230,7 +230,7 @@ func (r *rights) derive(st *raftfsm.State, account build.ID) {
 				if !u.Evidence {
 					to = recipientOf(b, attempt)
 				}
-				to.reports = unconfirmed(b, attempt)
+				to.reports = annexSizeUnconfirmed(b, attempt)
 				r.uploads = append(r.uploads, uploadsOf(listingsOf(&attempt.Opening), to)...)
 			}
 		}

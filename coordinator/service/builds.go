@@ -23,7 +23,7 @@ func (s *Server) GetBuild(ctx context.Context, in *gavelv1.GetBuildRequest) (*ga
 	}
 	defer leave()
 	v := s.ViewFor(caller, b)
-	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waiting(st, b, caller) })
+	s.FSM.Read(func(st *raftfsm.State) { v.Waiting = waitReasons(st, b, caller) })
 	return s.withReasons(ctx, caller, b, v), nil
 }
 

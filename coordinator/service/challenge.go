@@ -28,7 +28,7 @@ func (s *Server) checkChallenge(ctx context.Context, m *build.Command) (build.Ou
 	if known || outcome.Code != build.Done {
 		return outcome, nil // a challenge that was sent before needs no check: it gets the same build again
 	}
-	_, outcome, err := s.runnable(ctx, &build.Terms{Pool: claim.Pool, Platform: claim.Platform})
+	_, outcome, err := s.resolveImage(ctx, &build.Terms{Pool: claim.Pool, Platform: claim.Platform})
 	if err != nil || outcome.Code != build.Done {
 		return outcome, err
 	}
@@ -47,14 +47,14 @@ func (s *Server) checkChallenge(ctx context.Context, m *build.Command) (build.Ou
 // build.
 func showContest(v *gavelv1.Build, b *build.Build, d directory) {
 	if w, ok := d.Withdrawn(b.ID); ok {
-		v.WithdrawnBy = raw(w.Challenge)
+		v.WithdrawnBy = idBytes(w.Challenge)
 	}
 	x := b.Contest
 	if x == nil {
 		return
 	}
-	v.Contest = &gavelv1.Contest{Build: raw(x.Build), Transcript: raw(x.Transcript), Result: raw(x.Result), Bond: int64(x.Bond), Reason: x.Reason}
+	v.Contest = &gavelv1.Contest{Build: idBytes(x.Build), Transcript: idBytes(x.Transcript), Result: idBytes(x.Result), Bond: int64(x.Bond), Reason: x.Reason}
 	if x.Found != (build.ID{}) {
-		v.Contest.Found = raw(x.Found)
+		v.Contest.Found = idBytes(x.Found)
 	}
 }

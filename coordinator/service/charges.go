@@ -49,9 +49,9 @@ func outgrows(x, other *build.Annexed) bool {
 	return size(x) > 2*size(other)+256<<10
 }
 
-// unconfirmed reports whether an attempt in a pool with prices has a large annex (side outputs) whose size no other
+// annexSizeUnconfirmed reports whether an attempt in a pool with prices has a large annex (side outputs) whose size no other
 // worker's result confirms.
-func unconfirmed(b *build.Build, a *build.Attempt) bool {
+func annexSizeUnconfirmed(b *build.Build, a *build.Attempt) bool {
 	for i := range b.Attempts {
 		if other := &b.Attempts[i]; other.Worker != a.Worker && b.Has(other) && !outgrows(&a.Opening.Annex, &other.Opening.Annex) {
 			return false
@@ -60,8 +60,8 @@ func unconfirmed(b *build.Build, a *build.Attempt) bool {
 	return len(b.Terms.Value.Steps) > 0 && outgrows(&a.Opening.Annex, new(build.Annexed)) // only terms with prices have a value
 }
 
-// room returns an error if the store has no room for a blob of a recipient.
-func (b *Blobs) room(ctx context.Context, to recipient, d cas.Digest, output bool) error {
+// checkRoom returns an error if the store has no room for a blob of a recipient.
+func (b *Blobs) checkRoom(ctx context.Context, to recipient, d cas.Digest, output bool) error {
 	if b.RoomFor != nil {
 		holder := scope.FamilyOf(b.rightsOf(to.requester).payer)
 		if to.reports {
@@ -75,16 +75,16 @@ func (b *Blobs) room(ctx context.Context, to recipient, d cas.Digest, output boo
 	return nil
 }
 
-// roomForOutput returns an error if the store has no room for a worker's output. A worker pays a fee if another worker
+// checkRoomForOutput returns an error if the store has no room for a worker's output. A worker pays a fee if another worker
 // delivers in its place. So after one worker was refused for lack of room, only a worker with a far smaller annex may
 // deliver that build. The refusal is recorded as a grant of the action to the assignment's id.
-func (b *Blobs) roomForOutput(ctx context.Context, to recipient, d cas.Digest) error {
+func (b *Blobs) checkRoomForOutput(ctx context.Context, to recipient, d cas.Digest) error {
 	for _, lease := range to.earlier {
 		if marked, err := b.accounts.MayRead(ctx, lease, to.action); marked || err != nil {
 			return cmp.Or(err, status.Error(codes.ResourceExhausted, "the farm's blob store had no room for the outputs of this build, so the build fails"))
 		}
 	}
-	err := b.room(ctx, to, d, true)
+	err := b.checkRoom(ctx, to, d, true)
 	if err != nil && ctx.Err() == nil && to.lease != (build.ID{}) {
 		if marked, _ := b.accounts.MayRead(ctx, to.lease, to.action); !marked {
 			_ = b.accounts.Grant(ctx, to.lease, []cas.Digest{to.action}) // the next refusal tries again
@@ -102,15 +102,15 @@ func (b *Blobs) chargeReports(ctx context.Context, of *build.Build, x *build.Ann
 	return b.accounts.Grant(ctx, charge.OnlyReport.ID(b.rightsOf(of.Requester).payer), ds)
 }
 
-// charging wraps the farm's grants (rights to read blobs). It charges the blobs that are granted to a CI job to the
+// chargingAccess wraps the farm's grants (rights to read blobs). It charges the blobs that are granted to a CI job to the
 // job's payer, because the job's own account is temporary.
-type charging struct {
+type chargingAccess struct {
 	*scope.Users
 	blobs *Blobs
 }
 
 // Grant implements scope.Access.
-func (c charging) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
+func (c chargingAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	r := c.blobs.rightsOf(account)
 	if !r.job {
 		return c.Users.Grant(ctx, account, ds)
@@ -119,7 +119,7 @@ func (c charging) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) 
 }
 
 // grantAll makes several grants with a single disk sync.
-func (c charging) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest) (err error) {
+func (c chargingAccess) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest) (err error) {
 	granting, granted := later.Collect(ctx)
 	for id, ds := range grants {
 		err = cmp.Or(err, c.Users.Grant(granting, id, ds))
@@ -127,18 +127,18 @@ func (c charging) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest
 	return cmp.Or(later.Do(ctx, granted), err)
 }
 
-// uploading implements the access rules of the blob store's gRPC server. It checks that the store has room. It charges
+// uploadAccess implements the access rules of the blob store's gRPC server. It checks that the store has room. It charges
 // a worker's uploads to their requesters, even if the delivery never completes.
-type uploading struct{ charging }
+type uploadAccess struct{ chargingAccess }
 
 // MayWrite implements scope.Access.
-func (u uploading) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
+func (u uploadAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	if u.blobs.rightsOf(account).writes {
-		return u.blobs.room(ctx, recipient{requester: account}, d, false)
+		return u.blobs.checkRoom(ctx, recipient{requester: account}, d, false)
 	}
 	all, err := u.blobs.recipients(ctx, account, d)
 	for _, to := range all {
-		if err = u.blobs.roomForOutput(ctx, to, d); err == nil {
+		if err = u.blobs.checkRoomForOutput(ctx, to, d); err == nil {
 			break
 		}
 	}
@@ -146,9 +146,9 @@ func (u uploading) MayWrite(ctx context.Context, account [32]byte, d cas.Digest)
 }
 
 // Grant implements scope.Access.
-func (u uploading) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
+func (u uploadAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	if !u.blobs.rightsOf(account).worker {
-		return u.charging.Grant(ctx, account, ds)
+		return u.chargingAccess.Grant(ctx, account, ds)
 	}
 	grants := map[build.ID][]cas.Digest{account: ds}
 	for _, d := range ds {
@@ -164,18 +164,18 @@ func (u uploading) Grant(ctx context.Context, account [32]byte, ds []cas.Digest)
 	return u.grantAll(ctx, grants)
 }
 
-// delivering implements the access rules for outputs that a worker sends inside its delivery call.
-type delivering struct {
-	charging
+// deliveryAccess implements the access rules for outputs that a worker sends inside its delivery call.
+type deliveryAccess struct {
+	chargingAccess
 	to recipient
 }
 
 // MayWrite implements scope.Access.
-func (a delivering) MayWrite(ctx context.Context, _ [32]byte, d cas.Digest) error {
-	return a.blobs.roomForOutput(ctx, a.to, d)
+func (a deliveryAccess) MayWrite(ctx context.Context, _ [32]byte, d cas.Digest) error {
+	return a.blobs.checkRoomForOutput(ctx, a.to, d)
 }
 
 // putOutputs stores outputs for a recipient, and grants them to an account.
 func (b *Blobs) putOutputs(ctx context.Context, account build.ID, to recipient, blobs []cas.Content) error {
-	return cmp.Or(scope.NewView(b.store, delivering{b.accounts, to}, account).PutAll(ctx, blobs)...)
+	return cmp.Or(scope.NewView(b.store, deliveryAccess{b.accounts, to}, account).PutAll(ctx, blobs)...)
 }

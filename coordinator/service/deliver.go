@@ -66,13 +66,13 @@ func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant 
 	if err := b.checkOpening(ctx, of, a.Worker, &a.Opening, u); err != nil {
 		return err
 	}
-	if unconfirmed(of, a) {
+	if annexSizeUnconfirmed(of, a) {
 		if err := b.chargeReports(ctx, of, &a.Opening.Annex, u); err != nil {
 			return fmt.Errorf("charging for the side outputs: %w", err)
 		}
 	}
 	kept := make(chan error, 1)
-	go func() { kept <- b.keep(ctx, of, u.manifest) }()
+	go func() { kept <- b.copyToPermanentStore(ctx, of, u.manifest) }()
 	if err = grant(ctx, of.Inputs(), u.blobs); err != nil {
 		err = fmt.Errorf("granting outputs to the requester: %w", err)
 	}
@@ -179,7 +179,7 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 		// Every validator has revealed a result, so that alone gives no right to upload. The farm must have asked this worker for the outputs.
 		asked := s.Blobs.rightsOf(caller).uploads
 		if slices.ContainsFunc(listingsOf(o), func(l listing) bool {
-			return !slices.ContainsFunc(asked, func(u awaited) bool { return u.listing == l })
+			return !slices.ContainsFunc(asked, func(u pendingListing) bool { return u.listing == l })
 		}) {
 			return nil, status.Error(codes.PermissionDenied, "the farm has not asked this worker for the outputs")
 		}

@@ -13,9 +13,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// forecast reports which pools would fall below their minimum if a worker left or withdrew stake. It locks the state
+// forecastDeparture reports which pools would fall below their minimum if a worker left or withdrew stake. It locks the state
 // for one pool at a time.
-func (s *Server) forecast(ctx context.Context, caller build.ID, in *gavelv1.Departure) (*gavelv1.DepartureForecast, error) {
+func (s *Server) forecastDeparture(ctx context.Context, caller build.ID, in *gavelv1.Departure) (*gavelv1.DepartureForecast, error) {
 	if err := s.RequireAdmission(ctx, caller); err != nil {
 		return nil, err
 	}

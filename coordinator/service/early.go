@@ -85,7 +85,7 @@ func (e *earlyResults) committedBy(worker build.ID) map[build.ID][]listing {
 }
 
 // earlyUploads returns the listings whose blobs a worker may upload before the verdict.
-func (b *Blobs) earlyUploads(worker build.ID) (out []awaited) {
+func (b *Blobs) earlyUploads(worker build.ID) (out []pendingListing) {
 	for id, listings := range b.early.committedBy(worker) {
 		b.fsm.Read(func(st *raftfsm.State) {
 			if of, ok := st.Build(id); ok && of.Verdict == 0 {
@@ -96,10 +96,10 @@ func (b *Blobs) earlyUploads(worker build.ID) (out []awaited) {
 	return out
 }
 
-// remember stores an early result, and occasionally drops the results of decided builds. The method must not hold
+// storeEarly stores an early result, and occasionally drops the results of decided builds. The method must not hold
 // b.early.mu while it reads the farm state. Other code takes the two locks in the opposite order, so that could
 // deadlock.
-func (b *Blobs) remember(id build.ID, r early) {
+func (b *Blobs) storeEarly(id build.ID, r early) {
 	if many := b.early.put(id, r); len(many) > 0 {
 		b.early.forget(slices.DeleteFunc(many, func(id build.ID) bool { return !b.decided(id) }))
 	}
@@ -143,11 +143,11 @@ func (s *Server) view(caller build.ID, b *build.Build, st *raftfsm.State) *gavel
 }
 
 func (s *Server) viewWith(gone departed, caller build.ID, b *build.Build, st *raftfsm.State) *gavelv1.Build {
-	v := view(b, withDeparted{st, b, gone}, insightOf(st, caller, b))
+	v := view(b, withDeparted{st, b, gone}, accessLevelOf(st, caller, b))
 	if l, ok := s.earlyResult(caller, b); ok {
-		v.EarlyManifest, v.EarlyManifestBytes = raw(l[0].Sum()), uint64(l[0].Size)
+		v.EarlyManifest, v.EarlyManifestBytes = idBytes(l[0].Sum()), uint64(l[0].Size)
 		if len(l) > 1 {
-			v.Annex, v.AnnexBytes = raw(l[1].Sum()), uint64(l[1].Size)
+			v.Annex, v.AnnexBytes = idBytes(l[1].Sum()), uint64(l[1].Size)
 		}
 	}
 	return v
@@ -181,7 +181,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	}
 	u, err := s.Blobs.uploaded(ctx, caller, o)
 	if missing := new(missingError); errors.As(err, &missing) {
-		s.Blobs.remember(b.ID, early{worker: caller, listings: listingsOf(o)})
+		s.Blobs.storeEarly(b.ID, early{worker: caller, listings: listingsOf(o)})
 		return &gavelv1.DeliverEarlyResponse{}, nil
 	}
 	if err == nil {
@@ -196,7 +196,7 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	s.tellEarly(b.ID, early{caller, listingsOf(o), true})
+	s.publishEarly(b.ID, early{caller, listingsOf(o), true})
 	for _, p := range s.peers() {
 		go func() { // the requester may be connected to any coordinator
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
@@ -209,9 +209,9 @@ func (s *Server) DeliverEarly(ctx context.Context, in *gavelv1.DeliverEarlyReque
 	return &gavelv1.DeliverEarlyResponse{Delivered: true}, nil
 }
 
-// tellEarly stores an early result and wakes the watchers of its build.
-func (s *Server) tellEarly(id build.ID, r early) {
-	s.Blobs.remember(id, r)
+// publishEarly stores an early result and wakes the watchers of its build.
+func (s *Server) publishEarly(id build.ID, r early) {
+	s.Blobs.storeEarly(id, r)
 	s.FSM.Wake(id)
 }
 
@@ -346,6 +346,6 @@ func (n *node) Early(ctx context.Context, in *gavelv1.EarlyRequest) (*gavelv1.Ea
 	if err != nil {
 		return nil, err
 	}
-	n.tellEarly(b.ID, early{a.Worker, listingsOf(o), true})
+	n.publishEarly(b.ID, early{a.Worker, listingsOf(o), true})
 	return &gavelv1.EarlyResponse{}, nil
 }

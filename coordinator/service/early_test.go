@@ -146,7 +146,7 @@ func TestEarlyResultsAreForgotten(t *testing.T) {
 	f := newFarm(t)
 	f.server.Early = true
 	id := f.submit(newProject(t, "int main(){}"), "house")
-	f.server.Blobs.remember(id, early{worker: build.ID{1}})
+	f.server.Blobs.storeEarly(id, early{worker: build.ID{1}})
 	stop := make(chan struct{})
 	var watchers sync.WaitGroup
 	for range 4 {
@@ -163,7 +163,7 @@ func TestEarlyResultsAreForgotten(t *testing.T) {
 		})
 	}
 	for i := range 3 * maxEarly {
-		f.server.Blobs.remember(build.ID{1, byte(i), byte(i >> 8)}, early{worker: build.ID{1}})
+		f.server.Blobs.storeEarly(build.ID{1, byte(i), byte(i >> 8)}, early{worker: build.ID{1}})
 	}
 	close(stop)
 	watchers.Wait()

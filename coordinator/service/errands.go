@@ -37,7 +37,7 @@ func (e *errands) actionsOf(worker build.ID) (out []assignedAction) {
 	return out
 }
 
-func (e *errands) uploadsOf(worker build.ID) (out []awaited) {
+func (e *errands) uploadsOf(worker build.ID) (out []pendingListing) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.of[worker] {

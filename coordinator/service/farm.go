@@ -32,7 +32,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 		defer leave()
 	}
 	leader := s.Consensus.Status().Leader.Name
-	info := &gavelv1.InfoResponse{Cluster: raw(s.cluster), Coordinator: raw(s.id), Node: s.Name, Leader: leader, LogUrl: s.LogURL, Early: s.Early}
+	info := &gavelv1.InfoResponse{Cluster: idBytes(s.cluster), Coordinator: idBytes(s.id), Node: s.Name, Leader: leader, LogUrl: s.LogURL, Early: s.Early}
 	info.StoreOutage = s.aboutStore(StoreHealth.Outage) != ""
 	s.FSM.Read(func(st *raftfsm.State) {
 		g := st.Genesis()
@@ -146,13 +146,13 @@ func (s *Server) Accounts(ctx context.Context, in *gavelv1.AccountsRequest) (*ga
 	out := &gavelv1.AccountsResponse{}
 	out.Index, _ = s.FSM.Applied()
 	s.FSM.Read(func(st *raftfsm.State) {
-		ledger, seen := st.Ledger(), sightOf(st, caller)
+		ledger, seen := st.Ledger(), seatVisibilityOf(st, caller)
 		out.Minted, out.Burned, out.Currency = int64(ledger.Minted()), int64(ledger.Burned()), st.Genesis().Currency
 		out.Treasurer = st.Name(st.Treasurer())
 		for _, a := range ledger.Accounts() {
 			secret := seen.hiddenStake(a.ID)
 			shown := &gavelv1.Account{
-				Id: raw(a.ID), Name: a.Name, Role: a.Role.String(),
+				Id: idBytes(a.ID), Name: a.Name, Role: a.Role.String(),
 				Available: int64(a.Available), Held: int64(a.Held - secret), Stake: int64(a.Stake + secret),
 			}
 			if p, ok := st.Account(a.ID); ok {
@@ -182,19 +182,19 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 	}
 	out := &gavelv1.WorkersResponse{}
 	s.FSM.Read(func(st *raftfsm.State) {
-		seen := sightOf(st, caller)
+		seen := seatVisibilityOf(st, caller)
 		for _, w := range st.Workers() {
 			engaged, all := seen.load(w)
 			shown := &gavelv1.Worker{
-				Id: raw(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
+				Id: idBytes(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: engaged, SeatsHidden: !all,
-				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: profiles.Show(st.Sandbox(w.ID)), LeftOut: leftOut(st, w),
+				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: profiles.Show(st.Sandbox(w.ID)), LeftOut: sandboxExclusions(st, w),
 			}
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {
-				shown.Suspended, shown.PenaltyPoints, shown.PenaltyBuild = st.Suspended(w.ID), points, raw(by)
+				shown.Suspended, shown.PenaltyPoints, shown.PenaltyBuild = st.Suspended(w.ID), points, idBytes(by)
 			}
 			if n, last := st.OutvotedShifts(w.ID); n > 0 {
-				shown.OutvotedShifts, shown.LastOutvotedShift = n, raw(last)
+				shown.OutvotedShifts, shown.LastOutvotedShift = n, idBytes(last)
 			}
 			shown.Stake, shown.StakeNeeded = int64(st.WholeStake(w.ID)), int64(s.Standings.Needed(st, w))
 			shown.Slashes = s.Standings.Slashes(st, w.ID)
@@ -210,7 +210,7 @@ func leasedTo(w *build.Worker) []byte {
 	if w.LeasedTo == (build.ID{}) {
 		return nil
 	}
-	return raw(w.LeasedTo)
+	return idBytes(w.LeasedTo)
 }
 
 // Cluster asks every coordinator for its status. A coordinator that does not answer
@@ -268,7 +268,7 @@ func compareNames(a, b string) int {
 func (s *Server) ownStatus() *gavelv1.NodeStatus {
 	c := s.Consensus.Status()
 	index, hash := s.FSM.Applied()
-	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: raw(s.id)}
+	out := &gavelv1.NodeStatus{Name: s.Name, State: c.State, Index: index, StateHash: hash[:], Term: c.Term, Leader: c.Leader.Name, Address: s.Address, Id: idBytes(s.id)}
 	out.StoreTrouble, out.StoreBehind = s.aboutStore(StoreHealth.Trouble), s.Behind != nil && s.Behind()
 	s.FSM.Read(func(st *raftfsm.State) { out.FarmMillis = s.Clock.Now(st) })
 	out.Warnings = s.Warnings

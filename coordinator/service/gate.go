@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// gate limits the number of concurrent calls, per account and in total.
-type gate struct {
+// callLimiter limits the number of concurrent calls, per account and in total.
+type callLimiter struct {
 	what           string
 	each, everyone int
 
@@ -23,8 +23,8 @@ type gate struct {
 	by    map[[32]byte]int
 }
 
-func newGate(what string, each, everyone int) *gate {
-	return &gate{what: what, each: each, everyone: everyone, by: make(map[[32]byte]int)}
+func newCallLimiter(what string, each, everyone int) *callLimiter {
+	return &callLimiter{what: what, each: each, everyone: everyone, by: make(map[[32]byte]int)}
 }
 
 // gatePause is how long a refused caller should wait before it retries.
@@ -40,7 +40,7 @@ func retryLaterError(code codes.Code, format string, args ...any) error {
 }
 
 // enter registers a call, or refuses it. The caller must call `leave` once.
-func (g *gate) enter(account [32]byte) (leave func(), err error) {
+func (g *callLimiter) enter(account [32]byte) (leave func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.by[account] >= g.each {
@@ -63,7 +63,7 @@ func (g *gate) enter(account [32]byte) (leave func(), err error) {
 
 // enter registers a call at g. Anyone can make new keys, so all callers without an account share one
 // limit, as do the strangers of a private farm. Such callers can block each other, but cannot block requesters or workers.
-func (s *Server) enter(g *gate, caller [32]byte) (leave func(), err error) {
+func (s *Server) enter(g *callLimiter, caller [32]byte) (leave func(), err error) {
 	if !s.Known(caller) || s.shutsOut(caller) {
 		caller = [32]byte{}
 	}
@@ -72,7 +72,7 @@ func (s *Server) enter(g *gate, caller [32]byte) (leave func(), err error) {
 
 // admit authenticates a call and counts it against g's limits. It returns the caller, and a function to call when
 // the call ends.
-func (s *Server) admit(ctx context.Context, g *gate) (caller build.ID, leave func(), err error) {
+func (s *Server) admit(ctx context.Context, g *callLimiter) (caller build.ID, leave func(), err error) {
 	if caller, err = s.Caller(ctx); err == nil {
 		leave, err = s.enter(g, caller)
 	}
@@ -87,7 +87,7 @@ func (s *Server) Admit(ctx context.Context) (caller build.ID, leave func(), err 
 
 // admitForBuild is like admit, and also looks up the build whose id is `of`. Do not call `leave` after an
 // error.
-func (s *Server) admitForBuild(ctx context.Context, g *gate, of []byte) (caller build.ID, b *build.Build, leave func(), err error) {
+func (s *Server) admitForBuild(ctx context.Context, g *callLimiter, of []byte) (caller build.ID, b *build.Build, leave func(), err error) {
 	if caller, err = s.Caller(ctx); err != nil {
 		return caller, nil, nil, err
 	}

@@ -52,7 +52,7 @@ func showCoordinators(st *raftfsm.State) (out []*gavelv1.Coordinator) {
 	for _, c := range st.Coordinators() {
 		m, _ := st.Member(c.ID)
 		out = append(out, &gavelv1.Coordinator{
-			Name: c.Name, Id: raw(c.ID), Address: m.Addresses.API, SealKey: slices.Clone(c.SealKey), PublicKey: slices.Clone(c.Key),
+			Name: c.Name, Id: idBytes(c.ID), Address: m.Addresses.API, SealKey: slices.Clone(c.SealKey), PublicKey: slices.Clone(c.Key),
 		})
 	}
 	return out

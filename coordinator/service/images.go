@@ -258,7 +258,7 @@ func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error)
 func showImage(n *images.Named, d directory) *gavelv1.Image {
 	out := &gavelv1.Image{
 		Names: n.Names, Digest: n.Root(), ConfigBytes: uint64(n.Config.Size), Bytes: uint64(n.Bytes()), Source: n.Source, Platform: n.Platform,
-		AddedBy: raw(n.AddedBy), AddedByName: d.Name(n.AddedBy), AddedWallMillis: n.AddedWallMillis,
+		AddedBy: idBytes(n.AddedBy), AddedByName: d.Name(n.AddedBy), AddedWallMillis: n.AddedWallMillis,
 	}
 	for _, m := range n.Manifests {
 		out.Manifests = append(out.Manifests, m.Digest)
@@ -398,7 +398,7 @@ func (a imageAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Diges
 		return fmt.Errorf("%w: %s", scope.ErrDenied, noImagesForJobs)
 	}
 	if a.blobs.rightsOf(account).writes {
-		return a.blobs.room(ctx, recipient{requester: account}, d, false)
+		return a.blobs.checkRoom(ctx, recipient{requester: account}, d, false)
 	}
 	return fmt.Errorf("%w: only requesters and admins can own images; open an account first", scope.ErrDenied)
 }

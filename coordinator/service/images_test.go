@@ -218,7 +218,7 @@ func TestImagesNobodyCouldRunAreRefused(t *testing.T) {
 	}
 	says := func(root, want string) {
 		t.Helper()
-		_, out, err := f.server.runnable(ctx, terms(root))
+		_, out, err := f.server.resolveImage(ctx, terms(root))
 		check(t, err)
 		if want == "" && out.Code != build.Done || want != "" && (out.Code != build.CodePlatform || !strings.Contains(out.Detail, want)) {
 			t.Errorf("%s: got %+v, want %q", root, out, want)

@@ -12,13 +12,13 @@ import (
 
 // Inputs returns the input blobs of the permitted action that the worker probably does not have yet.
 func (x *Errand) Inputs(ctx context.Context) [][]byte {
-	return x.blobs.unsent(ctx, x.worker, []assignedAction{x.assignedAction})
+	return x.blobs.inputsToPush(ctx, x.worker, []assignedAction{x.assignedAction})
 }
 
-// unsent returns the input blobs of a worker's new actions that its recent actions did not have, so that they can be
+// inputsToPush returns the input blobs of a worker's new actions that its recent actions did not have, so that they can be
 // sent with the assignment. They are read with the worker's rights. It gives up after pushTimeout and returns none,
 // because the worker's other duties wait meanwhile. The worker fetches any blobs that are left out.
-func (b *Blobs) unsent(ctx context.Context, worker build.ID, actions []assignedAction) [][]byte {
+func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []assignedAction) [][]byte {
 	if len(actions) == 0 {
 		return nil
 	}

@@ -103,7 +103,7 @@ func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*Invocation,
 	s.FSM.Read(func(st *raftfsm.State) {
 		reader := st.Teammate(caller, "")
 		runs = slices.DeleteFunc(runs, func(r *Invocation) bool {
-			return r.Account != caller && !colleagues(st, reader, r.Account, r.Rule)
+			return r.Account != caller && !isTeammateOf(st, reader, r.Account, r.Rule)
 		})
 	})
 	return runs, err

@@ -41,7 +41,7 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 	if _, err := gavelv1.NewInvocationsClient(f.dial("nobody").CASConn()).Note(t.Context(), notes); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a key without an account: %v", err)
 	}
-	if _, err := own.Pass(t.Context(), &gavelv1.PassedNotes{Account: raw(f.workers[0].id()), Notes: notes}); err == nil {
+	if _, err := own.Pass(t.Context(), &gavelv1.PassedNotes{Account: idBytes(f.workers[0].id()), Notes: notes}); err == nil {
 		t.Error("a requester passed notes on for another account")
 	}
 }

@@ -234,7 +234,7 @@ func (s *Server) vouchJob(ctx context.Context, in *gavelv1.VouchRequest) (*gavel
 		return nil, err
 	}
 	signature, err := s.Signer.Sign(msg)
-	return &gavelv1.VouchResponse{Coordinator: raw(s.id), Signature: signature}, err
+	return &gavelv1.VouchResponse{Coordinator: idBytes(s.id), Signature: signature}, err
 }
 
 // vouchAnswer is one coordinator's signature, or the error that prevented it.

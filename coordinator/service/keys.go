@@ -29,7 +29,7 @@ func accountOf(fsm *raftfsm.FSM, key build.ID) (account build.ID, err error) {
 		case known && !current && st.KeyRevoked(owner):
 			err = status.Errorf(codes.Unauthenticated, "the key of %s was revoked: the admin can replace it (gavel keys rotate)", st.Name(owner))
 		case known && !current:
-			err = status.Errorf(codes.Unauthenticated, "%s has another key%s, so the key that you used no longer works. Pass the new key with --key, or copy it over the old key file (gavel keys history %s shows both keys)", st.Name(owner), since(st, owner, key), st.Name(owner))
+			err = status.Errorf(codes.Unauthenticated, "%s has another key%s, so the key that you used no longer works. Pass the new key with --key, or copy it over the old key file (gavel keys history %s shows both keys)", st.Name(owner), replacedSince(st, owner, key), st.Name(owner))
 		case known:
 			account = owner
 		default:
@@ -39,9 +39,9 @@ func accountOf(fsm *raftfsm.FSM, key build.ID) (account build.ID, err error) {
 	return account, err
 }
 
-// since returns " since " and the time at which a key was replaced, or "" if
+// replacedSince returns " since " and the time at which a key was replaced, or "" if
 // the state no longer has that time.
-func since(st *raftfsm.State, owner, key build.ID) string {
+func replacedSince(st *raftfsm.State, owner, key build.ID) string {
 	for _, e := range st.KeyEvents(owner) {
 		if !e.Revoked && build.AccountID(e.OldKey) == key {
 			return " since " + time.UnixMilli(e.WallMillis).UTC().Format(time.RFC3339)
@@ -59,7 +59,7 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 		return nil, err
 	}
 	if s.hasAccount(account) {
-		out := &gavelv1.SelfResponse{Account: raw(account), Known: true}
+		out := &gavelv1.SelfResponse{Account: idBytes(account), Known: true}
 		s.FSM.Read(func(st *raftfsm.State) {
 			job, isJob := st.Job(account)
 			out.JobEnded = isJob && (job.Ended || s.now().UnixMilli() >= job.UntilWallMillis) // an idle farm ends it later
@@ -78,7 +78,7 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 	if account, err = s.Caller(ctx); err != nil {
 		return nil, err
 	}
-	out := &gavelv1.SelfResponse{Account: raw(account)}
+	out := &gavelv1.SelfResponse{Account: idBytes(account)}
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.Admission = st.Admission(account).String()
 		if a, known := st.Account(account); known {
@@ -136,7 +136,7 @@ func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.Ke
 }
 
 func keyHistory(st *raftfsm.State, id build.ID) *gavelv1.KeyHistory {
-	h := &gavelv1.KeyHistory{Account: raw(id), Name: clusterName, Role: clusterName, Key: slices.Clone(st.ClusterKey()), Revoked: st.KeyRevoked(id)}
+	h := &gavelv1.KeyHistory{Account: idBytes(id), Name: clusterName, Role: clusterName, Key: slices.Clone(st.ClusterKey()), Revoked: st.KeyRevoked(id)}
 	if a, ok := st.Account(id); ok {
 		h.Name, h.Role, h.Key = a.Name, a.Role.String(), slices.Clone(a.Key)
 	}

@@ -18,7 +18,7 @@ func (s *Server) UnderWay(ctx context.Context, each int) (oldest []*gavelv1.Buil
 	counts = make(map[string]int)
 	s.FSM.Read(func(st *raftfsm.State) {
 		for _, b := range st.Live() {
-			state := shownState(b, insightOf(st, caller, b))
+			state := shownState(b, accessLevelOf(st, caller, b))
 			if counts[state]++; counts[state] <= each {
 				oldest = append(oldest, s.view(caller, b, st))
 			}

@@ -80,18 +80,18 @@ func OpenLogs(dir string) (*Logs, error) {
 	return &Logs{dir: dir, ends: ends}, err
 }
 
-// bound returns the maximum number of bytes that a builder should send for one log, or 0 if the builder's own limit is
+// builderLimit returns the maximum number of bytes that a builder should send for one log, or 0 if the builder's own limit is
 // low enough. l may be nil.
-func (l *Logs) bound() int64 {
+func (l *Logs) builderLimit() int64 {
 	if l == nil || l.Room == nil || l.Room.LogBytes() >= boundLogsBelow {
 		return 0
 	}
 	return l.Room.LogBytes()
 }
 
-// admit returns a gRPC error if a log may not grow from the size `from` to the size `to`.
-func (l *Logs) admit(from, to int64) error {
-	most := min(maxLogBytes, cmp.Or(2*l.bound(), maxLogBytes)) // encryption and further tries add to the bound
+// checkGrowth returns a gRPC error if a log may not grow from the size `from` to the size `to`.
+func (l *Logs) checkGrowth(from, to int64) error {
+	most := min(maxLogBytes, cmp.Or(2*l.builderLimit(), maxLogBytes)) // encryption and further tries add to the bound
 	if to > most {
 		return status.Errorf(codes.FailedPrecondition, "the log has reached its limit of %d bytes; the rest is dropped", most)
 	}
@@ -204,7 +204,7 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 			return status.Errorf(codes.OutOfRange, "log chunk %d is out of order: resume at chunk %d", offset, w.chunks)
 		}
 		record := append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
-		if err := w.logs.admit(w.size, w.size+int64(len(record))); err != nil {
+		if err := w.logs.checkGrowth(w.size, w.size+int64(len(record))); err != nil {
 			return err
 		}
 		if err := w.write(record); err != nil {

@@ -86,7 +86,7 @@ func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (e
 	s.FSM.Read(func(st *raftfsm.State) {
 		now = st.Now()
 		if b, ok := st.Build(id); ok {
-			known, err = true, writesLog(b, caller, assignment, now)
+			known, err = true, checkLogWriter(b, caller, assignment, now)
 		}
 	})
 	if known {
@@ -100,11 +100,11 @@ func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (e
 		// Another coordinator may already know the build.
 		return status.Errorf(codes.Aborted, "build %x is not known here", id[:6])
 	}
-	return writesLog(b, caller, assignment, now)
+	return checkLogWriter(b, caller, assignment, now)
 }
 
-// writesLog returns why a worker may not write to b's log, or nil if it may.
-func writesLog(b *build.Build, worker, assignment build.ID, now int64) error {
+// checkLogWriter returns why a worker may not write to b's log, or nil if it may.
+func checkLogWriter(b *build.Build, worker, assignment build.ID, now int64) error {
 	a := attemptFor(b, assignment, worker)
 	switch {
 	case a == nil && b.Verdict == 0:
@@ -244,7 +244,7 @@ func (f *follower) sendNew(send func(*gavelv1.LogChunk) error) (sent bool, err e
 				break
 			}
 			sent = true
-			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: raw(assignment), Order: orderOf(f.build), Superseded: a != f.build.Builder()}); err != nil {
+			if err := send(&gavelv1.LogChunk{Offset: offset, Data: data, Lease: idBytes(assignment), Order: orderOf(f.build), Superseded: a != f.build.Builder()}); err != nil {
 				return sent, err
 			}
 		}

@@ -52,7 +52,7 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 // addMembership adds to a coordinator's status n its membership state and whether it votes in Raft, as this
 // node sees them.
 func (s *Server) addMembership(id build.ID, n *gavelv1.NodeStatus) {
-	n.Id, n.Standing = raw(id), raftfsm.StandingLeaving.String()
+	n.Id, n.Standing = idBytes(id), raftfsm.StandingLeaving.String()
 	var seat string
 	s.FSM.Read(func(st *raftfsm.State) {
 		seat = members.RaftID(st.Genesis().Coordinators, id)

@@ -85,7 +85,7 @@ func TestEarlyResultIsNeeded(t *testing.T) {
 	reader, err := f.requester.Account(t.Context())
 	check(t, err)
 	for _, ready := range []bool{false, true} {
-		f.server.Blobs.remember(id, early{reader, []listing{{Digest: cas.Of(m.Bytes())}}, ready})
+		f.server.Blobs.storeEarly(id, early{reader, []listing{{Digest: cas.Of(m.Bytes())}}, ready})
 		if got := needs(t, f, m.Bytes(), binary); got[0] != ready || got[1] != ready {
 			t.Errorf("given: %v; manifest and output must stay: %v", ready, got)
 		}

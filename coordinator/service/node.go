@@ -47,7 +47,7 @@ func (n *node) Propose(ctx context.Context, in *gavelv1.ProposeRequest) (*gavelv
 	}
 	out := &gavelv1.ProposeResponse{Index: index}
 	for _, o := range outcomes {
-		out.Outcomes = append(out.Outcomes, &gavelv1.Outcome{Code: uint32(o.Code), Detail: o.Detail, Subject: raw(o.Subject), Index: index})
+		out.Outcomes = append(out.Outcomes, &gavelv1.Outcome{Code: uint32(o.Code), Detail: o.Detail, Subject: idBytes(o.Subject), Index: index})
 	}
 	return out, nil
 }
@@ -131,7 +131,7 @@ func (n *node) Vouch(ctx context.Context, in *gavelv1.VouchRequest) (*gavelv1.Vo
 	default:
 		return nil, status.Errorf(codes.InvalidArgument, "unknown vouch kind %d", in.Kind)
 	}
-	out := &gavelv1.VouchResponse{Coordinator: raw(n.id)}
+	out := &gavelv1.VouchResponse{Coordinator: idBytes(n.id)}
 	if out.Signature, err = vouch(ctx, id, assignment); err != nil {
 		out.Signature, out.Reason = nil, err.Error()
 	}
@@ -147,7 +147,7 @@ func (n *node) Status(ctx context.Context, in *gavelv1.StatusRequest) (*gavelv1.
 	case in.Connected:
 		out := &gavelv1.NodeStatus{}
 		for _, id := range n.connected.list() {
-			out.Connected = append(out.Connected, raw(id))
+			out.Connected = append(out.Connected, idBytes(id))
 		}
 		return out, nil
 	case in.Queued:
@@ -199,7 +199,7 @@ func (n *node) LoggedBuilds(ctx context.Context, in *gavelv1.LoggedBuildsRequest
 	out := &gavelv1.LoggedBuildsResponse{}
 	for i := range builds {
 		b := &builds[i]
-		out.Builds = append(out.Builds, &gavelv1.LoggedBuild{Item: b.Item, Build: raw(b.Build), Place: wire.Encode(&b.Place)})
+		out.Builds = append(out.Builds, &gavelv1.LoggedBuild{Item: b.Item, Build: idBytes(b.Build), Place: wire.Encode(&b.Place)})
 	}
 	return out, nil
 }

@@ -36,7 +36,7 @@ func TestAnAccountHasTheOperatorThatListsItNow(t *testing.T) {
 	for name, operator := range map[string]string{"leaver": "", "joiner": worker.Operator} {
 		a := accounts.Accounts[slices.IndexFunc(accounts.Accounts, func(a *gavelv1.Account) bool { return a.Name == name })]
 		f.fsm.Read(func(s *raftfsm.State) {
-			if sees := sightOf(s, keyOf(name).id()).watches(worker.ID); a.Operator != operator || sees != (operator != "") {
+			if sees := seatVisibilityOf(s, keyOf(name).id()).watches(worker.ID); a.Operator != operator || sees != (operator != "") {
 				t.Errorf("%s has the operator %q, and sees its seats: %v", name, a.Operator, sees)
 			}
 		})

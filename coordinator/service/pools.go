@@ -27,7 +27,7 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 	}
 	out := &gavelv1.PoolsResponse{}
 	if r.Departure != nil {
-		if out.Forecast, err = s.forecast(ctx, caller, r.Departure); err != nil {
+		if out.Forecast, err = s.forecastDeparture(ctx, caller, r.Departure); err != nil {
 			return nil, err
 		}
 	}

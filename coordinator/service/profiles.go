@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// leftOut describes, in one sentence per pool, which builds a worker cannot get because of its sandbox.
-func leftOut(st *raftfsm.State, w *build.Worker) (out []string) {
+// sandboxExclusions describes, in one sentence per pool, which builds a worker cannot get because of its sandbox.
+func sandboxExclusions(st *raftfsm.State, w *build.Worker) (out []string) {
 	for _, pool := range st.Pools() {
 		if closed, _ := st.PoolStanding(pool.Name); closed || !w.In(pool) {
 			continue
@@ -44,9 +44,9 @@ func showProfile(st *raftfsm.State, pool *build.Pool, shown *gavelv1.Pool) {
 // most 60 characters.
 const maxSaidReleaseBytes = 64
 
-// hear records the description of its sandbox that a worker sends when it opens a stream. Before version 11 of the
+// recordSandbox records the description of its sandbox that a worker sends when it opens a stream. Before version 11 of the
 // rules, the farm state has no field for it.
-func (c *connections) hear(worker build.ID, said *gavelv1.Sandbox) {
+func (c *connections) recordSandbox(worker build.ID, said *gavelv1.Sandbox) {
 	s := profiles.Read(said)
 	s.Profiles = s.Profiles[:min(len(s.Profiles), 16)] // a stranger's message must not grow the node's status
 	if len(s.Release) > maxSaidReleaseBytes || !build.ValidReason(s.Release) {

@@ -95,7 +95,7 @@ func (s *Server) withReasons(ctx context.Context, caller build.ID, b *build.Buil
 		b = cmp.Or(now, b)
 	}
 	who := outsider
-	s.FSM.Read(func(st *raftfsm.State) { who = insightOf(st, caller, b) })
+	s.FSM.Read(func(st *raftfsm.State) { who = accessLevelOf(st, caller, b) })
 	if who == outsider {
 		return v
 	}

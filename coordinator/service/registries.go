@@ -60,7 +60,7 @@ type registries struct {
 }
 
 // admit is like Server.admit, but also refuses accounts that may not submit builds.
-func (r registries) admit(ctx context.Context, g *gate) (account build.ID, leave func(), err error) {
+func (r registries) admit(ctx context.Context, g *callLimiter) (account build.ID, leave func(), err error) {
 	if account, leave, err = r.server.admit(ctx, g); err == nil && !r.server.Blobs.rightsOf(account).writes {
 		leave()
 		err = status.Error(codes.PermissionDenied, "only requesters and admins can use images; open an account first (gavel account open)")

@@ -90,7 +90,7 @@ func (s *Server) CallRoll(ctx context.Context) {
 		called := map[build.ID]time.Time{}
 		for retry.Pause(ctx, rollEvery) {
 			if s.Consensus.Status().State == "leader" {
-				called = s.sweep(ctx, called)
+				called = s.callUnconnected(ctx, called)
 			}
 		}
 	})
@@ -103,27 +103,27 @@ func (s *Server) CallRoll(ctx context.Context) {
 		if retry.Pause(ctx, gatherClosed) {
 			closed := s.connected.takeClosed()
 			s.FSM.Read(func(st *raftfsm.State) {
-				closed = slices.DeleteFunc(closed, func(id build.ID) bool { return !expected(st, id) })
+				closed = slices.DeleteFunc(closed, func(id build.ID) bool { return !isExpectedPresent(st, id) })
 			})
 			s.proposeRollCall(ctx, closed, true)
 		}
 	}
 }
 
-// expected reports whether the farm considers a worker present.
-func expected(st *raftfsm.State, worker build.ID) bool {
+// isExpectedPresent reports whether the farm considers a worker present.
+func isExpectedPresent(st *raftfsm.State, worker build.ID) bool {
 	_, registered := st.Worker(worker)
 	p := st.Presence(worker)
 	return registered && !p.Gone && !p.Expired && st.Rules().Has(build.RuleAttendance)
 }
 
-// sweep runs a roll call for the workers that are not connected to any coordinator. `before` has the time of each
-// worker's last roll call, and sweep returns the updated map.
-func (s *Server) sweep(ctx context.Context, before map[build.ID]time.Time) (called map[build.ID]time.Time) {
+// callUnconnected runs a roll call for the workers that are not connected to any coordinator. `before` has the time of each
+// worker's last roll call, and callUnconnected returns the updated map.
+func (s *Server) callUnconnected(ctx context.Context, before map[build.ID]time.Time) (called map[build.ID]time.Time) {
 	missing, called := map[build.ID]bool{}, map[build.ID]time.Time{}
 	s.FSM.Read(func(st *raftfsm.State) {
 		for _, w := range st.Workers() {
-			if expected(st, w.ID) {
+			if isExpectedPresent(st, w.ID) {
 				missing[w.ID] = true
 			}
 		}
@@ -169,7 +169,7 @@ func (s *Server) askPeers(ctx context.Context, q *gavelv1.StatusRequest) []*gave
 }
 
 // proposeRollCall proposes a roll call for the workers, and reports whether the proposal succeeded. It does not
-// retry, because the leader's next periodic check (see sweep) finds these workers again.
+// retry, because the leader's next periodic check (see callUnconnected) finds these workers again.
 func (s *Server) proposeRollCall(ctx context.Context, workers []build.ID, closed bool) bool {
 	for some := range slices.Chunk(workers, build.MaxCalled) {
 		m := build.Command{Version: build.Version, Type: build.TypeRollCall, Sender: s.id, Payload: wire.Encode(&build.RollCall{Workers: some, Closed: closed})}

@@ -24,12 +24,12 @@ func (f *farm) called() (n int) {
 func TestSweepCallsWorkersWithoutAConnection(t *testing.T) {
 	f := newFarmUnder(t, build.NewestRules)
 	end := f.server.connected.open(keyOf(workerName(0)).id())
-	last := f.server.sweep(t.Context(), nil)
+	last := f.server.callUnconnected(t.Context(), nil)
 	if f.called() != workersOfFarm-1 {
 		t.Fatalf("%d workers are called, want all but the connected one", f.called())
 	}
 	f.apply(f.command(keyOf(workerName(1)), build.TypeUpdate, &build.Update{Platforms: []string{"host"}}))
-	f.server.sweep(t.Context(), last)
+	f.server.callUnconnected(t.Context(), last)
 	if f.called() != workersOfFarm-2 {
 		t.Error("a worker that has just answered is called again")
 	}

@@ -231,7 +231,7 @@ func TestNodeIsForCoordinators(t *testing.T) {
 }
 
 func TestGateBoundsEachAndAll(t *testing.T) {
-	g := newGate("calls", 2, 3)
+	g := newCallLimiter("calls", 2, 3)
 	a, b := [32]byte{1}, [32]byte{2}
 	leave, err := g.enter(a)
 	check(t, err)
@@ -291,8 +291,8 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 	again.Standing.Index += 5
 	again.Leases[0].LeaseUntilMillis += 5
 	sameWork := func(a, b *gavelv1.Assignments) bool {
-		x, errA := timeless(a)
-		y, errB := timeless(b)
+		x, errA := encodeWithoutTimes(a)
+		y, errB := encodeWithoutTimes(b)
 		if err := errors.Join(errA, errB); err != nil {
 			t.Fatal(err)
 		}

@@ -128,8 +128,8 @@ type Server struct {
 	Runs      runstore.Runs // the verified claims of CI jobs' tokens
 	id        build.ID      // this coordinator's id
 	cluster   build.ID
-	pending   *gate // calls that wait for Raft or for disks
-	streams   *gate
+	pending   *callLimiter // calls that wait for Raft or for disks
+	streams   *callLimiter
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
 	issuers   *issuers.Checker
@@ -150,7 +150,7 @@ func New(c Config) *Server {
 	}
 	s := &Server{
 		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
-		pending: newGate("calls", maxPending, maxPendingAll), streams: newGate("streams", maxStreams, maxStreamsAll),
+		pending: newCallLimiter("calls", maxPending, maxPendingAll), streams: newCallLimiter("streams", maxStreams, maxStreamsAll),
 		connected: newConnections(), demand: demand{reports: map[build.ID]map[uint64]report{}},
 	}
 	if c.Blobs != nil {

@@ -6,10 +6,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// sight holds which of the workers' assignments one caller may see. A build's validator assignments (seats) are hidden
+// seatVisibility holds which of the workers' assignments one caller may see. A build's validator assignments (seats) are hidden
 // until its verdict, so that nobody can bribe a validator. A worker's load and held stake would reveal that it is
 // validating, so both numbers omit hidden seats.
-type sight struct {
+type seatVisibility struct {
 	st      *raftfsm.State
 	caller  build.ID
 	engaged map[build.ID]uint32         // the number of visible assignments, by worker
@@ -22,9 +22,9 @@ func seesAll(st *raftfsm.State, caller build.ID) bool {
 	return ok && a.Role == escrow.Admin || st.ShareIndex(caller) != 0
 }
 
-// insightOf returns how much of an undecided build a caller may see.
-func insightOf(st *raftfsm.State, caller build.ID, b *build.Build) insight {
-	return insight(caller == b.Requester || seesAll(st, caller))
+// accessLevelOf returns how much of an undecided build a caller may see.
+func accessLevelOf(st *raftfsm.State, caller build.ID, b *build.Build) accessLevel {
+	return accessLevel(caller == b.Requester || seesAll(st, caller))
 }
 
 // hidden reports whether an attempt must be hidden from outsiders.
@@ -43,9 +43,9 @@ func attemptFor(b *build.Build, assignment, caller build.ID) *build.Attempt {
 	return a
 }
 
-// sightOf computes what a caller may see of the workers' assignments. The result is valid only while st is locked.
-func sightOf(st *raftfsm.State, caller build.ID) *sight {
-	s := &sight{st: st, caller: caller, engaged: map[build.ID]uint32{}, held: map[build.ID]escrow.Credits{}}
+// seatVisibilityOf computes what a caller may see of the workers' assignments. The result is valid only while st is locked.
+func seatVisibilityOf(st *raftfsm.State, caller build.ID) *seatVisibility {
+	s := &seatVisibility{st: st, caller: caller, engaged: map[build.ID]uint32{}, held: map[build.ID]escrow.Credits{}}
 	for _, b := range st.Live() {
 		for i := range b.Attempts {
 			a := &b.Attempts[i]
@@ -63,7 +63,7 @@ func sightOf(st *raftfsm.State, caller build.ID) *sight {
 // watches reports whether the caller may see all seats of a worker. A worker sees its own seats and those of its
 // operator's other workers. But in a pool whose domains are machines, a worker sees only its own seats, because
 // there the workers of one operator validate each other's builds.
-func (s *sight) watches(worker build.ID) bool {
+func (s *seatVisibility) watches(worker build.ID) bool {
 	if s.caller == worker || seesAll(s.st, s.caller) {
 		return true
 	}
@@ -78,7 +78,7 @@ func (s *sight) watches(worker build.ID) bool {
 
 // load returns how many of a worker's assignments the caller may know of, and whether that count
 // includes all assignments.
-func (s *sight) load(w *build.Worker) (engaged uint32, all bool) {
+func (s *seatVisibility) load(w *build.Worker) (engaged uint32, all bool) {
 	if s.watches(w.ID) {
 		return w.Engaged, true
 	}
@@ -87,7 +87,7 @@ func (s *sight) load(w *build.Worker) (engaged uint32, all bool) {
 
 // hiddenStake returns the part of an account's held credits that is shown to
 // the caller as free stake.
-func (s *sight) hiddenStake(account build.ID) escrow.Credits {
+func (s *seatVisibility) hiddenStake(account build.ID) escrow.Credits {
 	if held := s.held[account]; held > 0 && !s.watches(account) {
 		return held
 	}

@@ -48,7 +48,7 @@ func (f *farm) readings(reader signer, id build.ID) (out []string) {
 		note(s.Deliver(impatient, &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]}))
 		note(s.DeliverEarly(impatient, &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: lease[:], Opening: wire.Encode(&build.Opening{})}))
 		note(s.GiveReason(ctx, &gavelv1.GiveReasonRequest{Build: id[:], Lease: lease[:]}))
-		out = append(out, fmt.Sprint(writesLog(b, reader.id(), lease, 0)))
+		out = append(out, fmt.Sprint(checkLogWriter(b, reader.id(), lease, 0)))
 		ref := &build.LeaseRef{Build: id, Lease: lease}
 		out = append(out, fmt.Sprint(f.apply(
 			f.command(reader, build.TypeStart, ref), f.command(reader, build.TypeHeartbeat, ref), f.command(reader, build.TypeAbandon, ref),

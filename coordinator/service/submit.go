@@ -48,12 +48,12 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	if judged.Taken || judged.Outcome.Code != build.Done {
 		return judged.Outcome, nil // a repeated submission returns the same build
 	}
-	img, outcome, err := s.runnable(ctx, &p.Terms)
+	img, outcome, err := s.resolveImage(ctx, &p.Terms)
 	if err != nil || outcome.Code != build.Done && !judged.Answered { // if an existing result is reused, no worker is needed
 		return outcome, err
 	}
 	if !judged.Answered { // an account that waits for room begins no build, whose outputs would need more
-		if err := s.Blobs.room(ctx, recipient{requester: requester}, cas.Empty, false); err != nil {
+		if err := s.Blobs.checkRoom(ctx, recipient{requester: requester}, cas.Empty, false); err != nil {
 			return build.Outcome{}, err
 		}
 	}
@@ -123,11 +123,11 @@ func (s *Server) readOwnedAction(ctx context.Context, account build.ID, digest c
 	return a, set, err
 }
 
-// runnable finds the image for a build, and protects the image from garbage collection until the build is in the
-// farm state. runnable refuses the build if some worker of the pool would have to fetch the image, and the farm's
+// resolveImage finds the image for a build, and protects the image from garbage collection until the build is in the
+// farm state. It refuses the build if some worker of the pool would have to fetch the image, and the farm's
 // store lacks the image or the image is for another platform. The returned image is nil if the store lacks the
 // image or the build uses no image.
-func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, build.Outcome, error) {
+func (s *Server) resolveImage(ctx context.Context, t *build.Terms) (*images.Image, build.Outcome, error) {
 	if !strings.HasPrefix(t.Platform, "sha256:") {
 		return nil, build.Outcome{}, nil
 	}
@@ -154,7 +154,7 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 		for _, w := range st.Workers() {
 			empty = empty && (pool == nil || !w.In(pool) || st.Presence(w.ID).Expired)
 			if outcome.Code == build.Done && pool != nil && w.In(pool) && w.Offers(t.Platform) && !slices.Contains(w.Platforms, t.Platform) {
-				outcome = fetchable(img, t.Platform, w)
+				outcome = checkFetchable(img, t.Platform, w)
 			}
 		}
 		if empty && img == nil { // the build would wait for workers that cannot run it
@@ -164,8 +164,8 @@ func (s *Server) runnable(ctx context.Context, t *build.Terms) (*images.Image, b
 	return img, outcome, nil
 }
 
-// fetchable returns a refusal if a worker could not fetch or run an image of the store.
-func fetchable(img *images.Image, root string, w *build.Worker) build.Outcome {
+// checkFetchable returns a refusal if a worker could not fetch or run an image of the store.
+func checkFetchable(img *images.Image, root string, w *build.Worker) build.Outcome {
 	switch {
 	case img == nil:
 		return build.Refuse(build.CodePlatform, "image %s is not in the farm's store, so worker %s cannot fetch it: add it with gavel image add NAME SOURCE. gavel image list shows the farm's images", root, w.Name)

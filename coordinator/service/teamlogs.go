@@ -57,10 +57,10 @@ func (s invocations) Sharing(ctx context.Context, in *gavelv1.SharingRequest) (*
 	return &gavelv1.SharingResponse{Shared: s.SharesLogs(caller, in.Pool)}, nil
 }
 
-// colleagues reports whether a reader is a teammate that may see an account's builds. If the account is or was a CI
+// isTeammateOf reports whether a reader is a teammate that may see an account's builds. If the account is or was a CI
 // job, rule is the CI rule that admitted it. A reader that is an isolated job never qualifies, because it runs outside
 // code.
-func colleagues(st *raftfsm.State, reader raftfsm.Teammate, account build.ID, rule string) bool {
+func isTeammateOf(st *raftfsm.State, reader raftfsm.Teammate, account build.ID, rule string) bool {
 	return !reader.Isolated && reader.Reads(st.Teammate(account, rule))
 }
 
@@ -77,7 +77,7 @@ type LogAccess struct {
 func (s *Server) AccessTo(reader, account build.ID, rule string) (a LogAccess) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		m := st.Teammate(reader, "")
-		if m.Customer || !colleagues(st, m, account, rule) {
+		if m.Customer || !isTeammateOf(st, m, account, rule) {
 			return
 		}
 		if a.Shared = m.Logs; a.Shared {

@@ -56,5 +56,5 @@ func orderOf(b *build.Build) []byte {
 	if b.Order == (build.ID{}) {
 		return nil
 	}
-	return raw(b.Order)
+	return idBytes(b.Order)
 }

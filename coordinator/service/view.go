@@ -20,22 +20,22 @@ type directory interface {
 	Withdrawn(build build.ID) (raftfsm.Withdrawal, bool)
 }
 
-// insight is the level of access that a caller has to a build that has no verdict yet.
-type insight bool
+// accessLevel is the level of access that a caller has to a build that has no verdict yet.
+type accessLevel bool
 
 const (
 	// outsider is any caller other than the build's requester, the admin and the coordinators. Before the verdict
 	// an outsider cannot see who validates, so that nobody can be bribed. An outsider also cannot tell the first
 	// validation from a recheck or a panel. Otherwise a worker could look at the build from a second account, and
 	// learn in which of these rounds it is validating.
-	outsider insight = false
+	outsider accessLevel = false
 	// insider is the build's requester, the admin or a coordinator. Even an insider sees no result before
 	// the verdict.
-	insider insight = true
+	insider accessLevel = true
 )
 
-// raw copies an id out of the state, because the state may change once its lock is released.
-func raw(id build.ID) []byte { return id[:] }
+// idBytes copies an id out of the state, because the state may change once its lock is released.
+func idBytes(id build.ID) []byte { return id[:] }
 
 // withJobs is a directory that returns a name even for a requester whose account was closed. Such a requester is
 // always a CI job.
@@ -55,21 +55,21 @@ func (d withJobs) Name(id build.ID) string {
 
 // view returns the part of a build that a caller may see. Before the verdict nobody sees
 // a result's digest, status or exit code. Before the award nobody sees a price.
-func view(b *build.Build, d directory, who insight) *gavelv1.Build {
+func view(b *build.Build, d directory, who accessLevel) *gavelv1.Build {
 	d = withJobs{d, b.Requester}
 	pool := d.PoolOf(b)
 	house := pool != nil && pool.Lane == build.LaneHouse
 	decided := b.Verdict != 0
 	v := &gavelv1.Build{
-		Id: raw(b.ID), Requester: raw(b.Requester), RequesterName: d.Name(b.Requester),
+		Id: idBytes(b.ID), Requester: idBytes(b.Requester), RequesterName: d.Name(b.Requester),
 		Order: orderOf(b), Pool: b.Terms.Pool, House: house, Platform: b.Terms.Platform, SandboxProfile: b.Profile.String(),
-		ActionDigest: raw(b.Terms.ActionDigest), ActionBytes: b.Terms.ActionBytes,
+		ActionDigest: idBytes(b.Terms.ActionDigest), ActionBytes: b.Terms.ActionBytes,
 		SubmittedMillis: b.SubmittedAt, OpenedMillis: b.OpenedAt, AwardedMillis: b.AwardedAt,
 		VerdictMillis: b.VerdictAt, SettledMillis: b.SettledAt, DeadlineMillis: b.Terms.DeadlineMillis,
 		Eligible: b.Domains, Validators: b.Terms.Validators, Vary: b.Terms.Vary.Names(),
 	}
 	for i := range b.Terms.Expect {
-		v.Expected = append(v.Expected, &gavelv1.Expected{Path: b.Terms.Expect[i].Path, Digest: raw(b.Terms.Expect[i].Digest)})
+		v.Expected = append(v.Expected, &gavelv1.Expected{Path: b.Terms.Expect[i].Path, Digest: idBytes(b.Terms.Expect[i].Digest)})
 	}
 	if pool != nil {
 		v.DomainKind, v.Lane = pool.Domain.String(), pool.Lane.String()
@@ -98,7 +98,7 @@ func view(b *build.Build, d directory, who insight) *gavelv1.Build {
 
 // shownState returns the name of the build's state. An outsider sees the same name for all
 // states between the commitment and the verdict.
-func shownState(b *build.Build, who insight) string {
+func shownState(b *build.Build, who accessLevel) string {
 	if who == outsider && b.Verdict == 0 {
 		switch b.State {
 		case build.Committed, build.Drawn, build.Validating, build.Unsealing, build.Recheck, build.Panel, build.Challenged:
@@ -110,7 +110,7 @@ func shownState(b *build.Build, who insight) string {
 
 func showWinner(v *gavelv1.Build, b *build.Build, d directory) {
 	if a := b.Builder(); a != nil {
-		v.Winner, v.WinnerId = d.Name(a.Worker), raw(a.Worker)
+		v.Winner, v.WinnerId = d.Name(a.Worker), idBytes(a.Worker)
 		v.StartedMillis, v.CommittedMillis = a.StartedAt, a.CommittedAt
 	}
 	for i := range b.Attempts {
@@ -122,7 +122,7 @@ func showWinner(v *gavelv1.Build, b *build.Build, d directory) {
 }
 
 // showMoney fills in the auction and payment fields. A private pool has no auctions or payments.
-func showMoney(v *gavelv1.Build, b *build.Build, d directory, who insight) {
+func showMoney(v *gavelv1.Build, b *build.Build, d directory, who accessLevel) {
 	v.Auctioneer, v.Stake, v.MaximumPrice = d.Name(b.Auctioneer), int64(b.Stake), int64(b.Terms.Reserve)
 	v.Bids, v.KindsLeftOut = uint32(len(b.Bids)), b.Kinds.LeftOut
 	v.Passes = uint32(len(b.Passed))
@@ -147,7 +147,7 @@ func showMoney(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 	}
 	for i := range b.Transfers {
 		t := &b.Transfers[i]
-		v.Transfers = append(v.Transfers, &gavelv1.Transfer{Id: raw(t.ID), Purpose: t.Purpose, From: d.Name(t.From), To: d.Name(t.To), Amount: int64(t.Amount)})
+		v.Transfers = append(v.Transfers, &gavelv1.Transfer{Id: idBytes(t.ID), Purpose: t.Purpose, From: d.Name(t.From), To: d.Name(t.To), Amount: int64(t.Amount)})
 	}
 }
 
@@ -160,14 +160,14 @@ func showAward(v *gavelv1.Build, b *build.Build) {
 	v.Price, v.Reference, v.Share = int64(b.Price), int64(b.Reference), int64(b.Share)
 }
 
-func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
+func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who accessLevel) {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if who == outsider && hidden(b, a) {
 			continue
 		}
 		s := &gavelv1.Attempt{
-			Round: a.Round.String(), Seat: a.Seat, Worker: d.Name(a.Worker), WorkerId: raw(a.Worker),
+			Round: a.Round.String(), Seat: a.Seat, Worker: d.Name(a.Worker), WorkerId: idBytes(a.Worker),
 			State: shownAttempt(b, a), StartedMillis: a.StartedAt, CommittedMillis: a.CommittedAt, Slashed: a.Slashed,
 			Kind: b.KindOf(a), KindPanel: b.OnKindPanel(a), Undrawn: b.Undrawn(a),
 		}
@@ -175,7 +175,7 @@ func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who insight) {
 			s.Operator, s.Machine = w.Operator, w.Machine
 		}
 		if a.Commitment != (build.ID{}) {
-			s.Commitment = raw(a.Commitment)
+			s.Commitment = idBytes(a.Commitment)
 		}
 		if b.Verdict != 0 && a.State == build.AttemptOpened {
 			showResult(s, b, a)
@@ -198,7 +198,7 @@ func shownAttempt(b *build.Build, a *build.Attempt) string {
 
 func showResult(s *gavelv1.Attempt, b *build.Build, a *build.Attempt) {
 	summary := &a.Opening.Summary
-	s.Result, s.Manifest, s.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
+	s.Result, s.Manifest, s.ManifestBytes = idBytes(summary.Digest()), idBytes(summary.Content), summary.ManifestBytes
 	s.Status, s.ExitCode, s.Warm = summary.Status.String(), summary.ExitCode, b.Warm(a)
 	if f := b.Reported(a); f.Tried != 0 {
 		s.Finding, s.Tried, s.Broke = f.Finding.String(), f.Tried.Names(), f.Broke.Names()
@@ -237,10 +237,10 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	if v.Draw != nil {
 		v.Eligible = v.Draw.Others + 1
 	}
-	v.Result, v.Manifest, v.ManifestBytes = raw(summary.Digest()), raw(summary.Content), summary.ManifestBytes
+	v.Result, v.Manifest, v.ManifestBytes = idBytes(summary.Digest()), idBytes(summary.Content), summary.ManifestBytes
 	v.Status, v.ExitCode, v.Signal = summary.Status.String(), summary.ExitCode, summary.Signal
 	if x := b.DeliveredAnnex(); x != nil {
-		v.Annex, v.AnnexBytes, v.StreamsCompared = raw(x.Sum), x.Bytes, b.StreamsCompared()
+		v.Annex, v.AnnexBytes, v.StreamsCompared = idBytes(x.Sum), x.Bytes, b.StreamsCompared()
 	}
 	v.Delivered, v.RunMillis = readable(b, a), a.Opening.FinishedWallMillis-a.Opening.StartedWallMillis
 	v.BeganWallMillis, v.Rows = a.Opening.StartedWallMillis, uint32(len(a.Opening.Rows))
@@ -260,7 +260,7 @@ func showBids(v *gavelv1.Build, b *build.Build, d directory) {
 		}
 		opened := &gavelv1.Bid{Worker: d.Name(bid.Worker), Price: int64(bid.Price), FinishMillis: finish, Defaulted: bid.Defaulted, Skipped: bid.Skipped, Score: scoreOf(b, bid)}
 		if bid.Result != (build.ID{}) {
-			opened.Result = raw(bid.Result)
+			opened.Result = idBytes(bid.Result)
 		}
 		v.Opened = append(v.Opened, opened)
 	}

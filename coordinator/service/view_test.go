@@ -103,14 +103,14 @@ func leaks(v *gavelv1.Build) []string {
 func TestViewHidesResultsUntilTheVerdict(t *testing.T) {
 	for state := build.Queued; state <= build.Settled; state++ {
 		for _, lane := range []build.Lane{build.LaneSpot, build.LaneHouse} {
-			for _, who := range []insight{insider, outsider} {
+			for _, who := range []accessLevel{insider, outsider} {
 				if v := view(fullBuild(state, 0), phonebook{lane}, who); len(leaks(v)) > 0 {
 					t.Errorf("%v, %v pool, insider %v: undecided build shows %v", state, lane, who, leaks(v))
 				}
 			}
 		}
 	}
-	for _, who := range []insight{insider, outsider} {
+	for _, who := range []accessLevel{insider, outsider} {
 		v := view(fullBuild(build.Settled, build.Judged), phonebook{build.LaneSpot}, who)
 		if len(leaks(v)) < 8 || v.Verdict != "judged" || !v.Delivered || len(v.Attempts) != 4 || len(v.Slashed) != 1 || !v.Attempts[0].Agreed || v.Attempts[1].Agreed || !v.Attempts[0].ManifestStored || v.Attempts[1].ManifestStored {
 			t.Errorf("insider %v: decided build shows only %v in %v", who, leaks(v), v)
@@ -178,7 +178,7 @@ func TestViewLeavesTheBuildAlone(t *testing.T) {
 // The view shows what the build's page does: the passes at once, and the ceiling and the skipped bids after the verdict.
 func TestCeilingAndSkippedBidsShowAfterTheVerdict(t *testing.T) {
 	for _, verdict := range []build.State{0, build.Agreed} {
-		for _, who := range []insight{outsider, insider} {
+		for _, who := range []accessLevel{outsider, insider} {
 			b := fullBuild(max(build.Running, verdict), verdict)
 			b.Ceiling, b.Passed, b.Bids[0].Skipped = 7, []build.ID{{8}, {9}}, true
 			v := view(b, phonebook{build.LaneSpot}, who)

@@ -17,18 +17,18 @@ import (
 // This file explains why a build waits. Only a coordinator knows which workers are busy and whose stake is held.
 // The names of these workers would reveal who validates, so the explanations give only their number.
 
-// waiting returns the reasons why a build waits, as far as the caller may see
+// waitReasons returns the reasons why a build waits, as far as the caller may see
 // them. An outsider gets no reasons about the builder or the validators.
-func waiting(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Waiting {
+func waitReasons(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Waiting {
 	out := new(gavelv1.Waiting)
 	pool := st.PoolOf(b)
 	switch {
 	case pool == nil || b.State == build.Settled:
 	case b.State == build.Queued:
-		out.Reasons = whyQueued(st, pool, b, sightOf(st, caller))
+		out.Reasons = whyQueued(st, pool, b, seatVisibilityOf(st, caller))
 	case b.State.Delivering():
 		out.Reasons = []string{"the verdict is there, and a worker uploads the outputs"}
-	case insightOf(st, caller, b) == insider:
+	case accessLevelOf(st, caller, b) == insider:
 		out.Reasons = whyUnstarted(st, b)
 	}
 	return out
@@ -80,7 +80,7 @@ type hindrance struct {
 
 // whyQueued explains why a build is still queued. It returns nothing for a build that is about to begin. For a
 // caller who may not see the validators, the counts of busy workers ignore hidden validations.
-func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
+func whyQueued(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seatVisibility) []string {
 	if stage, _ := st.HandoverUnderWay(); stage == raftfsm.HandoverDraining {
 		return []string{"the coordinators are changing their group key, so no build starts until the running builds have ended"}
 	}
@@ -102,7 +102,7 @@ func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
 }
 
 // whyNoWorker explains why the workers of a build's pool do not take it.
-func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sight) []string {
+func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seatVisibility) []string {
 	market, _ := st.Market(pool.Name)
 	var order []hindrance
 	census := st.Census(pool)
@@ -111,7 +111,7 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sigh
 		if !w.In(pool) || ability.Removed(st, w) {
 			continue
 		}
-		why := hinders(st, pool, market, b, w, seen)
+		why := hindranceOf(st, pool, market, b, w, seen)
 		if kind := st.Kind(w.ID); kind != "" && b.Terms.Reserve > 0 && census.Domains[kind] < census.Needed() && !why.named {
 			why = hindrance{"of a kind of machine that is too rare for staked work (gavel worker list)", true}
 		}
@@ -153,7 +153,7 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *sigh
 		return append([]string{"its last auction ended without a builder, and another follows; a price may have been too high while most workers are busy"}, out...)
 	case before > 0:
 		return []string{fmt.Sprintf("%s, and the queue has %s before it", able, words.Count(before, "build"))}
-	case st.Now() > b.SubmittedAt+beginsWithinMillis && insightOf(st, seen.caller, b) == outsider:
+	case st.Now() > b.SubmittedAt+beginsWithinMillis && accessLevelOf(st, seen.caller, b) == outsider:
 		return append([]string{able + " as far as this key sees; its requester and the admin are told more"}, out...)
 	case st.Now() > b.SubmittedAt+beginsWithinMillis:
 		return append([]string{able + ", but too few of the others can validate it or put up its stake"}, out...)
@@ -176,9 +176,9 @@ func someOf(names []string) string {
 // and enough validators.
 const beginsWithinMillis = 10_000
 
-// hinders returns the reason why a worker cannot take a build now. The text is empty if the worker can
+// hindranceOf returns the reason why a worker cannot take a build now. The text is empty if the worker can
 // take the build.
-func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build.Build, w *build.Worker, seen *sight) hindrance {
+func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build.Build, w *build.Worker, seen *seatVisibility) hindrance {
 	private := pool.Lane == build.LaneHouse
 	account, _ := st.Ledger().Account(w.ID)
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
@@ -209,11 +209,11 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	case pool.Lane == build.LaneRate && b.Bars(w.DomainIn(pool)):
 		return hindrance{"left out, because it or its operator has given this build up twice", true}
 	}
-	if why := askHinders(pool, market, w.ID); why != "" {
+	if why := askHindrance(pool, market, w.ID); why != "" {
 		return hindrance{why, pool.Lane == build.LaneRate}
 	}
 	engaged, free := w.Engaged, account.Stake
-	if insightOf(st, seen.caller, b) == outsider {
+	if accessLevelOf(st, seen.caller, b) == outsider {
 		engaged, _ = seen.load(w)
 		free += seen.hiddenStake(w.ID)
 	}
@@ -226,9 +226,9 @@ func hinders(st *raftfsm.State, pool *build.Pool, market *build.Market, b *build
 	return hindrance{}
 }
 
-// askHinders returns the reason why a worker's price offer (its ask) cannot win a build in a rate or batch pool.
+// askHindrance returns the reason why a worker's price offer (its ask) cannot win a build in a rate or batch pool.
 // It returns "" if the offer can win.
-func askHinders(pool *build.Pool, market *build.Market, worker build.ID) string {
+func askHindrance(pool *build.Pool, market *build.Market, worker build.ID) string {
 	epoch := &market.Epoch
 	find := func(asks []build.Ask) *build.Ask {
 		if i := slices.IndexFunc(asks, func(a build.Ask) bool { return a.Worker == worker }); i >= 0 {

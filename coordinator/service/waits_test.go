@@ -49,7 +49,7 @@ func TestQueuedBuildCountsNoHiddenSeat(t *testing.T) {
 		running, _ := st.Build(id)
 		b := &build.Build{State: build.Queued, SubmittedAt: st.Now(), AuctionNumber: 1, Terms: running.Terms}
 		for caller, busy := range map[build.ID]bool{f.stranger.id(): false, f.requester.id(): true} {
-			if got := strings.Join(waiting(st, b, caller).Reasons, "; "); strings.Contains(got, "busy with other builds") != busy {
+			if got := strings.Join(waitReasons(st, b, caller).Reasons, "; "); strings.Contains(got, "busy with other builds") != busy {
 				t.Errorf("%s reads %q", st.Name(caller), got)
 			}
 		}
@@ -82,12 +82,12 @@ func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 			pool := *house
 			pool.Lane, pool.Rate = lane, build.DefaultRateRules()
 			b := &build.Build{State: build.Queued, SubmittedAt: st.Now(), Terms: build.Terms{Pool: "house", Platform: "host"}}
-			if got := strings.Join(whyQueued(st, &pool, b, sightOf(st, b.Requester)), "; "); got != want {
+			if got := strings.Join(whyQueued(st, &pool, b, seatVisibilityOf(st, b.Requester)), "; "); got != want {
 				t.Errorf("%v: %q, want %q", lane, got, want)
 			}
 			gaveUp := build.Attempt{Domain: workers[2].DomainIn(&pool)}
 			b.Attempts = []build.Attempt{gaveUp, gaveUp}
-			got := strings.Join(whyQueued(st, &pool, b, sightOf(st, b.Requester)), "; ")
+			got := strings.Join(whyQueued(st, &pool, b, seatVisibilityOf(st, b.Requester)), "; ")
 			if strings.Contains(got, "given this build up twice: worker-3") != (lane == build.LaneRate) {
 				t.Errorf("%v, after two defaults: %q", lane, got)
 			}

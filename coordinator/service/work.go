@@ -27,11 +27,11 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 	defer leave()
 	end := s.connected.open(worker)
 	defer func() { end(ctx.Err() != nil) }()
-	s.connected.hear(worker, in.Sandbox)
+	s.connected.recordSandbox(worker, in.Sandbox)
 	concerned := s.FSM.Follow(worker)
 	defer concerned.Close()
 	var last *gavelv1.Assignments
-	var lastWork []byte // timeless(last)
+	var lastWork []byte // encodeWithoutTimes(last)
 	for {
 		changed := concerned.Changed()
 		var now *gavelv1.Assignments
@@ -53,10 +53,10 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 		}
 		for _, l := range now.Leases {
 			if l.Builder {
-				l.LogBytes = s.Logs.bound()
+				l.LogBytes = s.Logs.builderLimit()
 			}
 		}
-		work, err := timeless(now)
+		work, err := encodeWithoutTimes(now)
 		if err != nil {
 			return status.Error(codes.Internal, err.Error())
 		}
@@ -64,7 +64,7 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 			last, lastWork = now, work
 			if len(begun) > 0 {
 				now = proto.CloneOf(last)
-				now.Inputs = s.Blobs.unsent(ctx, worker, begun)
+				now.Inputs = s.Blobs.inputsToPush(ctx, worker, begun)
 			}
 			if err := stream.Send(now); err != nil {
 				return err
@@ -97,9 +97,9 @@ func newActions(st *raftfsm.State, last, now *gavelv1.Assignments) (out []assign
 	return out
 }
 
-// timeless encodes a list of duties without the fields that change with every tick and heartbeat, so that equal work has
+// encodeWithoutTimes encodes a list of duties without the fields that change with every tick and heartbeat, so that equal work has
 // equal bytes. It clears those fields for a moment, because a copy would cost more than the encoding.
-func timeless(a *gavelv1.Assignments) ([]byte, error) {
+func encodeWithoutTimes(a *gavelv1.Assignments) ([]byte, error) {
 	defer hide(&a.FarmMillis)()
 	if a.Standing != nil {
 		defer hide(&a.Standing.Index)()
@@ -128,42 +128,42 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
 	if w, ok := st.Worker(worker); ok {
-		out.Draining, out.Sandbox, out.LeftOut = w.Draining, profiles.Show(st.Sandbox(worker)), leftOut(st, w)
+		out.Draining, out.Sandbox, out.LeftOut = w.Draining, profiles.Show(st.Sandbox(worker)), sandboxExclusions(st, w)
 	}
 	showAttendance(st, worker, out)
 	for i := range a.Auctions {
 		out.Auctions = append(out.Auctions, showAuction(st, &a.Auctions[i]))
 	}
 	for _, r := range a.Reveals {
-		out.Reveals = append(out.Reveals, raw(r.Auction))
+		out.Reveals = append(out.Reveals, idBytes(r.Auction))
 	}
 	for i := range a.Leases {
 		l := &a.Leases[i]
 		lease := &gavelv1.Lease{
-			Lease: raw(l.Lease), Build: raw(l.Build), ActionDigest: raw(l.ActionDigest), ActionBytes: l.ActionBytes, Platform: l.Platform,
+			Lease: idBytes(l.Lease), Build: idBytes(l.Build), ActionDigest: idBytes(l.ActionDigest), ActionBytes: l.ActionBytes, Platform: l.Platform,
 			Builder: l.Builder, Started: l.Started, Again: l.Again,
-			LeaseUntilMillis: l.LeaseUntil, BoundMillis: l.BoundUntil, LeaseMillis: l.LeaseMillis, Vary: uint32(l.Vary), Runs: l.Runs, Rules: uint32(l.Rules), Account: raw(l.Account),
+			LeaseUntilMillis: l.LeaseUntil, BoundMillis: l.BoundUntil, LeaseMillis: l.LeaseMillis, Vary: uint32(l.Vary), Runs: l.Runs, Rules: uint32(l.Rules), Account: idBytes(l.Account),
 			Roster: l.Roster, Isolated: l.Isolated, Deferred: l.Deferred, Answered: l.Answered, SandboxProfile: l.Profile.String(),
 		}
 		lease.Rows, lease.MayLeaveOut, lease.Salts = string(l.Rows), l.MayLeaveOut, l.Salts
 		if b, ok := st.Build(l.Build); ok && l.WarmOwner != (build.ID{}) {
-			lease.Warm, lease.WarmOwner = b.Terms.Warm, raw(l.WarmOwner)
+			lease.Warm, lease.WarmOwner = b.Terms.Warm, idBytes(l.WarmOwner)
 		}
 		if l.Builder {
-			lease.LogKey = raw(l.LogKey)
+			lease.LogKey = idBytes(l.LogKey)
 			if b, ok := st.Build(l.Build); ok {
-				lease.LogKey = raw(logKeyOf(st, b))
+				lease.LogKey = idBytes(logKeyOf(st, b))
 			}
 		}
 		if b, ok := st.Build(l.Build); ok && l.Rules.Has(build.RuleAnnex) && !isPrivate(st, b.Terms.Pool) {
-			lease.SealTo = raw(l.LogKey)
+			lease.SealTo = idBytes(l.LogKey)
 		}
 		addSize(st, l, lease)
 		out.Leases = append(out.Leases, lease)
 	}
 	for i := range a.Uploads {
 		u := &a.Uploads[i]
-		out.Uploads = append(out.Uploads, &gavelv1.Upload{Build: raw(u.Build), Lease: raw(u.Lease), Result: raw(u.Result), Evidence: u.Evidence, UntilMillis: u.Until})
+		out.Uploads = append(out.Uploads, &gavelv1.Upload{Build: idBytes(u.Build), Lease: idBytes(u.Lease), Result: idBytes(u.Result), Evidence: u.Evidence, UntilMillis: u.Until})
 	}
 	for i := range a.Asks {
 		q := &a.Asks[i]
@@ -176,7 +176,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 		}
 	}
 	for _, id := range a.Busy {
-		out.Awarded = append(out.Awarded, raw(id))
+		out.Awarded = append(out.Awarded, idBytes(id))
 	}
 	return out
 }
@@ -204,12 +204,12 @@ func declaredSize(s build.Size) *gavelv1.Size {
 
 func showAuction(st *raftfsm.State, a *raftfsm.AuctionOffer) *gavelv1.Auction {
 	out := &gavelv1.Auction{
-		Auction: raw(a.Auction), Build: raw(a.Build), ActionDigest: raw(a.ActionDigest), ActionBytes: a.ActionBytes,
+		Auction: idBytes(a.Auction), Build: idBytes(a.Build), ActionDigest: idBytes(a.ActionDigest), ActionBytes: a.ActionBytes,
 		Platform: a.Platform, TimeoutMillis: a.TimeoutMillis, InputBytes: a.InputBytes,
 		Reserve: int64(a.Reserve), Bond: int64(a.Bond), OpenedMillis: a.OpenedAt, EndsMillis: a.EndsAt, Committed: a.Committed, SandboxProfile: a.Profile.String(),
 	}
 	if b, ok := st.Build(a.Build); ok {
-		out.Size, out.Rules, out.Account = declaredSize(b.Terms.Size), uint32(b.Rules), raw(b.Requester)
+		out.Size, out.Rules, out.Account = declaredSize(b.Terms.Size), uint32(b.Rules), idBytes(b.Requester)
 	}
 	for _, step := range a.Value.Steps {
 		out.Value = append(out.Value, &gavelv1.ValueStep{FromMillis: int64(step.StartMillis), Value: int64(step.Value)})

@@ -37,7 +37,7 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 			continue
 		}
 		if lost++; lost == 1 {
-			lostPlatform, loss = platform, stopped(after)
+			lostPlatform, loss = platform, describeBlocked(after)
 		}
 	}
 	switch {
@@ -49,8 +49,8 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	return fmt.Sprintf("pool %s %s", pool.Name, loss)
 }
 
-// stopped describes whether a build that cannot start would wait or be refused, and why.
-func stopped(p build.Prospect) string {
+// describeBlocked describes whether a build that cannot start would wait or be refused, and why.
+func describeBlocked(p build.Prospect) string {
 	if p.WaitMillis > 0 {
 		return fmt.Sprintf("falls below its minimum, and new builds wait for up to %s: %s", words.LastingMillis(p.WaitMillis), p.Obstacle.Detail)
 	}

@@ -152,8 +152,8 @@ type Query struct {
 // maxInstanceBytes bounds an instance name.
 const maxInstanceBytes = 1024
 
-// about authenticates the caller, and returns the Query for the action that a request names.
-func (s *Server) about(ctx context.Context, in interface {
+// parseQuery authenticates the caller, and returns the Query for the action that a request names.
+func (s *Server) parseQuery(ctx context.Context, in interface {
 	GetInstanceName() string
 	GetActionDigest() *repb.Digest
 	GetDigestFunction() repb.DigestFunction_Value
@@ -215,8 +215,8 @@ func (c *Config) accountOf(caller build.ID) build.ID {
 	return c.AccountOf(caller)
 }
 
-// enter waits until fewer than maxCalls calls are running. Call leave when the call ends.
-func (s *Server) enter(ctx context.Context) (leave func(), err error) {
+// acquireSlot waits until fewer than maxCalls calls are running. Call leave when the call ends.
+func (s *Server) acquireSlot(ctx context.Context) (leave func(), err error) {
 	if err := s.calls.Acquire(ctx, 1); err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
@@ -225,17 +225,17 @@ func (s *Server) enter(ctx context.Context) (leave func(), err error) {
 
 // GetActionResult implements ActionCache. It prefers a result that the farm built to any uploaded result.
 func (s *Server) GetActionResult(ctx context.Context, in *repb.GetActionResultRequest) (*repb.ActionResult, error) {
-	q, err := s.about(ctx, in)
+	q, err := s.parseQuery(ctx, in)
 	if err != nil {
 		return nil, err
 	}
 	r, err := s.get(ctx, q, in)
-	return s.noted(ctx, q, r, err)
+	return s.recordHit(ctx, q, r, err)
 }
 
-// noted passes on the outcome of a look-up. If the look-up found a result that the farm built, noted first records the
+// recordHit passes on the outcome of a look-up. If the look-up found a result that the farm built, it first records the
 // hit for the caller's Bazel invocation.
-func (s *Server) noted(ctx context.Context, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
+func (s *Server) recordHit(ctx context.Context, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
 	if err != nil || s.config.Hit == nil {
 		return r, err
 	}
@@ -250,7 +250,7 @@ func (s *Server) noted(ctx context.Context, q Query, r *repb.ActionResult, err e
 }
 
 func (s *Server) get(ctx context.Context, q Query, in *repb.GetActionResultRequest) (*repb.ActionResult, error) {
-	leave, err := s.enter(ctx)
+	leave, err := s.acquireSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -258,10 +258,10 @@ func (s *Server) get(ctx context.Context, q Query, in *repb.GetActionResultReque
 	who, n := s.config.readerOf(q.Caller), q.names()[0]
 	r, err := s.find(ctx, who, q, n, s.config.Order(ctx))
 	if n.blake3 {
-		r, err = s.renamed(ctx, who, q, r, err)
+		r, err = s.finishBlake3Lookup(ctx, who, q, r, err)
 	}
 	if status.Code(err) == codes.NotFound && q.origin == assured.Client && s.config.Note != nil && q.token.Limits&tokens.IgnoreUploads == 0 {
-		r, err = s.uploaded(ctx, who, q, n)
+		r, err = s.findUpload(ctx, who, q, n)
 	}
 	if err != nil {
 		return nil, err
@@ -270,10 +270,10 @@ func (s *Server) get(ctx context.Context, q Query, in *repb.GetActionResultReque
 	return r, nil
 }
 
-// renamed completes a look-up by BLAKE3 digest, whose outcome so far is r and err. After a miss it computes the
+// finishBlake3Lookup completes a look-up by BLAKE3 digest, whose outcome so far is r and err. After a miss it computes the
 // action's SHA-256 digest and looks again, because results of other teams and of earlier releases are stored only under
 // that digest. It returns the result with BLAKE3 digests.
-func (s *Server) renamed(ctx context.Context, who reader, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
+func (s *Server) finishBlake3Lookup(ctx context.Context, who reader, q Query, r *repb.ActionResult, err error) (*repb.ActionResult, error) {
 	view := s.config.Names.View(s.config.Blobs.View(q.Caller))
 	if status.Code(err) == codes.NotFound {
 		if q.Action, err = view.Action(ctx, q.Blake3); errors.Is(err, cas.ErrNotFound) {
@@ -303,12 +303,12 @@ func (c *Config) view(caller build.ID, n name) cas.Store {
 // UpdateActionResult implements ActionCache. It stores a client's result as an unverified upload, whatever the result's
 // metadata claims. From a proxy's pipeline it accepts only a result that names the build that delivered it.
 func (s *Server) UpdateActionResult(ctx context.Context, in *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
-	q, err := s.about(ctx, in)
+	q, err := s.parseQuery(ctx, in)
 	switch {
 	case err != nil:
 		return nil, err
 	case q.origin == assured.Client && s.config.Note != nil:
-		return s.take(ctx, q, in.ActionResult)
+		return s.storeUpload(ctx, q, in.ActionResult)
 	case q.origin == assured.Client || q.Action == cas.Digest{}:
 		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and the farm stores those automatically")
 	}

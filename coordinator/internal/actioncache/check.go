@@ -17,8 +17,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// checked is a result that has been compared with the build that delivered it, with the blobs that it refers to.
-type checked struct {
+// checkedResult is a result that has been compared with the build that delivered it, with the blobs that it refers to.
+type checkedResult struct {
 	*pipeline.Prepared
 	result *repb.ActionResult // as it is kept
 	blobs  []blob             // of its outputs, in directories too
@@ -31,9 +31,9 @@ type checked struct {
 
 var errOtherAction = errors.New("the build that the result refers to ran a different action")
 
-// said copies the worker and the timestamps from a result's metadata. It drops all other fields, because a client could
+// trustedMetadata copies the worker and the timestamps from a result's metadata. It drops all other fields, because a client could
 // put any text in them.
-func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
+func trustedMetadata(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
 	return &repb.ExecutedActionMetadata{
 		Worker: m.GetWorker(), QueuedTimestamp: m.GetQueuedTimestamp(),
 		WorkerStartTimestamp: m.GetWorkerStartTimestamp(), WorkerCompletedTimestamp: m.GetWorkerCompletedTimestamp(),
@@ -43,7 +43,7 @@ func said(m *repb.ExecutedActionMetadata) *repb.ExecutedActionMetadata {
 
 // check verifies that the caller's build b delivered exactly the result r for the action d. p is the action translated
 // into the farm's format, or nil if check must translate it. row is the action's index if the build is a shift, or -1.
-func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
+func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checkedResult, error) {
 	if b.Requester != caller || b.State != build.Settled && b.State != build.Pricing {
 		return nil, errors.New("the build that the result refers to is not yours, or has no result yet")
 	}
@@ -70,7 +70,7 @@ func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pi
 
 // compare verifies that build b delivered exactly the result r for p, which is one translation of the action into the
 // farm's format.
-func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checked, error) {
+func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checkedResult, error) {
 	m, err := s.result(ctx, caller, b, p.Action, row)
 	if err != nil {
 		return nil, err
@@ -88,11 +88,11 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	if run != nil {
 		got.StderrRaw = nil
 	}
-	if !proto.Equal(got, want) || run != nil && !(inlines(r.StdoutRaw, run.Stdout) && inlines(r.StderrRaw, run.Stderr)) {
+	if !proto.Equal(got, want) || run != nil && !(matchesInline(r.StdoutRaw, run.Stdout) && matchesInline(r.StderrRaw, run.Stderr)) {
 		return nil, errors.New("the build that the result refers to delivered a different result")
 	}
-	got.StdoutRaw, got.StderrRaw, got.ExecutionMetadata = r.StdoutRaw, r.StderrRaw, said(r.ExecutionMetadata)
-	c := &checked{Prepared: p, result: got, public: m.Status == build.StatusExited}
+	got.StdoutRaw, got.StderrRaw, got.ExecutionMetadata = r.StdoutRaw, r.StderrRaw, trustedMetadata(r.ExecutionMetadata)
+	c := &checkedResult{Prepared: p, result: got, public: m.Status == build.StatusExited}
 	for _, d := range append(files, slices.SortedFunc(maps.Keys(trees), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) })...) {
 		c.blobs = append(c.blobs, blob{d.Sum(), uint64(d.Size)})
 	}
@@ -115,8 +115,8 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	return c, nil
 }
 
-// inlines reports whether raw, the inline copy of an output stream, is either empty or the complete stream.
-func inlines(raw []byte, s annex.Stream) bool {
+// matchesInline reports whether raw, the inline copy of an output stream, is either empty or the complete stream.
+func matchesInline(raw []byte, s annex.Stream) bool {
 	return len(raw) == 0 || cas.Of(raw) == s.Plain.Digest()
 }
 

@@ -69,18 +69,18 @@ type kept struct {
 	Result  []byte // repb.ActionResult
 	Streams []blob // of standard output and standard error
 	Test    bool
-	placed
+	resolvedPlatform
 }
 
-// placed is an action's platform properties, with the route (where to run) that they resolved to when the result was
+// resolvedPlatform is an action's platform properties, with the route (where to run) that they resolved to when the result was
 // stored.
-type placed struct {
+type resolvedPlatform struct {
 	Platform []byte // repb.Platform, as the client wrote it
 	route           // what it meant; zero if that is not known, as when a release has translated the action
 }
 
 // Code is the canonical encoding.
-func (p *placed) Code(c *wire.Coder) {
+func (p *resolvedPlatform) Code(c *wire.Coder) {
 	c.Blob(&p.Platform, maxResultBytes)
 	for _, text := range []*string{&p.Root, &p.Pool, &p.Kind, &p.Silo} {
 		c.String(text, maxResultBytes)
@@ -96,7 +96,7 @@ func (k *kept) Code(c *wire.Coder) {
 	c.Blob(&k.Result, maxResultBytes)
 	wire.Records(c, &k.Streams, maxBlobs)
 	c.Bool(&k.Test)
-	k.placed.Code(c)
+	k.resolvedPlatform.Code(c)
 }
 
 // kept decodes the farm-built result that an entry holds.

@@ -24,7 +24,7 @@ import (
 func (s *Server) Find(ctx context.Context, q Query, o assurance.Order) (*repb.ActionResult, error) {
 	q.origin = assured.Execute
 	r, err := s.find(ctx, s.config.readerOf(q.Caller), q, name{Digest: q.Action}, o)
-	return s.noted(ctx, q, r, err)
+	return s.recordHit(ctx, q, r, err)
 }
 
 func notFound(n name) error {
@@ -34,20 +34,20 @@ func notFound(n name) error {
 // find looks up a result that the farm built, first locally and then at the other coordinators. After a miss, this
 // machine also has the newest lists of uploads for the action.
 func (s *Server) find(ctx context.Context, who reader, q Query, n name, o assurance.Order) (*repb.ActionResult, error) {
-	keys := s.places(who, n, q.Instance)
+	keys := s.resultKeys(who, n, q.Instance)
 	r, err := s.findIn(ctx, who, q, o, keys)
 	if status.Code(err) != codes.NotFound || s.set.Copies == nil {
 		return r, err
 	}
-	if err := s.set.Fetch(ctx, slices.Concat(keys, s.lists(n, q.Instance, who.reads()...))...); err != nil {
+	if err := s.set.Fetch(ctx, slices.Concat(keys, s.lists(n, q.Instance, who.readCircles()...))...); err != nil {
 		return nil, err
 	}
 	return s.findIn(ctx, who, q, o, keys)
 }
 
-// places returns the keys of the rows in which a reader looks for a farm-built result. The rows of the reader and its
+// resultKeys returns the keys of the rows in which a reader looks for a farm-built result. The rows of the reader and its
 // team come first, because they include standard output and standard error.
-func (s entries) places(who reader, n name, instance string) []string {
+func (s entries) resultKeys(who reader, n name, instance string) []string {
 	named, all := s.slots(who, n, instance, false), slots{}
 	if !n.blake3 {
 		all = s.slots(who, n, instance, true)
@@ -63,7 +63,7 @@ func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Or
 		if e == nil {
 			continue
 		}
-		r, k, err := s.config.give(ctx, who, q, o, e)
+		r, k, err := s.config.releaseResult(ctx, who, q, o, e)
 		if err == nil {
 			s.use(key)
 			s.judge(ctx, who, q, q.origin == assured.Execute, func() (*outcome, error) { return &outcome{r, k.author, k.Test}, nil })
@@ -75,9 +75,9 @@ func (s *Server) findIn(ctx context.Context, who reader, q Query, o assurance.Or
 	return nil, notFound(q.names()[0])
 }
 
-// give checks that a reader may use a cached result and that its blobs still exist. It then grants the reader access to
+// releaseResult checks that a reader may use a cached result and that its blobs still exist. It then grants the reader access to
 // the blobs, and returns the result.
-func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
+func (c *Config) releaseResult(ctx context.Context, to reader, q Query, o assurance.Order, e *entry) (*repb.ActionResult, *kept, error) {
 	k, err := e.kept()
 	r := &repb.ActionResult{}
 	if err == nil {
@@ -103,7 +103,7 @@ func (c *Config) give(ctx context.Context, to reader, q Query, o assurance.Order
 		}
 		r.StdoutRaw, r.StderrRaw, r.StdoutDigest, r.StderrDigest, blobs = nil, nil, nil, nil, e.Blobs
 	}
-	if err := c.sameRoute(ctx, to, k.placed); err != nil {
+	if err := c.sameRoute(ctx, to, k.resolvedPlatform); err != nil {
 		return nil, nil, err
 	}
 	if err := c.Release(ctx, to.account, id, row, o.For(k.Test, k.Pool, k.Kind)); err != nil {
@@ -135,23 +135,23 @@ func (c *Config) requirePriced(ctx context.Context, id build.ID) error {
 
 func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at.Silo} }
 
-// placedNow resolves platform properties with the farm's current settings. It returns the zero value if they cannot be
+// resolvePlatform resolves platform properties with the farm's current settings. It returns the zero value if they cannot be
 // resolved, because a client that only uses the cache may name any platform.
-func (c *Config) placedNow(ctx context.Context, to reader, asked *repb.Platform) placed {
+func (c *Config) resolvePlatform(ctx context.Context, to reader, asked *repb.Platform) resolvedPlatform {
 	raw, err := proto.Marshal(asked)
 	if err != nil || len(raw) == 0 || c.Platforms == nil {
-		return placed{}
+		return resolvedPlatform{}
 	}
 	at, err := c.Platforms(to.account).Place(ctx, asked)
 	if err != nil {
-		return placed{}
+		return resolvedPlatform{}
 	}
-	return placed{raw, routeOf(at)}
+	return resolvedPlatform{raw, routeOf(at)}
 }
 
 // sameRoute returns nil if a result's platform properties still resolve as they did when the result was stored. They
 // may not, because an image's tag may have moved, or the admin may have changed the platform table.
-func (c *Config) sameRoute(ctx context.Context, to reader, k placed) error {
+func (c *Config) sameRoute(ctx context.Context, to reader, k resolvedPlatform) error {
 	if k.route == (route{}) || c.Platforms == nil {
 		return nil
 	}

@@ -36,10 +36,10 @@ type outcome struct {
 func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool, built func() (*outcome, error)) {
 	for _, n := range q.names() {
 		open, err := s.unjudged(ctx, who, n, q.Instance, everywhere)
-		if len(open) > 0 && (!n.blake3 || s.unclaimed(ctx, q).Blake3 == n.Digest) {
+		if len(open) > 0 && (!n.blake3 || s.verifyBlake3Claim(ctx, q).Blake3 == n.Digest) {
 			var o *outcome
 			if o, err = built(); o != nil {
-				err = s.judgeBy(ctx, who, q, n, o, open)
+				err = s.applyVerdict(ctx, who, q, n, o, open)
 			}
 		}
 		if err != nil && ctx.Err() == nil {
@@ -48,8 +48,8 @@ func (s uploads) judge(ctx context.Context, who reader, q Query, everywhere bool
 	}
 }
 
-// waiting is an uploaded result that still needs a verdict, or whose withdrawal is not fully announced yet.
-type waiting struct {
+// pendingUpload is an uploaded result that still needs a verdict, or whose withdrawal is not fully announced yet.
+type pendingUpload struct {
 	upload
 	// withdrawal is the verdict that withdrew the upload, or nil if no build has judged it yet. A withdrawn upload stays
 	// listed until all affected accounts have been notified.
@@ -58,17 +58,17 @@ type waiting struct {
 
 // unjudged returns the uploads of an action that the reader's build can judge and that have no verdict yet. It also
 // returns withdrawn uploads that are still listed.
-func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]waiting, error) {
+func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]pendingUpload, error) {
 	if s.config.Note == nil {
 		return nil, nil
 	}
-	lists := s.lists(n, instance, who.writes()...)
+	lists := s.lists(n, instance, who.writeCircles()...)
 	if everywhere {
 		if err := s.set.Fetch(ctx, lists...); err != nil {
 			return nil, err
 		}
 	}
-	var open []waiting
+	var open []pendingUpload
 	for _, u := range s.listed(lists) {
 		key := keyOf(n.Digest, new(u.idIn(n, instance, u.Circle)))
 		j, err := s.readJudgement(key)
@@ -80,16 +80,16 @@ func (s uploads) unjudged(ctx context.Context, who reader, n name, instance stri
 		if err != nil {
 			return nil, err
 		}
-		if j.GetDiffers() != "" || j == nil && s.config.sameRoute(ctx, who, u.placed) == nil {
-			open = append(open, waiting{u, j})
+		if j.GetDiffers() != "" || j == nil && s.config.sameRoute(ctx, who, u.resolvedPlatform) == nil {
+			open = append(open, pendingUpload{u, j})
 		}
 	}
 	return open, nil
 }
 
-// judgeBy compares each upload in `open` with the farm's result o, and confirms or withdraws the upload. It does
+// applyVerdict compares each upload in `open` with the farm's result o, and confirms or withdraws the upload. It does
 // nothing unless o is verified.
-func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *outcome, open []waiting) error {
+func (s uploads) applyVerdict(ctx context.Context, who reader, q Query, n name, o *outcome, open []pendingUpload) error {
 	id, row, err := pipeline.BuildOf(o.result.ExecutionMetadata.GetWorker())
 	if err != nil || s.config.Release(ctx, who.account, id, row, assurance.Order{Confirmations: 1}) != nil {
 		return err // only a verified result says anything about another
@@ -104,7 +104,7 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 		return err
 	}
 	for _, u := range open {
-		j := u.shown(n, q.Instance)
+		j := u.toProto(n, q.Instance)
 		if u.withdrawal != nil {
 			copyVerdict(j, u.withdrawal)
 		} else {
@@ -126,7 +126,7 @@ func (s uploads) judgeBy(ctx context.Context, who reader, q Query, n name, o *ou
 			return err
 		}
 		if j.Differs != "" {
-			if err := s.announce(ctx, who, q, &u.upload, o, j); err != nil {
+			if err := s.announceWithdrawal(ctx, who, q, &u.upload, o, j); err != nil {
 				return err
 			}
 			if err := s.unlist(ctx, n, q.Instance, &u.upload); err != nil {
@@ -219,9 +219,9 @@ func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listin
 	return wrong
 }
 
-// announce logs that an upload was withdrawn, and notifies the uploader and the accounts that requested the
+// announceWithdrawal logs that an upload was withdrawn, and notifies the uploader and the accounts that requested the
 // contradicting build. Accounts that have used the upload find the verdict later by the upload's id.
-func (s uploads) announce(ctx context.Context, who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
+func (s uploads) announceWithdrawal(ctx context.Context, who reader, q Query, u *upload, o *outcome, j *gavelv1.UploadedResult) error {
 	s.config.Log.Warn("an uploaded result is withdrawn, because a verified build contradicts it", "action", j.Action, "instance", j.Instance,
 		"uploader", j.UploaderName, "outputs", j.Outputs, "build", fmt.Sprintf("%x", j.Build), "why", j.Differs)
 	hear := []build.ID{u.Account}

@@ -32,7 +32,7 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 	if err != nil {
 		return err
 	}
-	leave, err := s.enter(ctx)
+	leave, err := s.acquireSlot(ctx)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 	}
 	c, err := s.check(ctx, who.account, q.Action, prepared, b, row, r)
 	if err == nil {
-		err = builtAt(b, c.Place)
+		err = checkBuiltOn(b, c.Place)
 	}
 	if err == nil && c.result.ExitCode != 0 {
 		err = errors.New("its command failed, so its result is not kept")
@@ -62,15 +62,15 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 	if c.blobs, err = s.withDirectories(ctx, who.id, c.result, c.blobs); err != nil {
 		return err
 	}
-	q = s.unclaimed(ctx, q)
+	q = s.verifyBlake3Claim(ctx, q)
 	err = s.store(ctx, who, q, c, b.RowAssurance(row).Meets(assurance.Strict()) == nil)
 	s.judge(ctx, who, q, true, func() (*outcome, error) { return &outcome{c.result, who.author(), c.Action.Test}, nil })
 	return err
 }
 
-// builtAt returns nil if a build ran in the pool and on the kind of machine that its action's platform requires. The
+// checkBuiltOn returns nil if a build ran in the pool and on the kind of machine that its action's platform requires. The
 // check is needed because the requester chose the build's terms, and may have left those requirements out.
-func builtAt(b *build.Build, at action.Place) error {
+func checkBuiltOn(b *build.Build, at action.Place) error {
 	if at.Pool != "" && at.Pool != b.Terms.Pool || at.Kind != "" && at.Kind != b.Terms.Kind {
 		return errors.New("the build that the result refers to ran on machines that do not match the action's platform")
 	}
@@ -79,9 +79,9 @@ func builtAt(b *build.Build, at action.Place) error {
 
 var errDoNotCache = errors.New("the action sets do_not_cache, so its result is not kept")
 
-// unclaimed verifies the BLAKE3 digest that a caller claims for the action. It returns the query, with that digest
+// verifyBlake3Claim verifies the BLAKE3 digest that a caller claims for the action. It returns the query, with that digest
 // cleared if it is wrong.
-func (s uploads) unclaimed(ctx context.Context, q Query) Query {
+func (s uploads) verifyBlake3Claim(ctx context.Context, q Query) Query {
 	if q.claimed {
 		if own, err := s.config.Names.View(s.config.Blobs.View(q.Caller)).Action(ctx, q.Blake3); err != nil || own != q.Action {
 			q.Blake3 = cas.Digest{}
@@ -93,8 +93,8 @@ func (s uploads) unclaimed(ctx context.Context, q Query) Query {
 
 // store writes a farm-built result into the rows of everyone who may use it: its owner, its team and, if it is verified
 // and public, all accounts.
-func (s entries) store(ctx context.Context, who reader, q Query, c *checked, verified bool) error {
-	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, placed: placed{route: routeOf(c.Place)}}
+func (s entries) store(ctx context.Context, who reader, q Query, c *checkedResult, verified bool) error {
+	k := &kept{author: who.author(), Streams: c.streams, Test: c.Action.Test, resolvedPlatform: resolvedPlatform{route: routeOf(c.Place)}}
 	var err, failed error
 	k.Result, err = proto.Marshal(c.result)
 	k.Platform, failed = proto.Marshal(c.Platform)
@@ -144,7 +144,7 @@ func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pip
 			return nil, err
 		}
 	}
-	if err := builtAt(b, p.Place); err != nil {
+	if err := checkBuiltOn(b, p.Place); err != nil {
 		return nil, err
 	}
 	m, err := s.result(ctx, who.account, b, p.Action, row)

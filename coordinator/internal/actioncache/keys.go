@@ -61,10 +61,10 @@ func (c *Config) readerOf(caller build.ID) reader {
 
 func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
 
-// reads returns the circles (the reader itself and its team) whose uploads the reader may use. A team's customers have
+// readCircles returns the circles (the reader itself and its team) whose uploads the reader may use. A team's customers have
 // a separate circle. So their uploads cannot push out those of members, and a verdict on them reveals nothing about a
 // member's build.
-func (r reader) reads() []build.ID {
+func (r reader) readCircles() []build.ID {
 	switch {
 	case r.Team == "":
 		return []build.ID{r.id}
@@ -74,13 +74,13 @@ func (r reader) reads() []build.ID {
 	return []build.ID{r.id, r.team()}
 }
 
-// writes returns the circles (the reader itself and its team) to which the reader's uploads go. An isolated reader
+// writeCircles returns the circles (the reader itself and its team) to which the reader's uploads go. An isolated reader
 // writes only to its own circle.
-func (r reader) writes() []build.ID {
+func (r reader) writeCircles() []build.ID {
 	if r.Isolated {
 		return []build.ID{r.id}
 	}
-	return r.reads()
+	return r.readCircles()
 }
 
 // author identifies who added a result to the cache.

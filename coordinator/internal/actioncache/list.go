@@ -28,7 +28,7 @@ type upload struct {
 	Command, Outputs []string // the beginning of each
 	Result           []byte   // repb.ActionResult, with the names that the client has for blobs
 	Blobs            []blob   // all that the result needs, by SHA-256
-	placed
+	resolvedPlatform
 	token build.ID // the order of the token that made it, or zero; the list encodes it
 }
 
@@ -44,7 +44,7 @@ func (u *upload) Code(c *wire.Coder) {
 	c.Strings(&u.Outputs, maxShownBytes, maxShownBytes)
 	c.Blob(&u.Result, maxResultBytes)
 	wire.Records(c, &u.Blobs, maxBlobs)
-	u.placed.Code(c)
+	u.resolvedPlatform.Code(c)
 }
 
 // idIn returns the id of the upload's content within a circle (an owner or a team). The row with that id holds a
@@ -55,8 +55,8 @@ func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
 		Text(u.Root).Text(u.Pool).Text(u.Kind).Text(u.Silo).Sum()
 }
 
-// shown returns the description of the upload that gavel confirm receives.
-func (u *upload) shown(n name, instance string) *gavelv1.UploadedResult {
+// toProto returns the description of the upload that gavel confirm receives.
+func (u *upload) toProto(n name, instance string) *gavelv1.UploadedResult {
 	id := u.idIn(n, instance, u.Circle)
 	return &gavelv1.UploadedResult{
 		Id: id[:], Action: n.Digest.String(), Instance: instance, Uploader: u.Account[:], UploaderName: u.Name, Team: u.Team, Outputs: u.Outputs, Row: -1,

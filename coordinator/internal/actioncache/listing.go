@@ -36,14 +36,14 @@ type listing struct {
 // leaf is a file with its SHA-256 digest, or a symlink with its target.
 type leaf struct {
 	file       cas.Digest
-	executable bool // false if it does not count; see ofBazel
+	executable bool // false if it does not count; see isBazelOutput
 	target     string
 }
 
-// ofBazel reports whether a path is a Bazel output. The executable bit of such a file is ignored, because Bazel sets
+// isBazelOutput reports whether a path is a Bazel output. The executable bit of such a file is ignored, because Bazel sets
 // the bit on every output before using it. Newer Bazel versions upload every output with the bit set. Older versions
 // upload the real bit but set it on every input, so a copied source file has the bit only on the farm.
-func ofBazel(p string) bool { return strings.Contains("/"+p, "/bazel-out/") }
+func isBazelOutput(p string) bool { return strings.Contains("/"+p, "/bazel-out/") }
 
 func (l *listing) sum() build.ID {
 	h := wire.NewHasher("listing").I64(int64(l.exitCode))
@@ -155,7 +155,7 @@ func malformed(format string, args ...any) error { return cas.Malformed(fmt.Erro
 func (w *walk) result(r *repb.ActionResult) error {
 	for _, p := range []*repb.Digest{r.StdoutDigest, r.StderrDigest} {
 		if p.GetHash() != "" || p.GetSizeBytes() != 0 { // some clients leave an empty message for no output
-			if _, err := w.need(p); err != nil {
+			if _, err := w.requireBlob(p); err != nil {
 				return fmt.Errorf("stdout or stderr: %w", err)
 			}
 		}
@@ -189,8 +189,8 @@ func (w *walk) result(r *repb.ActionResult) error {
 	return nil
 }
 
-// need parses a digest, and adds it to the blobs that the store must have.
-func (w *walk) need(p *repb.Digest) (cas.Digest, error) {
+// requireBlob parses a digest, and adds it to the blobs that the store must have.
+func (w *walk) requireBlob(p *repb.Digest) (cas.Digest, error) {
 	d, err := parseDigest(p, w.blake3)
 	if err == nil {
 		w.needed = append(w.needed, d)
@@ -198,9 +198,9 @@ func (w *walk) need(p *repb.Digest) (cas.Digest, error) {
 	return d, err
 }
 
-// count adds one entry of the given size to the walk's totals, and fails if they exceed the limits. Limits are needed
+// checkLimits adds one entry of the given size to the walk's totals, and fails if they exceed the limits. Limits are needed
 // because a small tree can refer to the same directory very many times.
-func (w *walk) count(bytes int64) error {
+func (w *walk) checkLimits(bytes int64) error {
 	if w.entries++; w.entries > 2*build.MaxOutputs || bytes > maxListingBytes-w.bytes {
 		return fmt.Errorf("%w: more than %d paths, or %d bytes of trees and paths", cas.ErrTooLarge, 2*build.MaxOutputs, maxListingBytes)
 	}
@@ -209,11 +209,11 @@ func (w *walk) count(bytes int64) error {
 }
 
 func (w *walk) file(p string, digest *repb.Digest, executable bool) error {
-	d, err := w.need(digest)
+	d, err := w.requireBlob(digest)
 	if err != nil {
 		return err
 	}
-	return w.add(p, leaf{file: d, executable: executable && !ofBazel(p)})
+	return w.add(p, leaf{file: d, executable: executable && !isBazelOutput(p)})
 }
 
 func (w *walk) link(p, target string) error {
@@ -231,14 +231,14 @@ func (w *walk) add(p string, x leaf) error {
 		return malformed("%.200q is listed twice with different contents", p)
 	}
 	w.leaves[p] = x
-	return w.count(int64(len(p)))
+	return w.checkLimits(int64(len(p)))
 }
 
 // read returns a blob that lists directories.
 func (w *walk) read(p *repb.Digest) ([]byte, error) {
-	d, err := w.need(p)
+	d, err := w.requireBlob(p)
 	if err == nil {
-		err = w.count(d.Size)
+		err = w.checkLimits(d.Size)
 	}
 	if err != nil || d.Size == 0 {
 		return nil, err
@@ -308,7 +308,7 @@ func (w *walk) split(raw []byte) (root []byte, children map[cas.Digest][]byte, _
 			root = value
 		}
 		children[digestOf(value, w.blake3)] = value
-		if err := w.count(0); err != nil {
+		if err := w.checkLimits(0); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -320,7 +320,7 @@ func (w *walk) directory(at string, raw []byte, depth int, child func(*repb.Dige
 		return cas.Malformed(tree.ErrTooDeep)
 	}
 	var m repb.Directory
-	if err := cmp.Or(w.count(int64(len(at)+len(raw))), w.budget.Decode(raw, &m)); err != nil {
+	if err := cmp.Or(w.checkLimits(int64(len(at)+len(raw))), w.budget.Decode(raw, &m)); err != nil {
 		return err
 	}
 	entry := func(name string, add func(p string) error) error {

@@ -32,26 +32,26 @@ const uploadPrefix = "unverified upload of "
 // uploads is the part of the cache that holds the results that clients built and uploaded themselves.
 type uploads struct{ entries }
 
-// take stores a client's result as an upload, and returns the result in its stored form.
-func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb.ActionResult, error) {
-	leave, err := s.enter(ctx)
+// storeUpload stores a client's result as an upload, and returns the result in its stored form.
+func (s *Server) storeUpload(ctx context.Context, q Query, r *repb.ActionResult) (*repb.ActionResult, error) {
+	leave, err := s.acquireSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
 	who, n := s.config.readerOf(q.Caller), q.names()[0]
-	u, r, err := s.examine(ctx, who, q.token, n, r)
+	u, r, err := s.validateUpload(ctx, who, q.token, n, r)
 	if err != nil {
 		return nil, s.refusal(ctx, n, err)
 	}
 	if made := s.config.Made; made != nil { // before any refusal, because the client uses its result in either case
-		if err := made(ctx, who.account, u.shown(n, q.Instance)); err != nil {
+		if err := made(ctx, who.account, u.toProto(n, q.Instance)); err != nil {
 			return nil, err
 		}
 	}
-	lists, results := s.lists(n, q.Instance, who.writes()...), s.places(who, n, q.Instance)
+	lists, results := s.lists(n, q.Instance, who.writeCircles()...), s.resultKeys(who, n, q.Instance)
 	var judgements []string
-	for _, circle := range who.reads() {
+	for _, circle := range who.readCircles() {
 		judgements = append(judgements, keyOf(n.Digest, new(u.idIn(n, q.Instance, circle))))
 	}
 	if err := s.set.Fetch(ctx, slices.Concat(lists, results, judgements)...); err != nil {
@@ -75,9 +75,9 @@ func (s *Server) take(ctx context.Context, q Query, r *repb.ActionResult) (*repb
 	return r, nil
 }
 
-// examine checks that a client's result is well-formed REAPI and that the client can read all its blobs. It returns the
+// validateUpload checks that a client's result is well-formed REAPI and that the client can read all its blobs. It returns the
 // result in the form in which it is stored.
-func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
+func (s uploads) validateUpload(ctx context.Context, who reader, token Token, n name, r *repb.ActionResult) (*upload, *repb.ActionResult, error) {
 	if r == nil {
 		return nil, nil, cas.Malformed(errors.New("the request has no result"))
 	}
@@ -94,9 +94,9 @@ func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r
 		return nil, nil, cas.Malformed(errDoNotCache)
 	}
 	r = proto.CloneOf(r)
-	r.ExecutionMetadata = said(r.ExecutionMetadata)
+	r.ExecutionMetadata = trustedMetadata(r.ExecutionMetadata)
 	r.ExecutionMetadata.Worker = uploadPrefix + who.Name
-	if err := outline(ctx, s.config.view(who.id, n), n, r); err != nil {
+	if err := storeInlineContents(ctx, s.config.view(who.id, n), n, r); err != nil {
 		return nil, nil, err
 	}
 	made, err := s.listingOf(ctx, who.id, n.blake3, r)
@@ -108,11 +108,11 @@ func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r
 			return nil, nil, err
 		}
 	}
-	circles := who.writes()
+	circles := who.writeCircles()
 	u := &upload{
 		author: who.author(), Name: who.Name, Circle: circles[len(circles)-1], Content: made.sum(), WallMicros: time.Now().UnixMicro(),
-		Command: about.command, Outputs: beginning(made.declared[:min(len(made.declared), maxShownOutputs)]), Blobs: made.blobs,
-		placed: s.config.placedNow(ctx, who, about.platform), token: token.Order,
+		Command: about.command, Outputs: truncateWords(made.declared[:min(len(made.declared), maxShownOutputs)]), Blobs: made.blobs,
+		resolvedPlatform: s.config.resolvePlatform(ctx, who, about.platform), token: token.Order,
 	}
 	if !who.Isolated {
 		u.Team = who.Team
@@ -126,8 +126,8 @@ func (s uploads) examine(ctx context.Context, who reader, token Token, n name, r
 	return u, r, nil
 }
 
-// outline moves a result's inlined contents into the store, and replaces them with their digests.
-func outline(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) error {
+// storeInlineContents moves a result's inlined contents into the store, and replaces them with their digests.
+func storeInlineContents(ctx context.Context, to cas.Store, n name, r *repb.ActionResult) error {
 	for _, p := range partsOf(r) {
 		if len(*p.raw) == 0 {
 			continue
@@ -188,7 +188,7 @@ func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out des
 		out.doNotCache, out.platform = a.DoNotCache, a.Platform
 		if d, err := parseDigest(a.CommandDigest, n.blake3); err == nil && decode(d, cas.MaxCommandBytes, &c) {
 			//lint:ignore SA1019 clients of REAPI 2.0 put it here
-			out.command, out.platform = beginning(c.Arguments), cmp.Or(a.Platform, c.GetPlatform())
+			out.command, out.platform = truncateWords(c.Arguments), cmp.Or(a.Platform, c.GetPlatform())
 		}
 	}
 	return out
@@ -198,8 +198,8 @@ func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out des
 // paths together, and the length of the command.
 const maxShownOutputs, maxShownBytes = 4, 1024
 
-// beginning truncates a list of words to maxShownBytes in total.
-func beginning(words []string) (out []string) {
+// truncateWords truncates a list of words to maxShownBytes in total.
+func truncateWords(words []string) (out []string) {
 	room := maxShownBytes - len("…")
 	for _, w := range words {
 		if len(w) >= room {
@@ -210,13 +210,13 @@ func beginning(words []string) (out []string) {
 	return out
 }
 
-// uploaded returns the newest upload that a reader may use, and records the use. It ignores the caller's verification
+// findUpload returns the newest upload that a reader may use, and records the use. It ignores the caller's verification
 // requirements, because a client that only uses the cache must get its hits. gavel confirm --strict checks those hits
 // afterwards.
-func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
-	lists := s.lists(n, q.Instance, who.reads()...)
+func (s uploads) findUpload(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
+	lists := s.lists(n, q.Instance, who.readCircles()...)
 	for _, u := range s.listed(lists) {
-		if u.Owner != who.id && !s.config.sharesUpload(who, u.author) || s.config.sameRoute(ctx, who, u.placed) != nil {
+		if u.Owner != who.id && !s.config.sharesUpload(who, u.author) || s.config.sameRoute(ctx, who, u.resolvedPlatform) != nil {
 			continue
 		}
 		if u.token != (build.ID{}) && (s.config.Valid == nil || !s.config.Valid(u.token)) {
@@ -234,7 +234,7 @@ func (s uploads) uploaded(ctx context.Context, who reader, q Query, n name) (*re
 		} else if err != nil {
 			continue
 		}
-		if err := s.config.Note(ctx, who.account, u.shown(n, q.Instance)); err != nil {
+		if err := s.config.Note(ctx, who.account, u.toProto(n, q.Instance)); err != nil {
 			return nil, status.Error(codes.Unavailable, "the farm cannot write its record of answers; ask its operator")
 		}
 		for _, key := range lists {

@@ -217,7 +217,7 @@ func TestWhatCountsAsADifference(t *testing.T) {
 		"a followed link":    {w.made("a"), link, false, false, false},
 	} {
 		n := name{Digest: w.digest(w.action)}
-		u, _, err := w.server.examine(t.Context(), w.server.config.readerOf(owner), Token{}, n, c.upload)
+		u, _, err := w.server.validateUpload(t.Context(), w.server.config.readerOf(owner), Token{}, n, c.upload)
 		w.must(err)
 		farm, err := w.server.listingOf(t.Context(), owner, false, c.farm)
 		w.must(err)
@@ -252,7 +252,7 @@ func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
 	at, err := w.server.config.Platforms(owner).Place(t.Context(), nil)
 	w.must(err)
 	for root, want := range map[string]string{at.Root: "right", "the image that the tag had": ""} {
-		c := &checked{Prepared: &pipeline.Prepared{Action: w.farms, Place: at}, result: w.result}
+		c := &checkedResult{Prepared: &pipeline.Prepared{Action: w.farms, Place: at}, result: w.result}
 		c.Place.Root = root
 		w.must(w.server.store(t.Context(), w.server.config.readerOf(owner), Query{Action: w.digest(w.action)}, c, true))
 		w.wants(mate, assured.Execute, "", want)
@@ -353,7 +353,7 @@ func FuzzUploads(f *testing.F) {
 // took them for one, and passed when a build had confirmed the right one.
 func TestEqualUploadsOfTwoActionsHaveTwoIds(t *testing.T) {
 	u := &upload{Content: build.ID{1}}
-	a, b := u.shown(name{Digest: cas.Of([]byte("a"))}, ""), u.shown(name{Digest: cas.Of([]byte("b"))}, "")
+	a, b := u.toProto(name{Digest: cas.Of([]byte("a"))}, ""), u.toProto(name{Digest: cas.Of([]byte("b"))}, "")
 	if slices.Equal(a.Id, b.Id) {
 		t.Errorf("both have the id %x", a.Id)
 	}

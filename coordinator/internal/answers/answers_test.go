@@ -122,7 +122,7 @@ func TestClock(t *testing.T) {
 		c.add(sample{at(n), n})
 	}
 	for n := int64(0); n <= last; n++ {
-		if got := c.reached(at(n).Add(time.Millisecond)); got > n || got < n && n > last-maxSamples/2 || got == 0 && n > 0 {
+		if got := c.farmTimeAt(at(n).Add(time.Millisecond)); got > n || got < n && n > last-maxSamples/2 || got == 0 && n > 0 {
 			t.Fatalf("after %d s the farm's time is said to be %d", n, got)
 		}
 	}
@@ -167,7 +167,7 @@ func TestAllBuildsAreFound(t *testing.T) {
 		}
 		list := func() (got []uint64, err error) {
 			visit := func(b *build.Build) { got = append(got, b.SettledOrder) }
-			err = earlier(log, inState(retained, int64(since), visit), int64(since), visit)
+			err = visitLogged(log, visitInState(retained, int64(since), visit), int64(since), visit)
 			return got, err
 		}
 		if got, err := list(); err != nil || !slices.Equal(got, want) {

@@ -62,8 +62,8 @@ type record struct {
 	rows   [build.MaxRows/8 + 1]byte // a bit for each row plus 1; records of releases have none
 }
 
-// with returns the union of two records, with the later of their times.
-func (r record) with(o record) record {
+// merge returns the union of two records, with the later of their times.
+func (r record) merge(o record) record {
 	for i, bits := range o.rows {
 		r.rows[i] |= bits
 	}
@@ -172,7 +172,7 @@ func keyOf(account, of build.ID, wallMillis int64) key {
 // add queues a record for the next write. The caller must hold b.mu.
 func (b *Book) add(account, of build.ID, how How, wallMillis int64) {
 	k := keyOf(account, of, wallMillis)
-	b.pending[k] = b.pending[k].with(record{millis: wallMillis, how: how})
+	b.pending[k] = b.pending[k].merge(record{millis: wallMillis, how: how})
 	b.flushSoon()
 }
 
@@ -220,7 +220,7 @@ func (b *Book) flush() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for k, r := range all {
-		b.pending[k] = b.pending[k].with(r)
+		b.pending[k] = b.pending[k].merge(r)
 	}
 	maps.Copy(entries, b.entries) // the newer ones count
 	maps.Copy(uploads, b.uploads)
@@ -233,7 +233,7 @@ func put(given *bbolt.Bucket, all map[key]record, ageMillis int64) error {
 	var now int64
 	for k, r := range all {
 		old, _ := decode(given.Get(k[:]))
-		r, now = r.with(old), max(now, r.millis)
+		r, now = r.merge(old), max(now, r.millis)
 		raw := append(binary.BigEndian.AppendUint64(nil, uint64(r.millis)), byte(r.how))
 		if err := given.Put(k[:], append(raw, bytes.TrimRight(r.rows[:], "\x00")...)); err != nil {
 			return err

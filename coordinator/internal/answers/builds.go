@@ -17,10 +17,10 @@ type Log interface {
 	Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error)
 }
 
-// inState visits the builds in the farm state that were still unsettled at the given farm time. The state retains only
+// visitInState visits the builds in the farm state that were still unsettled at the given farm time. The state retains only
 // the most recently settled builds. If matching builds may have left it, `last` is the highest SettledOrder among
 // those, and the caller must read them from the log.
-func inState(retained []*build.Build, farmMillis int64, visit func(*build.Build)) (last uint64) {
+func visitInState(retained []*build.Build, farmMillis int64, visit func(*build.Build)) (last uint64) {
 	var oldest *build.Build
 	for _, b := range retained {
 		if b.State != build.Settled || b.SettledAt >= farmMillis {
@@ -36,10 +36,10 @@ func inState(retained []*build.Build, farmMillis int64, visit func(*build.Build)
 	return oldest.SettledOrder - 1
 }
 
-// earlier reads the transparency log, and visits the builds that settled since the given farm time and have a
+// visitLogged reads the transparency log, and visits the builds that settled since the given farm time and have a
 // SettledOrder up to `last`. The log is only roughly sorted by SettledOrder. So the reading continues until it has seen
 // every number down to a build that settled before that time.
-func earlier(log Log, last uint64, farmMillis int64, visit func(*build.Build)) error {
+func visitLogged(log Log, last uint64, farmMillis int64, visit func(*build.Build)) error {
 	ahead := map[uint64]*build.Build{} // seen before their turn
 	for before := uint64(0); last > 0; {
 		page, older, err := log.Settled(before, logPage)

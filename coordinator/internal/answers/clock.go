@@ -45,8 +45,8 @@ func (c *clock) add(s sample) {
 	c.samples = append(c.samples, s)
 }
 
-// reached returns a farm time that had already been reached at the given wall time, or 0 if no sample is that old.
-func (c *clock) reached(at time.Time) int64 {
+// farmTimeAt returns a farm time that had already been reached at the given wall time, or 0 if no sample is that old.
+func (c *clock) farmTimeAt(at time.Time) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(c.samples, at, func(s sample, at time.Time) int { return s.at.Compare(at) })

@@ -49,7 +49,7 @@ func (s *Server) Invocation(in *gavelv1.InvocationRequest, out grpc.ServerStream
 	if err := s.Farm.CatchUp(ctx); err != nil {
 		return err
 	}
-	if !s.has(build.RuleAnswersRecorded) {
+	if !s.hasRule(build.RuleAnswersRecorded) {
 		return status.Errorf(codes.FailedPrecondition, "the farm records the answers of an invocation only under rules %d. Its admin switches to them with gavel cluster rules newest", build.RuleAnswersRecorded.Since())
 	}
 	all, err := s.gather(ctx, account, in.Invocation)

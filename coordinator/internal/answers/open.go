@@ -142,17 +142,17 @@ func (b *Book) Distrusts(worker build.ID) bool {
 }
 
 // Of returns the record in which a pipeline tracks the provisional answers of one order. farm supplies the farm time.
-func (b *Book) Of(o Order, farm *raftfsm.FSM) pipeline.Record { return scoped{b, o, farm} }
+func (b *Book) Of(o Order, farm *raftfsm.FSM) pipeline.Record { return orderRecord{b, o, farm} }
 
-// scoped is a Book restricted to one order. It implements pipeline.Record.
-type scoped struct {
+// orderRecord is a Book restricted to one order. It implements pipeline.Record.
+type orderRecord struct {
 	*Book
 	order Order
 	farm  *raftfsm.FSM
 }
 
 // Open implements pipeline.Record. Concurrent calls share one disk write.
-func (s scoped) Open(_ context.Context, g *pipeline.Given) error {
+func (s orderRecord) Open(_ context.Context, g *pipeline.Given) error {
 	e := &entry{
 		account: s.order.Account, client: g.Client, action: g.Action, worker: g.Worker, workerName: g.WorkerName, manifest: *g.Manifest, signature: g.Signature,
 		ordered: ordered{s.order.ID, []byte(s.order.LogKey)},
@@ -176,7 +176,7 @@ func (s scoped) Open(_ context.Context, g *pipeline.Given) error {
 // Close implements pipeline.Record. It deletes the answer's entry, unless it is a direct answer that was not confirmed.
 // The builds of all other answers are in the transparency log. If a crash loses the deletion, the answer is confirmed a
 // second time.
-func (s scoped) Close(g *pipeline.Given, o pipeline.Outcome) error {
+func (s orderRecord) Close(g *pipeline.Given, o pipeline.Outcome) error {
 	s.mu.Lock()
 	was, ok := s.open[g.Record]
 	if !ok {
@@ -206,7 +206,7 @@ func (s scoped) Close(g *pipeline.Given, o pipeline.Outcome) error {
 }
 
 // Unconfirmed implements pipeline.Record.
-func (s scoped) Unconfirmed() (out []*pipeline.Given) {
+func (s orderRecord) Unconfirmed() (out []*pipeline.Given) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, number := range slices.Sorted(maps.Keys(s.orphans)) {
@@ -219,6 +219,6 @@ func (s scoped) Unconfirmed() (out []*pipeline.Given) {
 }
 
 // Withhold implements pipeline.Record.
-func (s scoped) Withhold(_ context.Context, of build.ID) error {
+func (s orderRecord) Withhold(_ context.Context, of build.ID) error {
 	return s.Note(s.order.Account, of, Withheld, time.Now().UnixMilli())
 }

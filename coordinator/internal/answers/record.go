@@ -55,7 +55,7 @@ func (s *Server) NoteAnswer(ctx context.Context, account build.ID, invocation st
 	if a.Plain {
 		a.Target = ""
 	}
-	return s.share(ctx, account, invocation, &gavelv1.InvocationRecord{Answers: []*gavelv1.InvocationAnswer{a}}, a.Plain)
+	return s.replicate(ctx, account, invocation, &gavelv1.InvocationRecord{Answers: []*gavelv1.InvocationAnswer{a}}, a.Plain)
 }
 
 func shortTarget(label string) string {
@@ -75,18 +75,18 @@ func (s *Server) NoteHit(ctx context.Context, account, id build.ID, row int) err
 
 // NoteStart creates an empty record for the caller's invocation, so that gavel confirm finds even an invocation that got no answer.
 func (s *Server) NoteStart(ctx context.Context, account build.ID) {
-	_ = s.share(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may not find the invocation
+	_ = s.replicate(ctx, account, assured.MetadataOf(ctx).GetToolInvocationId(), &gavelv1.InvocationRecord{Some: true}, true) // if this fails, gavel confirm may not find the invocation
 }
 
-// has reports whether the farm has a rule now.
-func (s *Server) has(rule build.Rule) (has bool) {
+// hasRule reports whether the farm has a rule now.
+func (s *Server) hasRule(rule build.Rule) (has bool) {
 	s.Farm.FSM.Read(func(st *raftfsm.State) { has = st.Rules().Has(rule) })
 	return has
 }
 
-// share stores part of an invocation's record on a majority of the coordinators. plain means that the part needs no later check. share
+// replicate stores part of an invocation's record on a majority of the coordinators. plain means that the part needs no later check. It
 // then tries only once and ignores a failure, so that the cache can still serve confirmed results during a network partition.
-func (s *Server) share(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
+func (s *Server) replicate(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
 	if invocation == "" {
 		return nil
 	}
@@ -94,8 +94,8 @@ func (s *Server) share(ctx context.Context, account build.ID, invocation string,
 	if !s.quota.take(account, proto.Size(part), time.Now()) {
 		return status.Errorf(codes.FailedPrecondition, "this account has reached today's (UTC) limit of %d MiB for recorded answers: give each team or job its own account", dailyBytes>>20)
 	}
-	parts := withRequest(part, account, assured.MetadataOf(ctx).GetCorrelatedInvocationsId(), s.has(build.RuleRequestsRecorded))
-	if !s.has(build.RuleAnswersRecorded) {
+	parts := withRequest(part, account, assured.MetadataOf(ctx).GetCorrelatedInvocationsId(), s.hasRule(build.RuleRequestsRecorded))
+	if !s.hasRule(build.RuleAnswersRecorded) {
 		for _, p := range parts {
 			_ = s.Book.invocations.add(&gavelv1.InvocationRecord{Key: p.Key, Unshared: true}) // Unshared matters only if the farm upgrades its rules during the invocation
 		}

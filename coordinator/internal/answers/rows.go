@@ -44,7 +44,7 @@ func (b *Book) noteHit(account build.ID, hit Row, wallMillis int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	k := keyOf(account, hit.Build, wallMillis)
-	b.pending[k] = b.pending[k].with(r)
+	b.pending[k] = b.pending[k].merge(r)
 	b.flushSoon()
 }
 

@@ -157,7 +157,9 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 		return sendUploads(out.Send, l.uploads)
 	}
 	var since int64
-	s.Farm.FSM.Read(func(st *raftfsm.State) { since = max(st.Now()-time.Since(from).Milliseconds(), s.clock.reached(from)) })
+	s.Farm.FSM.Read(func(st *raftfsm.State) {
+		since = max(st.Now()-time.Since(from).Milliseconds(), s.clock.farmTimeAt(from))
+	})
 	own, err := s.listGiven(ctx, account, from, since)
 	if err != nil {
 		return err
@@ -235,7 +237,7 @@ func (s *Server) listFromAll(ctx context.Context, account build.ID, from time.Ti
 	}
 	for _, p := range s.Farm.Members.Others() {
 		if err := l.addPeer(ctx, p.Conn, account, from, withdrawn); err != nil {
-			return nil, silent(p.Name, err)
+			return nil, missingRecordError(p.Name, err)
 		}
 	}
 	l.some = len(l.builds)+len(l.uploads) > 0
@@ -260,12 +262,12 @@ func (s *Server) listGiven(ctx context.Context, account build.ID, from time.Time
 		}
 		maps.DeleteFunc(l.builds, func(id build.ID, how How) bool { return how == Cached && !withdrawn(id) })
 		l.doubtful, known = len(l.builds)+len(l.uploads) > 0, st.KnowsWithdrawalsSince(since)
-		last = inState(st.Builds(), since, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
+		last = visitInState(st.Builds(), since, func(b *build.Build) { l.addOwn(account, b, withdrawn(b.ID)) })
 	})
 	if !known {
 		return nil, status.Errorf(codes.FailedPrecondition, "more than %d results were withdrawn in the requested time range: give a shorter --since", raftfsm.MaxWithdrawals)
 	}
-	err = earlier(s.Farm, last, since, func(b *build.Build) {
+	err = visitLogged(s.Farm, last, since, func(b *build.Build) {
 		s.Farm.FSM.Read(func(st *raftfsm.State) {
 			_, withdrawn := st.Withdrawn(b.ID)
 			l.addOwn(account, b, withdrawn)
@@ -299,8 +301,8 @@ func (s *Server) listLocal(account build.ID, from time.Time, withdrawn bool) (*l
 	return &listing{builds: builds, uploads: uploads, hits: remote.StepMessages(hits), partial: !s.Book.Covers(time.Since(from))}, err
 }
 
-// silent returns the error to report when a coordinator did not send its record of served results.
-func silent(name string, err error) error {
+// missingRecordError returns the error to report when a coordinator did not send its record of served results.
+func missingRecordError(name string, err error) error {
 	switch status.Code(err) {
 	case codes.FailedPrecondition:
 		return err

@@ -109,7 +109,7 @@ func (s *Server) shareUpload(ctx context.Context, account build.ID, u *gavelv1.U
 	u = proto.CloneOf(u)
 	u.Made = made
 	u.Target = shortTarget(m.GetTargetId())
-	return s.share(ctx, account, m.GetToolInvocationId(), &gavelv1.InvocationRecord{Uploads: []*gavelv1.UploadedResult{u}}, false)
+	return s.replicate(ctx, account, m.GetToolInvocationId(), &gavelv1.InvocationRecord{Uploads: []*gavelv1.UploadedResult{u}}, false)
 }
 
 // uploadsHere returns the uploads that this coordinator has recorded for an account. If withdrawn is set, it returns

@@ -76,9 +76,9 @@ func (s *Server) caller(ctx context.Context) (caller, error) {
 	return caller{reader, account, s.config.Teammate(account, "")}, nil
 }
 
-// spaces returns the namespaces that a caller reads or, if writes is set, writes: its own and its team's. A team's
+// namespaces returns the namespaces that a caller reads or, if writes is set, writes: its own and its team's. A team's
 // customers have a separate namespace, so that they cannot replace the members' names.
-func (c caller) spaces(writes bool) []build.ID {
+func (c caller) namespaces(writes bool) []build.ID {
 	spaces := []build.ID{wire.NewHasher("assets of a reader").Fixed(c.reader).Sum()}
 	if c.Team != "" && !(writes && c.Isolated) {
 		kind := "assets of a team"

@@ -262,7 +262,7 @@ func TestNamesEnd(t *testing.T) {
 func TestNamesAreBounded(t *testing.T) {
 	w := newWorld(t)
 	w.pushes("a", address)
-	keys := keysOf(caller{reader: ann}.spaces(true), []build.ID{subject{}.name(address)})
+	keys := keysOf(caller{reader: ann}.namespaces(true), []build.ID{subject{}.name(address)})
 	key, _ := rows.AssetKeys.Parse(keys[0])
 	table := w.config.Records.set.Table
 	for i := range maxPerShard {

@@ -25,8 +25,8 @@ type fetchRequest interface {
 	GetOldestContentAccepted() *timestamppb.Timestamp
 }
 
-// found is an asset that a caller can read.
-type found struct {
+// foundAsset is an asset that a caller can read.
+type foundAsset struct {
 	content cas.Digest
 	uri     string
 	reader  build.ID
@@ -67,18 +67,18 @@ type candidate struct {
 
 // fetch finds the asset that a request asks for. It searches the pushed assets first, because they come with the blobs
 // that they reference. It then searches the caller's own blobs by checksum.
-func (s *Server) fetch(ctx context.Context, q fetchRequest, directory bool) (found, error) {
+func (s *Server) fetch(ctx context.Context, q fetchRequest, directory bool) (foundAsset, error) {
 	who, err := s.caller(ctx)
 	if err != nil {
-		return found{}, err
+		return foundAsset{}, err
 	}
 	about, err := subjectOf(q, directory)
 	if err != nil {
-		return found{}, err
+		return foundAsset{}, err
 	}
 	candidates, err := s.candidates(ctx, who, about)
 	if err != nil {
-		return found{}, err
+		return foundAsset{}, err
 	}
 	why := "Nobody has pushed it"
 	for _, c := range candidates {
@@ -86,23 +86,23 @@ func (s *Server) fetch(ctx context.Context, q fetchRequest, directory bool) (fou
 			why = "What was pushed is older than the request accepts (Bazel accepts nothing without a checksum)"
 			continue
 		}
-		switch ok, err := s.hand(ctx, who, about, c.record); {
+		switch ok, err := s.grantAccess(ctx, who, about, c.record); {
 		case ok:
-			return found{c.content, c.uri, who.reader}, nil
+			return foundAsset{c.content, c.uri, who.reader}, nil
 		case errors.Is(err, cas.ErrNotFound):
 			why = "What was pushed has left the store"
 		case err != nil:
-			return found{}, err
+			return foundAsset{}, err
 		default:
 			why = "What was pushed has another checksum"
 		}
 	}
 	for _, sum := range about.sums() {
-		if d, ok, err := s.bySum(ctx, who.reader, sum); ok || err != nil {
-			return found{d, about.uris[0], who.reader}, err
+		if d, ok, err := s.findByChecksum(ctx, who.reader, sum); ok || err != nil {
+			return foundAsset{d, about.uris[0], who.reader}, err
 		}
 	}
-	return found{}, miss(about, why)
+	return foundAsset{}, notFoundError(about, why)
 }
 
 // candidates returns the unexpired records for an asset that the caller or a teammate has pushed, the newest first.
@@ -115,7 +115,7 @@ func (s *Server) candidates(ctx context.Context, who caller, about subject) (all
 	for _, sum := range about.sums() {
 		names, uris = append(names, nameOfSum(sum)), append(uris, uris[0])
 	}
-	records, err := s.config.Records.get(ctx, keysOf(who.spaces(false), names))
+	records, err := s.config.Records.get(ctx, keysOf(who.namespaces(false), names))
 	now := time.Now().UnixMicro()
 	for i, r := range records {
 		if r == nil || r.expiresMicros != 0 && r.expiresMicros <= now {
@@ -130,9 +130,9 @@ func (s *Server) candidates(ctx context.Context, who caller, about subject) (all
 	return slices.CompactFunc(all, func(a, b candidate) bool { return a.pushedMicros == b.pushedMicros && a.content == b.content }), err
 }
 
-// hand grants the caller read access to a record's blobs. It does so only if the content matches the requested
+// grantAccess grants the caller read access to a record's blobs. It does so only if the content matches the requested
 // checksums, and the record's pusher can still read the blobs.
-func (s *Server) hand(ctx context.Context, who caller, about subject, r *record) (ok bool, _ error) {
+func (s *Server) grantAccess(ctx context.Context, who caller, about subject, r *record) (ok bool, _ error) {
 	view := s.config.Blobs.View(r.pusher)
 	all, err := reachableBlobs(ctx, view, r, about.directory)
 	if err == nil {
@@ -144,8 +144,8 @@ func (s *Server) hand(ctx context.Context, who caller, about subject, r *record)
 	return ok && err == nil, err
 }
 
-// bySum returns the digest of the blob with a SHA-256 checksum, if the reader can read that blob.
-func (s *Server) bySum(ctx context.Context, reader build.ID, sum [32]byte) (d cas.Digest, ok bool, err error) {
+// findByChecksum returns the digest of the blob with a SHA-256 checksum, if the reader can read that blob.
+func (s *Server) findByChecksum(ctx context.Context, reader build.ID, sum [32]byte) (d cas.Digest, ok bool, err error) {
 	if d = cas.OfSum(sum, 0); d == cas.Empty {
 		return d, true, nil
 	}
@@ -156,8 +156,8 @@ func (s *Server) bySum(ctx context.Context, reader build.ID, sum [32]byte) (d ca
 	return d, err == nil && len(missing) == 0, err
 }
 
-// miss returns the NotFound error for an asset. The error gives the reason, and says how to push the asset.
-func miss(about subject, why string) error {
+// notFoundError returns the NotFound error for an asset. The error gives the reason, and says how to push the asset.
+func notFoundError(about subject, why string) error {
 	uri := about.uris[0]
 	if u, err := url.Parse(uri); err == nil {
 		uri = u.Redacted()

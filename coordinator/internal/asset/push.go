@@ -67,7 +67,7 @@ func (s *Server) push(ctx context.Context, q pushRequest, content *repb.Digest, 
 	if !directory {
 		names = append(names, nameOfSum(r.content.Sum()))
 	}
-	return s.config.Records.put(ctx, keysOf(who.spaces(true), names), r)
+	return s.config.Records.put(ctx, keysOf(who.namespaces(true), names), r)
 }
 
 // recordOf builds the record that a push request wants stored.

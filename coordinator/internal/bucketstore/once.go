@@ -19,10 +19,10 @@ type write struct {
 	abandoned bool // its caller has given up, so err says nothing about the bucket
 }
 
-// once calls do, which writes a blob or records its use in the bucket, and then updates the blob's row. It skips the
+// writeOnce calls do, which writes a blob or records its use in the bucket, and then updates the blob's row. It skips the
 // call if this process made the same write within sameWrite and the row is still valid. A recent row alone is not
 // enough, because it may only record a use. Concurrent callers with the same name share one call.
-func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() error) error {
+func (s *Store) writeOnce(ctx context.Context, name any, d cas.Digest, do func() error) error {
 	w := &write{done: make(chan struct{})}
 	for {
 		found, busy := s.writes.LoadOrStore(name, w)
@@ -42,11 +42,11 @@ func (s *Store) once(ctx context.Context, name any, d cas.Digest, do func() erro
 	defer s.writes.Delete(name)
 	began := time.Now()
 	r, _ := s.known.Get(key(d.Hash))
-	if r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trust()) && s.wroteLast(name, d) {
+	if r != nil && bytes.Equal(r.Content, s.content(d)) && began.Sub(r.Time).Abs() < min(sameWrite, s.trustPeriod()) && s.wroteLast(name, d) {
 		return nil
 	}
 	if w.err = do(); w.err == nil {
-		s.note(d, began)
+		s.writeRow(d, began)
 		s.wrote.Add(d, ownWrite{name, began})
 	}
 	w.abandoned = w.err != nil && ctx.Err() != nil

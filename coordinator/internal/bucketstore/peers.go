@@ -58,9 +58,9 @@ func (h peerView) Open(_ context.Context, asked string, _ uint64) (io.ReadCloser
 	return mirror.Bytes(slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(max(0, time.Since(r.Time)))), r.Content, content))
 }
 
-// learn asks the peers about some blobs, and stores their answers. It returns when one peer has answered for all blobs,
+// askPeers asks the peers about some blobs, and stores their answers. It returns when one peer has answered for all blobs,
 // or when all peers have replied. Errors are ignored, because the bucket is asked next.
-func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
+func (s *Store) askPeers(ctx context.Context, kind string, ds []cas.Digest) {
 	if len(ds) == 0 {
 		return
 	}
@@ -88,7 +88,7 @@ func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
 					return
 				}
 				for i, item := range a.Items {
-					all = s.take(rest[i], item.Content, began, kind) && all
+					all = s.acceptPeerAnswer(rest[i], item.Content, began, kind) && all
 				}
 				rest = rest[len(a.Items):]
 			}
@@ -100,17 +100,17 @@ func (s *Store) learn(ctx context.Context, kind string, ds []cas.Digest) {
 	calls.Wait()
 }
 
-// take stores a peer's answer about a blob, and reports whether the answer had the requested information. began is when
+// acceptPeerAnswer stores a peer's answer about a blob, and reports whether the answer had the requested information. began is when
 // the call started. A row is rejected if it is older than this coordinator's last evidence that the blob may have
 // vanished.
-func (s *Store) take(d cas.Digest, answer []byte, began time.Time, kind string) bool {
+func (s *Store) acceptPeerAnswer(d cas.Digest, answer []byte, began time.Time, kind string) bool {
 	if len(answer) < 8 {
 		return false
 	}
 	age := time.Duration(binary.BigEndian.Uint64(answer))
 	content, ours := bytes.CutPrefix(answer[8:], s.content(d))
 	used := began.Add(-age)
-	if !ours || age < 0 || age >= s.trust() || used.UnixNano() <= s.doubted.Load() || s.Lacked(d, used) {
+	if !ours || age < 0 || age >= s.trustPeriod() || used.UnixNano() <= s.doubted.Load() || s.Lacked(d, used) {
 		return false
 	}
 	if !s.has(d) && s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: used}) != nil {

@@ -78,7 +78,7 @@ type Store struct {
 
 	listing  atomic.Pointer[listing] // the last one
 	relist   atomic.Bool
-	doubting sync.Mutex   // is held by doubt
+	doubting sync.Mutex   // is held by dropAllRows
 	doubted  atomic.Int64 // when doubt last ran, in Unix nanoseconds
 	slow     sync.Map     // by build.ID, the time.Time when a peer last took too long
 
@@ -97,10 +97,10 @@ func New(c Config) *Store {
 // Close implements remote.Service.
 func (s *Store) Close() error { return s.Bucket.Close() }
 
-// trust returns how old a blob's last-use time in the bucket may get before it must be renewed. While the farm's
+// trustPeriod returns how old a blob's last-use time in the bucket may get before it must be renewed. While the farm's
 // retention is unknown, it assumes the shortest one. A coordinator of an earlier release may sweep with that retention,
 // and tolerates a lag of only an eighth of it.
-func (s *Store) trust() time.Duration {
+func (s *Store) trustPeriod() time.Duration {
 	switch p := s.Retained(); {
 	case !p.Known:
 		return retention.UseEvery(retention.Least)
@@ -118,47 +118,47 @@ func key(hash string) []byte {
 
 func (s *Store) content(d cas.Digest) []byte { return fmt.Appendf(nil, "%d %s", d.Size, s.Place) }
 
-// trusted returns the content of a blob's row, or nil if the row is missing or too old. A database error also gives
+// freshRow returns the content of a blob's row, or nil if the row is missing or too old. A database error also gives
 // nil, so that the caller asks the bucket.
-func (s *Store) trusted(hash string) []byte {
-	if r, _ := s.known.Get(key(hash)); r != nil && time.Since(r.Time).Abs() < s.trust() {
+func (s *Store) freshRow(hash string) []byte {
+	if r, _ := s.known.Get(key(hash)); r != nil && time.Since(r.Time).Abs() < s.trustPeriod() {
 		return r.Content
 	}
 	return nil
 }
 
-func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.trusted(d.Hash), s.content(d)) }
+func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.freshRow(d.Hash), s.content(d)) }
 
-// found records that a blob was accessed. `written` is the blob's last write time in the bucket, which is renewed if it
+// recordAccess records that a blob was accessed. `written` is the blob's last write time in the bucket, which is renewed if it
 // is old. Reads for maintenance do not renew it. Errors are ignored, because a full bucket or disk must stay readable.
 // The blob then has no fresh row, so the next access tries again.
-func (s *Store) found(ctx context.Context, d cas.Digest, written time.Time) {
-	if time.Since(written) <= s.trust()/2 {
-		s.note(d, written)
+func (s *Store) recordAccess(ctx context.Context, d cas.Digest, written time.Time) {
+	if time.Since(written) <= s.trustPeriod()/2 {
+		s.writeRow(d, written)
 	} else if !lastuse.IsRoutine(ctx) {
-		_ = s.once(ctx, d.Hash, d, func() error { return s.Bucket.Use(ctx, d.Hash) })
+		_ = s.writeOnce(ctx, d.Hash, d, func() error { return s.Bucket.Use(ctx, d.Hash) })
 	}
 }
 
-// note writes a blob's row.
-func (s *Store) note(d cas.Digest, used time.Time) {
+// writeRow writes a blob's row.
+func (s *Store) writeRow(d cas.Digest, used time.Time) {
 	_ = s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: used})
 }
 
-// doubt deletes all cached rows. Call it when somebody else has removed a blob from the bucket, because more blobs may
+// dropAllRows deletes all cached rows. Call it when somebody else has removed a blob from the bucket, because more blobs may
 // be gone.
-func (s *Store) doubt(ctx context.Context) {
+func (s *Store) dropAllRows(ctx context.Context) {
 	s.doubting.Lock()
 	defer s.doubting.Unlock()
 	s.doubted.Store(time.Now().UnixNano())
 	_ = s.known.Sweep(context.WithoutCancel(ctx), time.Now().Add(NoUses), nil) // an engine that fails answers no lookup either
 }
 
-// lacks returns the error of a read unchanged. If the error says that a blob with a cached row is missing, lacks first
+// checkReadError returns the error of a read unchanged. If the error says that a blob with a cached row is missing, it first
 // deletes all cached rows.
-func (s *Store) lacks(ctx context.Context, d cas.Digest, err error) error {
+func (s *Store) checkReadError(ctx context.Context, d cas.Digest, err error) error {
 	if errors.Is(err, cas.ErrNotFound) && s.has(d) {
-		s.doubt(ctx)
+		s.dropAllRows(ctx)
 	}
 	return err
 }
@@ -166,14 +166,14 @@ func (s *Store) lacks(ctx context.Context, d cas.Digest, err error) error {
 // Missing implements remote.Service.
 func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	unknown := slices.DeleteFunc(slices.Clone(ds), s.has)
-	s.learn(ctx, askNote, unknown)
+	s.askPeers(ctx, askNote, unknown)
 	unknown = slices.DeleteFunc(unknown, s.has)
 	var there sync.Map
 	err := cas.Parallel(ctx, remote.AtOnce, unknown, func(ctx context.Context, d cas.Digest) error {
 		written, err := s.Bucket.Written(ctx, d)
 		if err == nil && !written.IsZero() {
 			there.Store(d, true)
-			s.found(ctx, d, written)
+			s.recordAccess(ctx, d, written)
 		}
 		return err
 	})
@@ -190,7 +190,7 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	known := s.has(d)
 	content, ok := s.small.get(d)
 	if d.Size <= bulk.MaxBytes && !(ok && (known || lastuse.IsRoutine(ctx))) {
-		s.learn(ctx, askContent, []cas.Digest{d})
+		s.askPeers(ctx, askContent, []cas.Digest{d})
 		known = s.has(d)
 		content, ok = s.small.get(d)
 	}
@@ -199,17 +199,17 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	}
 	r, err := s.Bucket.Open(ctx, d)
 	if err != nil {
-		return nil, s.lacks(ctx, d, err)
+		return nil, s.checkReadError(ctx, d, err)
 	}
 	if !known {
-		s.found(ctx, d, r.(interface{ Written() time.Time }).Written())
+		s.recordAccess(ctx, d, r.(interface{ Written() time.Time }).Written())
 	}
 	if d.Size > bulk.MaxBytes {
-		return download{r, func(err error) error { return s.lacks(ctx, d, err) }}, nil
+		return download{r, func(err error) error { return s.checkReadError(ctx, d, err) }}, nil
 	}
 	defer r.Close()
 	if content, err = io.ReadAll(r); err != nil {
-		return nil, s.lacks(ctx, d, err)
+		return nil, s.checkReadError(ctx, d, err)
 	}
 	s.small.add(d, content)
 	return io.NopCloser(bytes.NewReader(content)), nil
@@ -237,7 +237,7 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) (err error) 
 		}
 		r = bytes.NewReader(content)
 	}
-	err = s.once(ctx, d, d, func() error {
+	err = s.writeOnce(ctx, d, d, func() error {
 		err := s.Bucket.Put(ctx, d, r)
 		if err == nil {
 			s.added.Add(d.Size)
@@ -263,7 +263,7 @@ func (p probed) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 	p.of.probed.Store(ds[0].Hash)
 	missing, err := p.Store.Missing(ctx, ds)
 	if err == nil && len(missing) > 0 {
-		p.of.doubt(ctx)
+		p.of.dropAllRows(ctx)
 	}
 	return missing, err
 }

@@ -279,7 +279,7 @@ func FuzzAPeersAnswer(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x014 hereblub"))
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		s := New(Config{Place: "here", DB: kvtest.Open(t), Retained: func() keeping.Periods { return keeping.Periods{} }})
-		s.take(d, answer, time.Now(), askContent)
+		s.acceptPeerAnswer(d, answer, time.Now(), askContent)
 		if content, ok := s.small.get(d); ok && cas.Of(content) != d {
 			t.Errorf("the memory has %q", content)
 		}
@@ -331,11 +331,11 @@ func TestAnAbandonedWriteFailsNoOther(t *testing.T) {
 	s, d := newFarm(t, 1).stores[0], cas.Of([]byte("same"))
 	synctest.Test(t, func(t *testing.T) {
 		first, giveUp := context.WithCancel(t.Context())
-		go func() { _ = s.once(first, d, d, func() error { <-first.Done(); return first.Err() }) }()
+		go func() { _ = s.writeOnce(first, d, d, func() error { <-first.Done(); return first.Err() }) }()
 		synctest.Wait()
 		go func() { synctest.Wait(); giveUp() }()
 		own := errors.New("its own write")
-		if err := s.once(t.Context(), d, d, func() error { return own }); err != own {
+		if err := s.writeOnce(t.Context(), d, d, func() error { return own }); err != own {
 			t.Errorf("the second write says %v", err)
 		}
 	})

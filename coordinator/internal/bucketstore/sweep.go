@@ -36,7 +36,7 @@ func (s *Store) ListNext() { s.relist.Store(true) }
 // Sweep implements retention.Store. Only the leader removes blobs. Every coordinator drops its cached rows of blobs
 // that are gone. Sweep writes no object to the bucket.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
-	l, trust := &listing{began: time.Now()}, s.trust()
+	l, trust := &listing{began: time.Now()}, s.trustPeriod()
 	if last := s.listing.Load(); !s.relist.Swap(false) && last != nil && time.Since(last.began) < min(listEvery, trust) {
 		return 0, 0, nil
 	}
@@ -50,7 +50,7 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	}
 	blobs, bytes, err = s.Bucket.Sweep(ctx, before.Add(-slack), func(hash string) bool {
 		l.sums = append(l.sums, binary.BigEndian.Uint64(key(hash)))
-		return before.IsZero() || hash == s.probed.Load() || keep(hash) || s.trusted(hash) != nil
+		return before.IsZero() || hash == s.probed.Load() || keep(hash) || s.freshRow(hash) != nil
 	})
 	if err != nil {
 		return blobs, bytes, err

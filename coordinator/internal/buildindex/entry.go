@@ -60,15 +60,15 @@ func (p *prefixes) add(digest []byte) {
 // false positive, but never a false negative.
 func (p prefixes) mayHave(digest []byte, digits int) bool {
 	for ; len(p) >= prefixBytes; p = p[prefixBytes:] {
-		if begins(p, digest, min(digits, 2*prefixBytes)) {
+		if sharesHexPrefix(p, digest, min(digits, 2*prefixBytes)) {
 			return true
 		}
 	}
 	return false
 }
 
-// begins reports whether two digests agree in their first `digits` hexadecimal digits.
-func begins(digest, other []byte, digits int) bool {
+// sharesHexPrefix reports whether two digests agree in their first `digits` hexadecimal digits.
+func sharesHexPrefix(digest, other []byte, digits int) bool {
 	whole := digits / 2
 	return 2*len(digest) >= digits && string(digest[:whole]) == string(other[:whole]) && (digits%2 == 0 || digest[whole]>>4 == other[whole]>>4)
 }

@@ -26,7 +26,7 @@ const dateSlack = 24 * time.Hour
 // Find returns at most limit builds of the log. It begins at a cursor of service.Server.Settled. The work of one call is
 // bounded, so it may return fewer builds although older ones match.
 func (x *Index) Find(ctx context.Context, q *Query, before uint64, limit int) (*Found, error) {
-	before, last, err := x.span(ctx, q, before)
+	before, last, err := x.cursorRange(ctx, q, before)
 	if err != nil {
 		return nil, err
 	}
@@ -75,9 +75,9 @@ func (x *Index) readOne(ctx context.Context, q *Query, before uint64, out *Found
 	return older, err
 }
 
-// span returns the log cursors at which a search begins and ends. It narrows the range with the index's records of
+// cursorRange returns the log cursors at which a search begins and ends. It narrows the range with the index's records of
 // workers and hours.
-func (x *Index) span(ctx context.Context, q *Query, before uint64) (begin, end uint64, _ error) {
+func (x *Index) cursorRange(ctx context.Context, q *Query, before uint64) (begin, end uint64, _ error) {
 	if q.Worker != (build.ID{}) && x.Current(ctx) {
 		w, err := x.Worker(q.Worker)
 		if err != nil {

@@ -149,7 +149,7 @@ func (x *Index) Current(ctx context.Context) bool {
 
 // follow indexes the builds that were added to the log since its last call.
 func (x *Index) follow(ctx context.Context) error {
-	s, err := x.resume(ctx)
+	s, err := x.loadState(ctx)
 	for err == nil {
 		var builds []publish.LoggedBuild
 		if builds, err = x.Logged(s.Next, math.MaxUint64); err != nil || len(builds) == 0 {
@@ -163,9 +163,9 @@ func (x *Index) follow(ctx context.Context) error {
 	return err
 }
 
-// resume loads the indexer's progress. It first clears an index that has a different layout, or that belongs to a
+// loadState loads the indexer's progress. It first clears an index that has a different layout, or that belongs to a
 // different log, as happens after a restore.
-func (x *Index) resume(ctx context.Context) (*state, error) {
+func (x *Index) loadState(ctx context.Context) (*state, error) {
 	s := new(state)
 	found, err := x.get([]byte{stateKey}, s)
 	if err != nil {

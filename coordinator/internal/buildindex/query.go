@@ -52,7 +52,7 @@ func (t Text) In(name string) bool {
 
 // Begins reports whether a digest begins with the text.
 func (t Text) Begins(digest []byte) bool {
-	return t.Digits != "" && begins(digest, t.digest, len(t.Digits))
+	return t.Digits != "" && sharesHexPrefix(digest, t.digest, len(t.Digits))
 }
 
 // Query selects builds. A field with its zero value selects all.

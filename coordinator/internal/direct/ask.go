@@ -50,7 +50,7 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	if !ok {
 		return nil, errors.New("no worker is idle")
 	}
-	defer func() { q.workers.release(w.hand, err == nil) }()
+	defer func() { q.workers.release(w.workerStream, err == nil) }()
 	errand, err := q.workers.farm.Blobs.Errand(ctx, w.worker, q.account, a.Digest)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, w := build.ID{1}, candidate{hand: &hand{worker: build.ID{2}}, key: key}
+	cluster, w := build.ID{1}, candidate{workerStream: &workerStream{worker: build.ID{2}}, key: key}
 	a := &action.Action{Digest: cas.Of([]byte("action")), Outputs: []string{"out"}}
 	result := func(content string, code uint32) []byte {
 		out := build.Output{Path: "out", Type: build.OutputFile, Digest: cas.Of([]byte(content)).Sum(), Size: uint64(len(content))}

@@ -46,7 +46,7 @@ func TestSuspendedWorkerIsNotFound(t *testing.T) {
 		binary.BigEndian.PutUint32(field, points)
 		restore()
 		d := New(farm, new(answers.Book))
-		d.add(&hand{worker: forger.ID, ctx: t.Context()})
+		d.add(&workerStream{worker: forger.ID, ctx: t.Context()})
 		if _, found := d.find(forger.Pool, build.ID{}, forger.Platforms[0], 2, false); found != want {
 			t.Errorf("with %d points the worker is found: %v", points, found)
 		}

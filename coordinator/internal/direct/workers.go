@@ -30,14 +30,14 @@ type Workers struct {
 	book *answers.Book
 
 	mu    sync.Mutex
-	hands []*hand // the one that has answered last comes first, as its caches are warm; guarded by mu
+	hands []*workerStream // the one that has answered last comes first, as its caches are warm; guarded by mu
 }
 
 // New returns a coordinator's Direct service.
 func New(farm *service.Server, book *answers.Book) *Workers { return &Workers{farm: farm, book: book} }
 
-// hand is the open gRPC stream of a worker that gives direct answers.
-type hand struct {
+// workerStream is the open gRPC stream of a worker that gives direct answers.
+type workerStream struct {
 	worker  build.ID
 	calls   chan *gavelv1.DirectCall
 	answers chan *gavelv1.DirectAnswer
@@ -61,7 +61,7 @@ func (d *Workers) Serve(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, ga
 	if !d.farm.Direct {
 		return status.Error(codes.FailedPrecondition, "direct answers are turned off on this coordinator")
 	}
-	h := &hand{worker: worker, calls: make(chan *gavelv1.DirectCall), answers: make(chan *gavelv1.DirectAnswer)}
+	h := &workerStream{worker: worker, calls: make(chan *gavelv1.DirectCall), answers: make(chan *gavelv1.DirectAnswer)}
 	h.ctx, h.drop = context.WithCancel(stream.Context())
 	defer h.drop()
 	defer d.add(h)()
@@ -79,7 +79,7 @@ func (d *Workers) Serve(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, ga
 }
 
 // add registers a worker's stream, and closes any earlier stream of the same worker.
-func (d *Workers) add(h *hand) (remove func()) {
+func (d *Workers) add(h *workerStream) (remove func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, old := range d.hands {
@@ -91,11 +91,11 @@ func (d *Workers) add(h *hand) (remove func()) {
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.hands = slices.DeleteFunc(d.hands, func(x *hand) bool { return x == h })
+		d.hands = slices.DeleteFunc(d.hands, func(x *workerStream) bool { return x == h })
 	}
 }
 
-func (h *hand) receive(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gavelv1.DirectCall]) {
+func (h *workerStream) receive(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gavelv1.DirectCall]) {
 	defer h.drop()
 	for {
 		a, err := stream.Recv()
@@ -112,7 +112,7 @@ func (h *hand) receive(stream grpc.BidiStreamingServer[gavelv1.DirectAnswer, gav
 
 // call sends a request to the worker, and returns its answer. If no answer arrives, call closes the stream, so that a
 // late answer cannot be mistaken for the answer to the next request.
-func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Duration) (*gavelv1.DirectAnswer, error) {
+func (h *workerStream) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Duration) (*gavelv1.DirectAnswer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the worker has not answered in %v", limit))
 	defer cancel()
 	calls, answers := h.calls, chan *gavelv1.DirectAnswer(nil)
@@ -133,7 +133,7 @@ func (h *hand) call(ctx context.Context, call *gavelv1.DirectCall, limit time.Du
 
 // candidate is a worker that can be asked for a direct answer.
 type candidate struct {
-	*hand
+	*workerStream
 	name    string
 	key     []byte
 	profile build.Profile // the pool's
@@ -168,7 +168,7 @@ func (d *Workers) find(pool string, account build.ID, root string, validators ui
 
 // release marks a worker as no longer busy. If the worker answered, it is asked first the next time. Otherwise it is
 // asked last.
-func (d *Workers) release(h *hand, answered bool) {
+func (d *Workers) release(h *workerStream, answered bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h.busy = false

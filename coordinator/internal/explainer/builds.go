@@ -20,9 +20,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// ofAnyBuild explains why a build ran. For a build of gavel submit it explains the build itself, and otherwise the
+// explainAnyBuild explains why a build ran. For a build of gavel submit it explains the build itself, and otherwise the
 // Bazel actions that the build contained.
-func (s *Server) ofAnyBuild(ctx context.Context, caller build.ID, in *gavelv1.ExplainRequest) (*gavelv1.Explanation, error) {
+func (s *Server) explainAnyBuild(ctx context.Context, caller build.ID, in *gavelv1.ExplainRequest) (*gavelv1.Explanation, error) {
 	b, err := s.farm.Find(ctx, build.ID(in.Build))
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (s *Server) ofAnyBuild(ctx context.Context, caller build.ID, in *gavelv1.Ex
 		if err := s.farm.Bazel.Load(ctx, &r); err != nil {
 			return nil, err
 		}
-		asked := selected(&r, in)
+		asked := requestedActions(&r, in)
 		if slices.ContainsFunc(asked, func(n *gavelv1.InvocationNote) bool { return n.Kind != gavelv1.InvocationNote_KIND_CACHED }) {
 			return s.OfActions(ctx, &r, asked, callPatience)
 		}

@@ -50,11 +50,11 @@ type Server struct {
 	gavelv1.UnimplementedExplainerServer
 	farm    *service.Server
 	turns   chan struct{} // of maxAtOnce
-	answers *recent.Answers[question, *gavelv1.Explanation]
+	answers *recent.Answers[cacheKey, *gavelv1.Explanation]
 }
 
-// question is the key under which an explanation is cached.
-type question struct {
+// cacheKey is the key under which an explanation is cached.
+type cacheKey struct {
 	caller, account build.ID
 	run             string
 	notes           int // a running invocation gets more
@@ -62,7 +62,7 @@ type question struct {
 
 // New returns a coordinator's Explainer service.
 func New(farm *service.Server) *Server {
-	return &Server{farm: farm, turns: make(chan struct{}, maxAtOnce), answers: recent.New[question, *gavelv1.Explanation](keptFor)}
+	return &Server{farm: farm, turns: make(chan struct{}, maxAtOnce), answers: recent.New[cacheKey, *gavelv1.Explanation](keptFor)}
 }
 
 // Explain implements gavelv1.ExplainerServer.
@@ -80,7 +80,7 @@ func (s *Server) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gave
 	case in.Row != nil && len(in.Build) == 0, in.Action != "" && len(in.Build) != 0:
 		return nil, status.Error(codes.InvalidArgument, "select an action either by build id and action number, or by invocation id and target")
 	case in.Invocation == "" && len(in.Build) > 0:
-		return s.ofAnyBuild(ctx, caller, in)
+		return s.explainAnyBuild(ctx, caller, in)
 	}
 	r, err := s.findRun(ctx, caller, in.Invocation)
 	if in.Invocation == "" && in.Action == "" && (err == nil || status.Code(err) == codes.NotFound) {
@@ -94,7 +94,7 @@ func (s *Server) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gave
 	if err != nil {
 		return nil, err
 	}
-	asked := selected(r, in)
+	asked := requestedActions(r, in)
 	if len(asked) == 0 && (in.Action != "" || len(in.Build) > 0) {
 		return nil, status.Error(codes.FailedPrecondition, "this invocation did not send the action to the farm. Bazel skips the actions that are up to date on its own machine")
 	}
@@ -128,8 +128,8 @@ func (s *Server) findRun(ctx context.Context, caller build.ID, prefix string) (*
 	return runs[len(runs)-1], nil // as the window does: the account that used the id first
 }
 
-// selected returns the actions of a loaded run that a request names.
-func selected(r *invocation.Run, in *gavelv1.ExplainRequest) []*gavelv1.InvocationNote {
+// requestedActions returns the actions of a loaded run that a request names.
+func requestedActions(r *invocation.Run, in *gavelv1.ExplainRequest) []*gavelv1.InvocationNote {
 	return slices.DeleteFunc(slices.Clone(r.Actions), func(n *gavelv1.InvocationNote) bool {
 		if len(in.Build) > 0 {
 			return !slices.Equal(n.Build, in.Build) || in.Row != nil && (n.Row == nil || *n.Row != *in.Row)
@@ -147,7 +147,7 @@ func (s *Server) OfRun(ctx context.Context, r *invocation.Run) (*gavelv1.Explana
 	if err != nil {
 		return nil, err
 	}
-	return s.answers.Get(ctx, question{caller, r.Account, r.ID, len(r.Actions)}, func() (*gavelv1.Explanation, bool, error) {
+	return s.answers.Get(ctx, cacheKey{caller, r.Account, r.ID, len(r.Actions)}, func() (*gavelv1.Explanation, bool, error) {
 		e, err := s.OfActions(ctx, r, r.Actions, PagePatience)
 		return e, true, err
 	})

@@ -62,7 +62,7 @@ func (f *Finder) run(life context.Context, p *pull) (platform.Image, error) {
 
 // fetch resolves the pull's reference at the registry, and downloads the image unless the farm already has it.
 func (f *Finder) fetch(ctx context.Context, p *pull) (*images.Image, error) {
-	prefixes, err := f.allowing(p.ref)
+	prefixes, err := f.requireAllowed(p.ref)
 	if err != nil {
 		return nil, err
 	}
@@ -92,15 +92,15 @@ func (f *Finder) fetch(ctx context.Context, p *pull) (*images.Image, error) {
 		}
 	}
 	return img, f.Registry.PutPulled(ctx, p.ref, img, p.account, func() error {
-		if _, err := f.allowing(p.ref); err != nil {
+		if _, err := f.requireAllowed(p.ref); err != nil {
 			return err
 		}
 		return f.complete(ctx, img)
 	})
 }
 
-// allowing returns the list of allowed registries. It fails if the image's registry is not on that list.
-func (f *Finder) allowing(ref ociimage.Reference) ([]string, error) {
+// requireAllowed returns the list of allowed registries. It fails if the image's registry is not on that list.
+func (f *Finder) requireAllowed(ref ociimage.Reference) ([]string, error) {
 	prefixes, err := f.Registry.Allowed()
 	if err == nil && !ref.Under(prefixes) {
 		err = errors.New("the admin no longer allows its registry")

@@ -63,7 +63,7 @@ func (c copies) Put(ctx context.Context, items []mirror.Item) error {
 	}
 	c.store.mu.Lock()
 	defer c.store.mu.Unlock()
-	return c.store.grew(context.WithoutCancel(ctx), size, time.Now())
+	return c.store.countWritten(context.WithoutCancel(ctx), size, time.Now())
 }
 
 func texts(keys [][]byte) (out []string) {

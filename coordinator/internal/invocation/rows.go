@@ -85,14 +85,14 @@ func readHead(content []byte) *head {
 	return new(head)
 }
 
-// count updates the head with a note, and reports whether the note should also be stored in a batch row. room is the
+// addNote updates the head with a note, and reports whether the note should also be stored in a batch row. room is the
 // run's size limit. Notes about successes may fill half of it, and console output another quarter. The rest is reserved
 // for failures.
-func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
+func (h *head) addNote(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	switch n.Kind {
 	case gavelv1.InvocationNote_KIND_STATE:
 		h.TookMillis = max(h.TookMillis, n.RunMillis)
-		if !final(h.State) {
+		if !isFinalState(h.State) {
 			h.State, h.StateMillis = n.Detail, h.LastMillis
 		}
 		return false
@@ -126,16 +126,16 @@ func (h *head) count(n *gavelv1.InvocationNote, room int64) (listed bool) {
 	return h.Bytes < room/2 || Bad(n) && h.Bytes < room
 }
 
-// take updates the head with a batch of notes. It returns the content of the batch's row: a timestamp, and the notes
+// addBatch updates the head with a batch of notes. It returns the content of the batch's row: a timestamp, and the notes
 // that fit into the run's size limit.
-func (h *head) take(notes []*gavelv1.InvocationNote, nowMillis, room int64) ([]byte, error) {
+func (h *head) addBatch(notes []*gavelv1.InvocationNote, nowMillis, room int64) ([]byte, error) {
 	if h.Batches == 0 {
 		h.FirstMillis = nowMillis
 	}
 	h.Batches, h.LastMillis = h.Batches+1, max(h.LastMillis+1, nowMillis) // batches keep their order
 	kept := new(gavelv1.InvocationNotes)
 	for _, n := range notes {
-		if h.count(n, room) {
+		if h.addNote(n, room) {
 			kept.Notes, h.Bytes = append(kept.Notes, n), h.Bytes+int64(proto.Size(n))
 		}
 	}

@@ -94,13 +94,13 @@ func refutes(n *gavelv1.InvocationNote) bool {
 	return n.Kind == gavelv1.InvocationNote_KIND_DIFFERS && n.Detail == buildevents.NotConfirmed
 }
 
-// final reports whether a state is one with which Bazel ends a run. Only a refuted answer can change such a state.
-func final(state string) bool {
+// isFinalState reports whether a state is one with which Bazel ends a run. Only a refuted answer can change such a state.
+func isFinalState(state string) bool {
 	return state == buildevents.Succeeded || state == buildevents.Failed || state == buildevents.Cancelled
 }
 
-// add merges one coordinator's summary of the run into r.
-func (r *Run) add(h *head) {
+// mergeHead merges one coordinator's summary of the run into r.
+func (r *Run) mergeHead(h *head) {
 	first, last, stateAt := time.UnixMilli(h.FirstMillis), time.UnixMilli(h.LastMillis), time.UnixMilli(h.StateMillis)
 	if r.ID == "" || first.Before(r.First) {
 		r.Teller, r.ID, r.First = h.Teller, h.ID, first
@@ -110,7 +110,7 @@ func (r *Run) add(h *head) {
 	}
 	switch {
 	case r.State == buildevents.Cancelled: // Bazel's last call says "failed", and may reach another coordinator
-	case h.State == buildevents.Cancelled, h.State == buildevents.Failed, h.State != "" && !final(r.State) && (final(h.State) || stateAt.After(r.stateAt)):
+	case h.State == buildevents.Cancelled, h.State == buildevents.Failed, h.State != "" && !isFinalState(r.State) && (isFinalState(h.State) || stateAt.After(r.stateAt)):
 		r.State, r.stateAt = h.State, stateAt
 	}
 	r.Branch = cmp.Or(r.Branch, h.Branch)
@@ -119,9 +119,9 @@ func (r *Run) add(h *head) {
 	r.Caught, r.bytes = r.Caught+int(h.Caught), r.bytes+h.Bytes
 }
 
-// list sorts notes into the run's lists. Bazel resends events after a broken connection, and such duplicates are
+// fillLists sorts notes into the run's lists. Bazel resends events after a broken connection, and such duplicates are
 // counted once.
-func (r *Run) list(notes []*gavelv1.InvocationNote) {
+func (r *Run) fillLists(notes []*gavelv1.InvocationNote) {
 	targets, tests, console := map[string]*gavelv1.InvocationNote{}, map[string]*gavelv1.InvocationNote{}, map[int64]*gavelv1.InvocationNote{}
 	var failures, differences, catches firstNotes
 	r.RepeatedFailures, r.DifferingTests = 0, 0

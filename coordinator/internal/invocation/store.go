@@ -98,8 +98,8 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 	return nil
 }
 
-// room returns the maximum number of bytes that this coordinator stores for one run.
-func (s *Store) room() int64 { return min(maxRunBytes, s.limit/runShare) }
+// runLimit returns the maximum number of bytes that this coordinator stores for one run.
+func (s *Store) runLimit() int64 { return min(maxRunBytes, s.limit/runShare) }
 
 func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) {
 	err = s.table.scan(ctx, key, func(_, content []byte) { found = content })
@@ -118,7 +118,7 @@ func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string
 	}
 	h := readHead(old)
 	h.Teller, h.ID = from, id
-	batch, err := h.take(notes, now.UnixMilli(), s.room())
+	batch, err := h.addBatch(notes, now.UnixMilli(), s.runLimit())
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string
 	if err := s.table.put(keys, [][]byte{wire.Encode(h), batch}); err != nil {
 		return nil, err
 	}
-	return keys, s.grew(ctx, minRunBytes+len(batch), now)
+	return keys, s.countWritten(ctx, minRunBytes+len(batch), now)
 }
 
 // List returns the runs with the given id, or all runs if id is empty, the newest first. It does not fill in their
@@ -145,8 +145,8 @@ func (s *Store) List(ctx context.Context, id string) ([]*Run, error) {
 			if runs[key] == nil {
 				runs[key] = new(Run)
 			}
-			runs[key].add(h)
-			runs[key].Incomplete = runs[key].Incomplete || h.Bytes >= s.room()/2 // see head.count
+			runs[key].mergeHead(h)
+			runs[key].Incomplete = runs[key].Incomplete || h.Bytes >= s.runLimit()/2 // see head.addNote
 		}
 	})
 	for _, r := range runs {
@@ -166,6 +166,6 @@ func NewestFirst(a, b *Run) int {
 func (s *Store) Load(ctx context.Context, r *Run) error {
 	var batches [][]byte
 	err := s.table.scan(ctx, r.key().prefix(batchRow), func(_, content []byte) { batches = append(batches, content) })
-	r.list(notesOf(batches))
+	r.fillLists(notesOf(batches))
 	return err
 }

@@ -138,7 +138,7 @@ func TestARunSaysThatNotesAreMissing(t *testing.T) {
 	}
 	tell(t, s, 1, 1, "whole", 1, built(1))
 	tell(t, s, 1, 1, "cut", 2, &note{Detail: buildevents.Incomplete})
-	tell(t, s, 1, 1, "full", 3, built(s.room()/2), built(1))
+	tell(t, s, 1, 1, "full", 3, built(s.runLimit()/2), built(1))
 	for id, want := range map[string]bool{"whole": false, "cut": true, "full": true} {
 		if got := load(t, s, id).Incomplete; got != want {
 			t.Errorf("%s: %v", id, got)

@@ -21,7 +21,7 @@ func TestTheCriticalPathFollowsInputs(t *testing.T) {
 	r := new(Run)
 	early := timed("last and short", 5, 0, 2000, 50, 40)
 	early.Times = &gavelv1.ActionTimes{Step: 5, Early: true}
-	r.list([]*note{
+	r.fillLists([]*note{
 		timed("a", 1, 0, 1000, 200, 100), timed("b", 2, 1, 1200, 200, 100), timed("long and alone", 3, 0, 1000, 500, 400), timed("c", 4, 2, 1450, 200, 100),
 		{Kind: gavelv1.InvocationNote_KIND_VERIFIED, Times: &gavelv1.ActionTimes{Step: 5, VerifyMillis: 70, Confirmations: 2}}, early,
 	})
@@ -40,7 +40,7 @@ func TestTheCriticalPathFollowsInputs(t *testing.T) {
 
 func TestMadeUpTimesStayWithinTheirAnswer(t *testing.T) {
 	r := new(Run)
-	r.list([]*note{timed("a", 1, 2, 1, 100, math.MaxInt64), timed("b", 2, 1, math.MaxInt64, math.MinInt64, -1), timed("c", 3, 3, 1, 25, 0)})
+	r.fillLists([]*note{timed("a", 1, 2, 1, 100, math.MaxInt64), timed("b", 2, 1, math.MaxInt64, math.MinInt64, -1), timed("c", 3, 3, 1, 25, 0)})
 	got := r.Timing()
 	for i, want := range []Phases{{RunMillis: 100}, {FetchMillis: 5, VerifyMillis: 20}, {}} {
 		if got.Steps[i].Phases != want {

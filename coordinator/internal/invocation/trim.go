@@ -13,8 +13,8 @@ import (
 // slack returns how many bytes below the size limit a trim goes. That many bytes may be written before the next trim.
 func (s *Store) slack() int64 { return s.limit / 8 }
 
-// grew counts written bytes, and trims the store once they may have used up the slack. The caller must hold s.mu.
-func (s *Store) grew(ctx context.Context, bytes int, now time.Time) error {
+// countWritten counts written bytes, and trims the store once they may have used up the slack. The caller must hold s.mu.
+func (s *Store) countWritten(ctx context.Context, bytes int, now time.Time) error {
 	if s.written += int64(bytes); s.written <= s.slack() {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (s *Store) trim(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	stay := s.staying(runs, now)
+	stay := s.runsToKeep(runs, now)
 	for _, r := range runs {
 		if !stay[r.key()] {
 			if err := s.remove(ctx, r.key()); err != nil {
@@ -89,10 +89,10 @@ func (s *Store) remove(ctx context.Context, run runKey) error {
 	return s.table.remove(keys)
 }
 
-// staying selects the runs to keep from a list that is sorted newest first. While the runs are too large in total, the
+// runsToKeep selects the runs to keep from a list that is sorted newest first. While the runs are too large in total, the
 // account that uses the most space loses its oldest run. So no account can push out a smaller one. All jobs of a CI
 // rule count as one account.
-func (s *Store) staying(runs []*Run, now time.Time) map[runKey]bool {
+func (s *Store) runsToKeep(runs []*Run, now time.Time) map[runKey]bool {
 	type holder struct {
 		runs  []*Run
 		bytes int64

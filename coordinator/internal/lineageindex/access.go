@@ -25,17 +25,17 @@ type question struct {
 	stranger bool
 
 	rules  map[owner]string // caches the results of ruleOf
-	owners map[owner]right
-	steps  map[lineage.Step]right // the caller's rights to single steps, which may exceed its right to their owner's steps
-	silent []string               // the coordinators that did not answer
-	listed map[build.ID]bool      // the withdrawn builds in the status list; nil until the list is read
-	failed error                  // the first error from looking up a right or a withdrawal; the Lineage call then fails
-	beside []lineage.Step         // the last steps of the proof that the caller is assembling (ProducersRequest.Beside)
-	byPath bool                   // the caller asks for files at certain paths (ProducersRequest.Paths)
+	owners map[owner]accessLevel
+	steps  map[lineage.Step]accessLevel // the caller's rights to single steps, which may exceed its right to their owner's steps
+	silent []string                     // the coordinators that did not answer
+	listed map[build.ID]bool            // the withdrawn builds in the status list; nil until the list is read
+	failed error                        // the first error from looking up a right or a withdrawal; the Lineage call then fails
+	beside []lineage.Step               // the last steps of the proof that the caller is assembling (ProducersRequest.Beside)
+	byPath bool                         // the caller asks for files at certain paths (ProducersRequest.Paths)
 }
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {
-	q := &question{Server: s, ctx: ctx, caller: caller, owners: map[owner]right{}, steps: map[lineage.Step]right{}, rules: map[owner]string{}}
+	q := &question{Server: s, ctx: ctx, caller: caller, owners: map[owner]accessLevel{}, steps: map[lineage.Step]accessLevel{}, rules: map[owner]string{}}
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
 		job, _ := st.Job(caller)
 		q.self, q.mate = owner{Account: caller, Job: job.Run, Isolated: job.Isolated}, st.Teammate(caller, "")
@@ -44,20 +44,20 @@ func (s *Server) ask(ctx context.Context, caller build.ID) *question {
 	return q
 }
 
-// right is the level of access that a caller has to a step.
-type right uint8
+// accessLevel is the level of access that a caller has to a step.
+type accessLevel uint8
 
 const (
 	// public lets the caller see only the facts in the transparency log.
-	public right = iota
+	public accessLevel = iota
 	// readable also lets the caller read the step's command and inputs.
 	readable
 	// own grants the same access as readable. In addition, the caller's builds may have used the step's result as an input.
 	own
 )
 
-// towards returns the access right that the caller has to all steps of the owner o.
-func (q *question) towards(o owner) right {
+// rightToOwner returns the access right that the caller has to all steps of the owner o.
+func (q *question) rightToOwner(o owner) accessLevel {
 	r, known := q.owners[o]
 	if !known {
 		r = q.relation(o)
@@ -66,7 +66,7 @@ func (q *question) towards(o owner) right {
 	return r
 }
 
-func (q *question) relation(o owner) right {
+func (q *question) relation(o owner) accessLevel {
 	if q.stranger {
 		return public
 	}
@@ -108,12 +108,12 @@ func (q *question) jobOf(o owner) (rule string, payer build.ID) {
 	return "", payer
 }
 
-// right returns the caller's access right to a run. Call q.look on the run first.
-func (q *question) right(r *run) right { return max(q.byOwner(r), q.steps[r.Step]) }
+// right returns the caller's access right to a run. Call q.loadRights on the run first.
+func (q *question) right(r *run) accessLevel { return max(q.byOwner(r), q.steps[r.Step]) }
 
 // byOwner returns the access that the caller has to a run because of who owns the run. A customer gets only public
 // access to a step that another account ran in a private pool, even if that account has since become a customer too.
-func (q *question) byOwner(r *run) right {
+func (q *question) byOwner(r *run) accessLevel {
 	private := false
 	if q.mate.Customer && r.Account != q.caller {
 		q.Farm.FSM.Read(func(st *raftfsm.State) {
@@ -124,12 +124,12 @@ func (q *question) byOwner(r *run) right {
 	if private {
 		return public
 	}
-	return q.towards(r.owner)
+	return q.rightToOwner(r.owner)
 }
 
-// look fills q.steps with the caller's rights to other accounts' runs. The right is `own` if the cache gave the caller the run's result. It
+// loadRights fills q.steps with the caller's rights to other accounts' runs. The right is `own` if the cache gave the caller the run's result. It
 // is `readable` if the caller has uploaded the same action and inputs, which the cache also requires before it shares a result.
-func (q *question) look(runs []*run) error {
+func (q *question) loadRights(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run
 	for _, r := range runs {

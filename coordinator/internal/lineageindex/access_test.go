@@ -92,7 +92,7 @@ func TestACoordinatorWithoutAPulseIsGivenUpEarly(t *testing.T) {
 		return looks > 1 // its pulse stops during the call
 	}
 	q := s.ask(t.Context(), build.ID{1})
-	must(q.everywhere(&gavelv1.AnsweredRequest{}))
+	must(q.askAllCoordinators(&gavelv1.AnsweredRequest{}))
 	if !errors.Is(ended, context.Canceled) || looks != 2 || !slices.Equal(q.silent, []string{"two"}) {
 		t.Errorf("after %d looks the call ended with %v, and %q are named as silent", looks, ended, q.silent)
 	}
@@ -105,7 +105,7 @@ func TestAFullDiskEndsTheWaitForTheLog(t *testing.T) {
 		looks++
 		return looks > 1 // the disk fills during the wait
 	}
-	ctx, cancel := s.ask(t.Context(), build.ID{1}).forLog()
+	ctx, cancel := s.ask(t.Context(), build.ID{1}).logWaitContext()
 	defer cancel()
 	<-ctx.Done()
 	if !errors.Is(ctx.Err(), context.Canceled) || looks != 2 {
@@ -121,7 +121,7 @@ func TestOneCallWaitsOnceForASilentCoordinator(t *testing.T) {
 		return errors.New("no answer")
 	})
 	ask := func(q *question, in *gavelv1.AnsweredRequest, _ func(*gavelv1.AnsweredResponse) error) error {
-		_, err := q.everywhere(in)
+		_, err := q.askAllCoordinators(in)
 		return err
 	}
 	for call, p := range []*inProcess{{s: s}, {s: s}} {

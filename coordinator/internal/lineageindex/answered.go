@@ -81,8 +81,8 @@ func malformed(err error) error {
 	return status.Errorf(codes.InvalidArgument, "invalid request: %v", err)
 }
 
-// everywhere sends a request to all coordinators and merges their answers. It adds those that do not answer to q.silent.
-func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
+// askAllCoordinators sends a request to all coordinators and merges their answers. It adds those that do not answer to q.silent.
+func (q *question) askAllCoordinators(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredResponse, error) {
 	if in.Account == nil {
 		in.Account = q.caller[:]
 	}
@@ -110,7 +110,7 @@ func (q *question) everywhere(in *gavelv1.AnsweredRequest) (*gavelv1.AnsweredRes
 
 // answerOf asks one coordinator, and returns nil if it does not answer.
 func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv1.AnsweredResponse {
-	ctx, cancel := waiting(q.ctx, peerTimeout, func() bool { return q.Silent != nil && q.Silent(p) })
+	ctx, cancel := waitContext(q.ctx, peerTimeout, func() bool { return q.Silent != nil && q.Silent(p) })
 	defer cancel()
 	out, _ := gavelv1.NewLineageClient(p.Conn).Answered(ctx, in, grpc.MaxCallRecvMsgSize(api.MaxAnswerBytes))
 	return out
@@ -119,7 +119,7 @@ func (q *question) answerOf(p members.Peer, in *gavelv1.AnsweredRequest) *gavelv
 // filterGiven returns those of the steps whose results the cache has served to the account. It asks all coordinators.
 func (q *question) filterGiven(account build.ID, steps []lineage.Step) (out []lineage.Step, err error) {
 	for part := range slices.Chunk(steps, remote.MaxAsked) {
-		all, err := q.everywhere(&gavelv1.AnsweredRequest{Account: account[:], Steps: remote.StepMessages(part)})
+		all, err := q.askAllCoordinators(&gavelv1.AnsweredRequest{Account: account[:], Steps: remote.StepMessages(part)})
 		if err != nil {
 			return nil, err
 		}
@@ -141,7 +141,7 @@ type unlogged struct {
 
 // provisional asks all coordinators for provisional answers that are refuted or have no verdict yet. It omits those the caller may not read.
 func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err error) {
-	all, err := q.everywhere(in)
+	all, err := q.askAllCoordinators(in)
 	for _, a := range all.GetAnswers() {
 		u := unlogged{&run{Step: lineage.Step{Row: lineage.Alone}, Refuted: a.RefutedBy != nil}, new(build.Manifest), a.Signature}
 		copy(u.run.Account[:], a.Account)

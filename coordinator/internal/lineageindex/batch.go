@@ -59,8 +59,8 @@ func (b *batch) commit(next uint64) error {
 	})
 }
 
-// ran holds a run together with its workers, action and manifests. batch.add derives the run's index entries from it.
-type ran struct {
+// indexedRun holds a run together with its workers, action and manifests. batch.add derives the run's index entries from it.
+type indexedRun struct {
 	run
 	worker []build.ID      // the workers that produced the result
 	action *action.Action  // nil if the action is no longer in the store
@@ -68,7 +68,7 @@ type ran struct {
 	upheld *build.Manifest // for a refuted run: the delivered result, or nil
 }
 
-func (b *batch) add(ctx context.Context, r *ran) error {
+func (b *batch) add(ctx context.Context, r *indexedRun) error {
 	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])
 	b.put(bucketResults, r.result.Bytes(), r.key[:])
 	upheld, newestFirst := namesOf(r.upheld), r.key.inverted()
@@ -99,7 +99,7 @@ func (b *batch) add(ctx context.Context, r *ran) error {
 }
 
 // addInputs indexes a run's input tree and packages. It returns the nodes of the input root and, if there is one, of the package list.
-func (b *batch) addInputs(ctx context.Context, r *ran) ([]node, error) {
+func (b *batch) addInputs(ctx context.Context, r *indexedRun) ([]node, error) {
 	if r.action == nil {
 		return nil, errGone
 	}

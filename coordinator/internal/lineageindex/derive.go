@@ -176,12 +176,12 @@ func (b *batch) keepEnds(s *settled, m *build.Manifest) error {
 }
 
 // ran returns step i of the build, ready for batch.add. variant is 0 for the delivered result, and otherwise the attempt's index plus 1.
-func (s *settled) ran(i, variant int, result *build.Manifest) *ran {
+func (s *settled) ran(i, variant int, result *build.Manifest) *indexedRun {
 	row := i
 	if s.rows == 0 {
 		row = lineage.Alone
 	}
-	r := &ran{result: result, run: run{
+	r := &indexedRun{result: result, run: run{
 		key: keyOf(s.item, row, variant), Step: lineage.Step{Build: s.Build.ID, Row: row}, owner: ownerOf(&s.Build),
 		WallMillis: s.WallMillis, Assurance: s.Build.AssuranceIn(&s.Params, row),
 	}}

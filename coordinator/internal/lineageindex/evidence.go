@@ -68,7 +68,7 @@ func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 			}
 		}
 	})
-	ctx, cancel := q.forLog()
+	ctx, cancel := q.logWaitContext()
 	defer cancel()
 	for {
 		raw, err := q.Logged.ReadFile(evidence.StatusPath, evidence.MaxStatusBytes)
@@ -126,7 +126,7 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 		}
 		out, runs = append(out, p), append(runs, p.run)
 	}
-	return out, q.look(runs)
+	return out, q.loadRights(runs)
 }
 
 // delivered returns the run of a step's delivered result. If the run is not indexed, delivered waits for the index and looks again.
@@ -199,7 +199,7 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 // statements reveal the command, so they are added only if the caller may read a step, that is, if out.Actions is not empty.
 // One readable row of a shift is enough, because the shift's own command reveals only the number of rows.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
-	ctx, cancel := g.forLog()
+	ctx, cancel := g.logWaitContext()
 	defer cancel()
 	for {
 		if at, err := g.Farm.Covered(b.ID); err != nil {
@@ -229,14 +229,14 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 		return err // not a shift: an output with the name of the exit statuses' file is an ordinary output, and must not be sent
 	}
 	out.Ends, err = endsOf(g.ctx, g.Store, m)
-	return g.lacks(err, "the exit statuses of the build's rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
+	return g.explainMissing(err, "the exit statuses of the build's rows", lineage.Step{Build: b.ID, Row: lineage.Alone})
 }
 
 // sendRecipes sends the actions, commands and directories of some steps of a build, and nothing of its other steps.
 func (g *gathering) sendRecipes(b *build.Build, steps []lineage.Step) error {
 	all, err := readRecipes(g.ctx, g.Store, &b.Terms)
 	if err != nil {
-		return g.lacks(err, "the step's action and command", steps[0])
+		return g.explainMissing(err, "the step's action and command", steps[0])
 	}
 	out := &gavelv1.EvidenceResponse{}
 	if all.rows == 0 || len(steps) == all.rows && len(b.DeliveredRows()) == 0 { // without row digests, a reader can check a row only against the list of all rows
@@ -267,7 +267,7 @@ func (g *gathering) sendDirectory(d cas.Digest, path []string, of lineage.Step) 
 	g.sent[d] = true
 	raw, err := readBlob(g.ctx, g.Store, d)
 	if err != nil {
-		return g.lacks(err, fmt.Sprintf("the list of the step's inputs in %q", "/"+strings.Join(path, "/")), of)
+		return g.explainMissing(err, fmt.Sprintf("the list of the step's inputs in %q", "/"+strings.Join(path, "/")), of)
 	}
 	dir, err := tree.ParseDirectory(raw)
 	if err == nil {
@@ -279,8 +279,8 @@ func (g *gathering) sendDirectory(d cas.Digest, path []string, of lineage.Step) 
 	return err
 }
 
-// lacks converts errGone to an error that names the missing part of a step's evidence. It returns other errors unchanged.
-func (g *gathering) lacks(err error, what string, of lineage.Step) error {
+// explainMissing converts errGone to an error that names the missing part of a step's evidence. It returns other errors unchanged.
+func (g *gathering) explainMissing(err error, what string, of lineage.Step) error {
 	if !errors.Is(err, errGone) {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 //   - bucketRuns: the number of removed runs
 
 // Expire removes the steps of builds that settled before the day of `before`, and the directories that only those steps
-// used. It keeps the runs that Server.survey returns. It also keeps each build's position in the log, to tell an expired
+// used. It keeps the runs that Server.runsToKeep returns. It also keeps each build's position in the log, to tell an expired
 // step from one that is not indexed yet. Because Expire reads the whole index, it does nothing until 1/expireShare of the
 // indexed log items have expired. After a crash, the next call resumes the work.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
@@ -28,7 +28,7 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	if end == nil || err != nil {
 		return err
 	}
-	stays, err := s.survey(ctx, *end, day)
+	stays, err := s.runsToKeep(ctx, *end, day)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 			return !bytes.HasPrefix(holder, to)
 		}},
 		{bucketWorkers, func(_ reading, _, v []byte) bool {
-			var w known
+			var w knownWorker
 			return wire.Decode(v, &w) == nil && dayOf(w.WallMillis) < day
 		}},
 		{bucketGone, oldRun}, {bucketRuns, oldRun}, {bucketResults, oldRun},

@@ -134,8 +134,8 @@ func (s *Server) Run(ctx context.Context) {
 // wake ends the pause of Run.
 func (s *Server) wake() { retry.Wake(s.wanted) }
 
-// current waits until this coordinator has applied all Raft entries that were committed before the call.
-func (q *question) current() error {
+// awaitApplied waits until this coordinator has applied all Raft entries that were committed before the call.
+func (q *question) awaitApplied() error {
 	if err := q.Farm.CatchUp(q.ctx); err != nil {
 		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())
 	}
@@ -144,7 +144,7 @@ func (q *question) current() error {
 
 // catchUp waits until the index has every build that has settled in the farm.
 func (q *question) catchUp() error {
-	if err := q.current(); err != nil {
+	if err := q.awaitApplied(); err != nil {
 		return err
 	}
 	return q.awaitIndex()

@@ -257,7 +257,7 @@ func TestEvidenceOutlivesTheSweep(t *testing.T) {
 		}
 	}
 	again := f.index()
-	if gone := must(again.gone()); !maps.Equal(gone, map[owner]uint64{{Account: build.ID{1}}: 2}) || len(must(x.gone())) > 0 {
+	if gone := must(again.countUnreadable()); !maps.Equal(gone, map[owner]uint64{{Account: build.ID{1}}: 2}) || len(must(x.countUnreadable())) > 0 {
 		t.Errorf("the steps without inputs are %v", gone)
 	}
 	if len(must(again.makers(sumOf("a.o"), build.ID{}, func(owner) bool { return false }))) != 1 {
@@ -274,11 +274,11 @@ func TestTheEndsOfAShiftAreKeptOrCountedAsGone(t *testing.T) {
 	for path := range f.files {
 		f.files[path] = must(m, err).Bytes()
 	}
-	if gone := must(f.index().gone()); !maps.Equal(gone, map[owner]uint64{{Account: build.ID{1}}: 2}) {
+	if gone := must(f.index().countUnreadable()); !maps.Equal(gone, map[owner]uint64{{Account: build.ID{1}}: 2}) {
 		t.Errorf("the steps that a recall cannot follow are %v", gone)
 	}
 	f.put(ends)
-	if x := f.index(); len(must(x.gone())) > 0 || !x.needs(cas.Of(ends).Hash, 0) {
+	if x := f.index(); len(must(x.countUnreadable())) > 0 || !x.needs(cas.Of(ends).Hash, 0) {
 		t.Error("the sweeper may take the ends, or their rows count as gone")
 	}
 }

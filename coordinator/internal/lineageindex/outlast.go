@@ -14,14 +14,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// survey returns the runs that Expire must keep, because without them a bad file would pass verification:
+// runsToKeep returns the runs that Expire must keep, because without them a bad file would pass verification:
 //
 //   - a run that is refuted or withdrawn;
 //   - a run whose result differs from a reproduced run of the same action, and all reproduced runs of that action;
 //   - each account's best run that made an input of a newer step, so that the input is not mistaken for a source file.
 //
-// day is the first day to keep, and end is the key of the first run to keep. survey also fills bucketExpired.
-func (s *Server) survey(ctx context.Context, end runKey, day uint32) (map[runKey]bool, error) {
+// day is the first day to keep, and end is the key of the first run to keep. runsToKeep also fills bucketExpired.
+func (s *Server) runsToKeep(ctx context.Context, end runKey, day uint32) (map[runKey]bool, error) {
 	x, q := s.Index, s.ask(ctx, build.ID{})
 	stays, used := map[runKey]bool{}, map[node]bool{}
 	err := x.eachKey(ctx, bucketRuns, func(k []byte) error {

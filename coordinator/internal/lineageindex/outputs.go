@@ -17,7 +17,7 @@ func outputName(o lineage.Output) lineage.Sum {
 // addDisputed indexes an early answer that differs from the delivered result of a non-reproducible build. The answer
 // may be honest, so no proof and no recall lists it. But it may also be a copy of an older verified file, so it is
 // indexed by its output paths, where Bazel's gate finds it.
-func (b *batch) addDisputed(r *ran) {
+func (b *batch) addDisputed(r *indexedRun) {
 	r.Refuted = true
 	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])
 	b.put(bucketResults, r.result.Bytes(), r.key[:])

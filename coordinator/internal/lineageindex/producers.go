@@ -19,7 +19,7 @@ import (
 // producer is a run that made a file, with the calling account's access to that run and its relation to it.
 type producer struct {
 	maker
-	right right
+	right accessLevel
 	// mine is true if the calling account requested the run's action, or got its result from the cache. beside is true if
 	// the owner of one of the proof's final steps (question.beside) did so.
 	mine, beside bool
@@ -95,7 +95,7 @@ func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]prod
 	if err != nil {
 		return nil, err
 	}
-	if err := q.current(); err != nil {
+	if err := q.awaitApplied(); err != nil {
 		return nil, err
 	}
 	late, err := q.unsettled()
@@ -107,7 +107,7 @@ func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]prod
 	}
 	var runs []*run
 	for file := range found {
-		makers, err := q.Index.makers(file, q.caller, func(o owner) bool { return q.towards(o) != public })
+		makers, err := q.Index.makers(file, q.caller, func(o owner) bool { return q.rightToOwner(o) != public })
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]prod
 			}
 		}
 	}
-	if err := q.look(append(runs, last...)); err != nil {
+	if err := q.loadRights(append(runs, last...)); err != nil {
 		return nil, err
 	}
 	if err := q.relate(found, last); err != nil {

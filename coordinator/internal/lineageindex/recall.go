@@ -83,8 +83,8 @@ func suspectsOf(m *build.Manifest) (out []suspect) {
 	return out
 }
 
-// asked returns the node that a recall request names. inLog is true if the public log shows which steps used the node.
-func asked(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
+// recallTarget returns the node that a recall request names. inLog is true if the public log shows which steps used the node.
+func recallTarget(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 	var sum lineage.Sum
 	switch of := in.Of.(type) {
 	case *gavelv1.RecallRequest_Worker:
@@ -121,7 +121,7 @@ func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.Re
 		}
 		in = &gavelv1.RecallRequest{Of: &gavelv1.RecallRequest_Worker{Worker: id[:]}}
 	}
-	first, inLog, err := asked(in)
+	first, inLog, err := recallTarget(in)
 	if err != nil {
 		return malformed(err)
 	}
@@ -145,7 +145,7 @@ func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.Re
 		return err
 	}
 	err = q.Index.recall(first, more, func(runs []*run, depth int) ([]*run, error) {
-		err := q.look(runs)
+		err := q.loadRights(runs)
 		return slices.DeleteFunc(runs, func(r *run) bool { return q.right(r) == public && (depth > 0 || !inLog || r.Refuted) }), err
 	}, visit)
 	if err != nil {
@@ -179,12 +179,12 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 // inLog is true if the node `of` is a worker or an image.
 func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
-	gone, err := q.Index.gone()
+	gone, err := q.Index.countUnreadable()
 	if err == nil {
 		out.SinceMillis, out.UnknownInputs, err = q.Index.unsearched(of, inLog)
 	}
 	for o, steps := range gone {
-		if q.towards(o) != public {
+		if q.rightToOwner(o) != public {
 			out.UnknownInputs += steps
 		}
 	}
@@ -195,7 +195,7 @@ func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, err
 		}
 	})
 	for _, o := range live {
-		if q.towards(o) != public {
+		if q.rightToOwner(o) != public {
 			out.Unsettled++
 		}
 	}

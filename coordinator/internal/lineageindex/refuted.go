@@ -58,7 +58,7 @@ func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *ru
 		return nil, err
 	}
 	for _, other := range others {
-		if q.towards(other.owner) != own || q.withStatus(other).Refuted || !other.canRefute(r) {
+		if q.rightToOwner(other.owner) != own || q.withStatus(other).Refuted || !other.canRefute(r) {
 			continue
 		}
 		if m, err := q.Index.result(other.key); err != nil || agrees(m) {

@@ -54,10 +54,10 @@ func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 		}
 	}
 	mine, beside, asked := map[*run]bool{}, map[*run]bool{}, map[owner]bool{}
-	err := q.had(q.self, runs, mine)
+	err := q.markReceived(q.self, runs, mine)
 	for _, r := range last {
 		if err == nil && !asked[r.owner] && q.right(r) != public && r.Account != q.caller {
-			asked[r.owner], err = true, q.had(r.owner, runs, beside)
+			asked[r.owner], err = true, q.markReceived(r.owner, runs, beside)
 		}
 	}
 	asker := slices.ContainsFunc(last, func(r *run) bool { return r.Account == q.caller })
@@ -78,9 +78,9 @@ func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	return err
 }
 
-// had sets marked[r] for each run r that the owner requested, or whose result the owner got from the cache. The jobs of one
+// markReceived sets marked[r] for each run r that the owner requested, or whose result the owner got from the cache. The jobs of one
 // CI rule count as one owner, because a runner may keep Bazel's outputs for the next job.
-func (q *question) had(o owner, runs []*run, marked map[*run]bool) error {
+func (q *question) markReceived(o owner, runs []*run, marked map[*run]bool) error {
 	rule := q.ruleOf(o)
 	var steps []lineage.Step
 	for _, r := range runs {

@@ -110,8 +110,8 @@ func (x *Index) reproduced(action lineage.Sum) ([]*run, error) {
 	return x.runs(keys[max(0, len(keys)-maxCandidates):])
 }
 
-// gone counts, for each owner, the steps whose inputs or results could not be read when they were indexed.
-func (x *Index) gone() (steps map[owner]uint64, err error) {
+// countUnreadable counts, for each owner, the steps whose inputs or results could not be read when they were indexed.
+func (x *Index) countUnreadable() (steps map[owner]uint64, err error) {
 	steps = map[owner]uint64{}
 	err = x.read(func(r reading) error {
 		return r.in(bucketGone).ForEach(func(_, raw []byte) error {

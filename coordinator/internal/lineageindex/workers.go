@@ -19,18 +19,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// known is a worker's name and the time of its last build. The index stores them because the farm state forgets closed workers.
-type known struct {
+// knownWorker is a worker's name and the time of its last build. The index stores them because the farm state forgets closed workers.
+type knownWorker struct {
 	id         build.ID // not encoded
 	Name       string
 	WallMillis int64 // the time of the worker's last build; zero if it has had none
 }
 
 // Code implements wire.Record.
-func (w *known) Code(c *wire.Coder) { c.String(&w.Name, math.MaxUint16); c.I64(&w.WallMillis) }
+func (w *knownWorker) Code(c *wire.Coder) { c.String(&w.Name, math.MaxUint16); c.I64(&w.WallMillis) }
 
-// fits reports whether text is the worker's name, its name after expiry (NAME.ID, with 8 hex digits), or at least 8 leading digits of its id.
-func (w *known) fits(text string) bool {
+// matches reports whether text is the worker's name, its name after expiry (NAME.ID, with 8 hex digits), or at least 8 leading digits of its id.
+func (w *knownWorker) matches(text string) bool {
 	id := hex.EncodeToString(w.id[:])
 	return text == w.Name || text == w.Name+"."+id[:8] || len(text) >= 8 && strings.HasPrefix(id, strings.ToLower(text))
 }
@@ -38,31 +38,31 @@ func (w *known) fits(text string) bool {
 func (b *batch) addWorkers(t *build.Transcript) {
 	for i := range t.Build.Attempts {
 		if p, ok := t.Party(t.Build.Attempts[i].Worker); ok {
-			b.put(bucketWorkers, wire.Encode(&known{Name: p.Name, WallMillis: t.WallMillis}), p.ID[:])
+			b.put(bucketWorkers, wire.Encode(&knownWorker{Name: p.Name, WallMillis: t.WallMillis}), p.ID[:])
 		}
 	}
 }
 
 // worker returns the id of the one worker that text names. It searches the index and `accounts`, and fails if none or several match.
-func (x *Index) worker(text string, accounts []known) (build.ID, error) {
-	found := map[build.ID]known{}
+func (x *Index) worker(text string, accounts []knownWorker) (build.ID, error) {
+	found := map[build.ID]knownWorker{}
 	for _, w := range accounts {
-		if w.fits(text) {
+		if w.matches(text) {
 			found[w.id] = w
 		}
 	}
 	err := x.read(func(r reading) error {
 		return r.in(bucketWorkers).ForEach(func(id, raw []byte) error {
-			var w known
+			var w knownWorker
 			copy(w.id[:], id)
 			err := wire.Decode(raw, &w)
-			if err == nil && w.fits(text) {
+			if err == nil && w.matches(text) {
 				found[w.id] = w
 			}
 			return err
 		})
 	})
-	all := slices.SortedFunc(maps.Values(found), func(a, b known) int {
+	all := slices.SortedFunc(maps.Values(found), func(a, b knownWorker) int {
 		return cmp.Or(cmp.Compare(b.WallMillis, a.WallMillis), wire.Compare32(a.id, b.id))
 	})
 	switch {
@@ -92,11 +92,11 @@ func (q *question) workerNamed(text string) (build.ID, error) {
 	if err := q.catchUp(); err != nil {
 		return build.ID{}, err
 	}
-	var accounts []known
+	var accounts []knownWorker
 	q.Farm.FSM.Read(func(st *raftfsm.State) {
 		for _, a := range st.Accounts() {
 			if a.Role == escrow.Worker {
-				accounts = append(accounts, known{id: a.ID, Name: a.Name})
+				accounts = append(accounts, knownWorker{id: a.ID, Name: a.Name})
 			}
 		}
 	})

@@ -14,7 +14,7 @@ func TestGoneWorkersAreFoundAndNamesakesToldApart(t *testing.T) {
 		f.settle(order{account: 1, worker: worker, wallMillis: int64(i+1) * dayMillis}, &fakeStep{outputs: []string{name}})
 		f.builds[i].Parties = []build.Party{{ID: build.ID{worker}, Name: name}}
 	}
-	x, present := f.index(), []known{{id: build.ID{0xa2}, Name: "pod"}, {id: build.ID{7}, Name: "pod"}, {id: build.ID{8}, Name: "new"}}
+	x, present := f.index(), []knownWorker{{id: build.ID{0xa2}, Name: "pod"}, {id: build.ID{7}, Name: "pod"}, {id: build.ID{8}, Name: "new"}}
 	for text, want := range map[string]byte{"gone": 0xa3, "new": 8, "A1000000": 0xa1, "pod.a1000000": 0xa1, "a2" + strings.Repeat("0", 62): 0xa2} {
 		if got, err := x.worker(text, present); err != nil || got != (build.ID{want}) {
 			t.Errorf("%s is %x, %v", text, got, err)

@@ -24,7 +24,7 @@ func LinkFiles(dir, own string) error {
 	changed := map[string]bool{}
 	for _, below := range []string{logs, images + "/records", images + "/names", images + "/allowed"} {
 		err := fs.WalkDir(os.DirFS(dir), below, func(name string, e fs.DirEntry, err error) error {
-			if err == nil && e.Type().IsRegular() && !strings.HasPrefix(e.Name(), ".") && !has(own, name) {
+			if err == nil && e.Type().IsRegular() && !strings.HasPrefix(e.Name(), ".") && !hasOrRemoved(own, name) {
 				for parent := name; parent != "."; {
 					parent = filepath.Dir(parent)
 					changed[parent] = true
@@ -45,9 +45,9 @@ func LinkFiles(dir, own string) error {
 	return nil
 }
 
-// has reports whether a store contains a file. It also returns true for a file of the image registry that the store has
+// hasOrRemoved reports whether a store contains a file. It also returns true for a file of the image registry that the store has
 // deliberately removed.
-func has(store, name string) bool {
+func hasOrRemoved(store, name string) bool {
 	_, absent := os.Lstat(filepath.Join(store, name))
 	if key, ok := strings.CutPrefix(name, images+"/"); ok && absent != nil {
 		_, absent = os.Lstat(filepath.Join(store, images, "revisions", key))

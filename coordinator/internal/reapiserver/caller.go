@@ -49,20 +49,20 @@ func (c *caller) reader() build.ID {
 
 // identify returns the caller of a call, or errNoKey.
 func (d *Service) identify(ctx context.Context) (*caller, error) {
-	if c, present, err := d.bearer(ctx); present {
+	if c, present, err := d.tokenCaller(ctx); present {
 		return c, err
 	}
 	if api.HasToken(ctx) || d.Local == nil || !fromHere(ctx) {
 		return nil, errNoKey
 	}
-	return d.neighbour(ctx)
+	return d.localCaller(ctx)
 }
 
-// recorded returns the source of the order under which an earlier process gave answers, so that they can still be
+// sourceOfOrphaned returns the source of the order under which an earlier process gave answers, so that they can still be
 // confirmed.
-func (d *Service) recorded(o answers.Order) (source, error) {
+func (d *Service) sourceOfOrphaned(o answers.Order) (source, error) {
 	if o.ID != (build.ID{}) {
-		return d.recordedStanding(o)
+		return d.sourceOfStandingOrder(o)
 	}
 	if d.Local == nil {
 		return source{}, status.Error(codes.FailedPrecondition, "these answers were served to callers without a key, but local_key is not set any more")
@@ -83,9 +83,9 @@ func (d *Service) Caller(ctx context.Context) ([32]byte, error) {
 	return c.reader(), nil
 }
 
-// wants returns how thoroughly a caller of the action cache requires results to be verified. A caller with a key states
+// requiredAssurance returns how thoroughly a caller of the action cache requires results to be verified. A caller with a key states
 // that in the call's headers.
-func (d *Service) wants(ctx context.Context) assurance.Order {
+func (d *Service) requiredAssurance(ctx context.Context) assurance.Order {
 	if c, err := d.identify(ctx); err == nil {
 		return c.wants()
 	}

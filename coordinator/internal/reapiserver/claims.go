@@ -49,7 +49,7 @@ func (r *arbiter) Renew(ctx context.Context, q *gavelv1.RenewClaimsRequest) (*ga
 	for _, c := range q.Claims {
 		c.User = nil
 	}
-	return r.state(ctx, account, q.Claims)
+	return r.sendToLeader(ctx, account, q.Claims)
 }
 
 // Decide implements gavelv1.ClaimsServer.
@@ -98,8 +98,8 @@ func (r *arbiter) Awarded(id, requester build.ID) (awarded bool) {
 	return awarded
 }
 
-// state sends an account's claims to the leader, and returns the leader's decisions.
-func (r *arbiter) state(ctx context.Context, account build.ID, all []*gavelv1.Claim) (*gavelv1.ClaimStates, error) {
+// sendToLeader sends an account's claims to the leader, and returns the leader's decisions.
+func (r *arbiter) sendToLeader(ctx context.Context, account build.ID, all []*gavelv1.Claim) (*gavelv1.ClaimStates, error) {
 	raft := r.farm.Consensus.Status()
 	if raft.State == "leader" {
 		return r.decide(account, all), nil
@@ -154,6 +154,6 @@ func (c claimsOf) Ask(ctx context.Context, a pipeline.Action, o assurance.Order,
 }
 
 func (c claimsOf) Renew(ctx context.Context, all []*gavelv1.Claim) ([]*gavelv1.ClaimState, error) {
-	out, err := c.arbiter.state(ctx, c.account, all)
+	out, err := c.arbiter.sendToLeader(ctx, c.account, all)
 	return out.GetStates(), err
 }

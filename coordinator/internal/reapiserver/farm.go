@@ -32,15 +32,15 @@ const (
 	againAfter = 100 * time.Millisecond
 )
 
-// partsOf returns the configuration that connects an order's pipeline to this coordinator.
-func (d *Service) partsOf(o *tenantConfig) pipeline.Config {
+// pipelineConfig returns the configuration that connects an order's pipeline to this coordinator.
+func (d *Service) pipelineConfig(o *tenantConfig) pipeline.Config {
 	here, cache := &farm{d.Farm, o}, results{d.Cache, o.Account}
 	return pipeline.Config{
 		Order: o.pipeline, Farm: here, Store: newStore(d.Farm, o.Account), Cache: cache, Claims: claimsOf{cache, d.arbiter},
 		Record: d.Book.Of(o.Order, d.Farm.FSM), Direct: d.workers.For(o.Account, o.pool, o.validators),
 		Recent: here.recent, RecentHere: here.recentHere, Workers: here.workers, RunTimes: d.times.Of(o.Account), Log: d.Log,
 		Note: func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error {
-			return patiently(ctx, func() error { return d.Note(ctx, o.Account, invocation, a) })
+			return retryWhileUnavailable(ctx, func() error { return d.Note(ctx, o.Account, invocation, a) })
 		},
 		Demand: func(_ context.Context, r *gavelv1.DemandReport) error { return d.Farm.TakeDemand(o.Account, r) },
 	}
@@ -57,7 +57,7 @@ func (d *Service) Parts(call context.Context) (pipeline.Config, error) {
 	if err != nil {
 		return pipeline.Config{}, err
 	}
-	return d.partsOf(o), nil
+	return d.pipelineConfig(o), nil
 }
 
 // farm implements pipeline.Farm for an order, in the coordinator's process.
@@ -70,8 +70,8 @@ func (f *farm) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	return f.Server.Info(ctx, &gavelv1.InfoRequest{})
 }
 
-// patiently repeats a call while the cluster cannot serve it.
-func patiently(ctx context.Context, call func() error) error {
+// retryWhileUnavailable repeats a call while the cluster cannot serve it.
+func retryWhileUnavailable(ctx context.Context, call func() error) error {
 	for begun := time.Now(); ; {
 		err := call()
 		if code := status.Code(err); code != codes.Aborted && code != codes.Unavailable {
@@ -102,7 +102,7 @@ func (f *farm) Do(ctx context.Context, kind build.Type, payload wire.Record) (re
 	if m.Signature, err = f.order.key.Sign(m.SigningBytes(cluster)); err != nil {
 		return nil, fmt.Errorf("signing a %s command: %w", kind, err)
 	}
-	err = patiently(ctx, func() (err error) {
+	err = retryWhileUnavailable(ctx, func() (err error) {
 		receipt, err = f.Send(service.As(ctx, key), &gavelv1.SendRequest{Command: wire.Encode(&m)})
 		return err
 	})
@@ -117,7 +117,7 @@ func (f *farm) Do(ctx context.Context, kind build.Type, payload wire.Record) (re
 
 func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error] {
 	return sequence(func(send func(*gavelv1.Build) error) error {
-		return patiently(ctx, func() error { return f.FollowBuild(ctx, f.order.Account, id, send) })
+		return retryWhileUnavailable(ctx, func() error { return f.FollowBuild(ctx, f.order.Account, id, send) })
 	})
 }
 
@@ -145,7 +145,7 @@ func sequence[M any](stream func(send func(*M) error) error) iter.Seq2[*M, error
 }
 
 func (f *farm) recent(ctx context.Context) ([]*gavelv1.Build, error) {
-	if err := patiently(ctx, func() error { return f.CatchUp(ctx) }); err != nil {
+	if err := retryWhileUnavailable(ctx, func() error { return f.CatchUp(ctx) }); err != nil {
 		return nil, err
 	}
 	return f.recentHere(), nil
@@ -178,5 +178,5 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	for d, raw := range blobs {
 		all = append(all, cas.Content{Digest: d, Data: raw})
 	}
-	return patiently(ctx, func() error { return cmp.Or(cas.PutAll(ctx, s.Store, all)...) })
+	return retryWhileUnavailable(ctx, func() error { return cmp.Or(cas.PutAll(ctx, s.Store, all)...) })
 }

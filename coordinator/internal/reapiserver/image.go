@@ -8,7 +8,7 @@ import (
 
 // Image implements pipeline.Store. It waits while the farm pulls the image.
 func (s store) Image(ctx context.Context, name string) (img platform.Image, err error) {
-	err = patiently(ctx, func() (err error) {
+	err = retryWhileUnavailable(ctx, func() (err error) {
 		img, err = s.farm.Finder().Find(ctx, s.account, name)
 		return err
 	})

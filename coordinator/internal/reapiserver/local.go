@@ -68,9 +68,9 @@ func (d *Service) Keyless(ctx context.Context) (build.ID, bool) {
 	return account, err == nil
 }
 
-// neighbour identifies the local operating system user who makes a keyless call. Root and the coordinator's own user
+// localCaller identifies the local operating system user who makes a keyless call. Root and the coordinator's own user
 // get all rights of the local account, because they can read its key anyway.
-func (d *Service) neighbour(ctx context.Context) (*caller, error) {
+func (d *Service) localCaller(ctx context.Context) (*caller, error) {
 	uid, err := localuser.Caller(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user is calling: %v. Run gavel proxy and connect to the proxy instead", err)

@@ -83,7 +83,7 @@ type tenant struct {
 func New(c Config) *Service {
 	d := &Service{Config: c, workers: direct.New(c.Farm, c.Book), arbiter: &arbiter{farm: c.Farm}, tenants: map[build.ID]*tenant{}}
 	d.times = &runtimes.Server{Farm: c.Farm, Table: cmp.Or(c.Times, new(runtimes.Table))}
-	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.wants, d.platforms
+	c.Results.Caller, c.Results.Order, c.Results.Platforms = d.Caller, d.requiredAssurance, d.platforms
 	c.Results.Client, c.Results.Valid = d.client, d.tokenValid
 	c.Results.Teammate = func(account build.ID, rule string) (m raftfsm.Teammate) {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { m = st.Teammate(account, rule) })
@@ -165,7 +165,7 @@ func (d *Service) tenant(ctx context.Context, of source) (*tenant, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := pipeline.New(ctx, d.partsOf(o))
+	p, err := pipeline.New(ctx, d.pipelineConfig(o))
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (d *Service) Run(ctx context.Context) {
 	for _, o := range d.Book.Orphaned() {
 		for d.Farm.CatchUp(ctx) != nil && retry.Pause(ctx, time.Second) { // it fails while the cluster starts
 		}
-		of, err := d.recorded(o)
+		of, err := d.sourceOfOrphaned(o)
 		if err == nil {
 			_, err = d.tenant(ctx, of)
 		}

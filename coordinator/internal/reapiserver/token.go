@@ -28,8 +28,8 @@ import (
 // tokens.
 const appearWithin = 2 * time.Second
 
-// check verifies a token, and returns its standing order.
-func (d *Service) check(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
+// verifyToken verifies a token, and returns its standing order.
+func (d *Service) verifyToken(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
 	for begun := time.Now(); ; {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) })
 		if !errors.Is(err, tokens.ErrUnknown) || time.Since(begun) > appearWithin || !retry.Pause(ctx, againAfter) {
@@ -38,13 +38,13 @@ func (d *Service) check(ctx context.Context, t tokens.Token) (o build.StandingOr
 	}
 }
 
-// bearer returns the caller of a call that has a token.
-func (d *Service) bearer(ctx context.Context) (_ *caller, present bool, err error) {
+// tokenCaller returns the caller of a call that has a token.
+func (d *Service) tokenCaller(ctx context.Context) (_ *caller, present bool, err error) {
 	t, present, err := tokens.FromCall(ctx)
 	if !present || err != nil {
 		return nil, present, err
 	}
-	o, err := d.check(ctx, t)
+	o, err := d.verifyToken(ctx, t)
 	if err != nil {
 		return nil, true, err
 	}
@@ -55,7 +55,7 @@ func (d *Service) bearer(ctx context.Context) (_ *caller, present bool, err erro
 	for _, user := range metadata.ValueFromIncomingContext(ctx, frontend.UserHeader) {
 		session = session.Text(user)
 	}
-	limits, _ := t.Limits(&o) // check has compared the secret
+	limits, _ := t.Limits(&o) // verifyToken has compared the secret
 	return &caller{
 		order:   source{t.Order(), func() (*tenantConfig, error) { return d.standingOrder(t.Order(), &o, t.LogKey()), nil }},
 		account: o.Owner, session: session.Sum(), token: actioncache.Token{Order: t.Order(), Limits: limits},
@@ -118,9 +118,9 @@ func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt,
 	return receipt, err
 }
 
-// recordedStanding returns the source of a standing order under which an earlier process gave answers. The order may
+// sourceOfStandingOrder returns the source of a standing order under which an earlier process gave answers. The order may
 // have ended since.
-func (d *Service) recordedStanding(r answers.Order) (source, error) {
+func (d *Service) sourceOfStandingOrder(r answers.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool
 	d.Farm.FSM.Read(func(st *raftfsm.State) { o, known = st.StandingOrder(r.ID) })

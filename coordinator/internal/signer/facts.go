@@ -97,9 +97,9 @@ func resultOf(b lineage.Build, row int) (*build.Manifest, error) {
 	return rows[row], nil
 }
 
-// upheld returns an error if a weakly checked result is contradicted by a verified run of the same action. A result is
+// checkNotRefuted returns an error if a weakly checked result is contradicted by a verified run of the same action. A result is
 // weakly checked if nobody rebuilt it, if it was built warm, or if its draw was narrowed.
-func upheld(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
+func checkNotRefuted(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
 	if f.Assurance.Verdict != assurance.Unsampled && !f.Assurance.Warm && !f.Assurance.Narrowed() {
 		return nil
 	}

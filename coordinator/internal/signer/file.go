@@ -44,7 +44,7 @@ func (s *Server) File(ctx context.Context, in *gavelv1.FileProvenanceRequest) (*
 	if err != nil {
 		return nil, refusal{err}
 	}
-	if facts.Below, err = g.below(evidence, last); err != nil {
+	if facts.Below, err = g.earlierSteps(evidence, last); err != nil {
 		return nil, refusal{err}
 	}
 	job, err := s.jobOf(ctx, caller, in.Commit, g.makers(last))
@@ -90,9 +90,9 @@ func (g *graph) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.P
 	return g.Farm.Evidence(ctx, of)
 }
 
-// stands returns nil if the farm vouches for a producer's files: the step succeeded, was not refuted, and was not found
+// checkTrusted returns nil if the farm vouches for a producer's files: the step succeeded, was not refuted, and was not found
 // to be non-reproducible.
-func stands(p lineage.Producer) error {
+func checkTrusted(p lineage.Producer) error {
 	switch err := p.Assurance.Meets(assurance.Order{Succeeded: true}); {
 	case err != nil:
 		return err
@@ -123,7 +123,7 @@ func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) 
 		for _, a := range b.Actions {
 			step, err := lineage.Step{Build: b.ID, Row: a.Row}, errRefuted
 			if len(a.Refuted) == 0 {
-				err = stands(g.tried[step])
+				err = checkTrusted(g.tried[step])
 			}
 			if err != nil {
 				return nil, last.Step, refusal{fmt.Errorf("it depends on step %s: %w", provenance.Name(step), err)}
@@ -133,8 +133,8 @@ func (g *graph) walk(ctx context.Context) (*lineage.Proof, lineage.Step, error) 
 	return proof, last.Step, nil
 }
 
-// below returns all steps of the file's proof except the last one. Their order is the same at every coordinator.
-func (g *graph) below(e *opened, last lineage.Step) (steps []provenance.Earlier, _ error) {
+// earlierSteps returns all steps of the file's proof except the last one. Their order is the same at every coordinator.
+func (g *graph) earlierSteps(e *opened, last lineage.Step) (steps []provenance.Earlier, _ error) {
 	for _, b := range e.builds {
 		for _, a := range b.Actions {
 			r, err := lineage.ParseAction(e.blobs[a.Digest])
@@ -154,7 +154,7 @@ func (g *graph) below(e *opened, last lineage.Step) (steps []provenance.Earlier,
 func (g *graph) makers(last lineage.Step) []lineage.Step {
 	steps := []lineage.Step{last}
 	for _, p := range g.made {
-		if p.Readable && stands(p) == nil && !slices.Contains(steps, p.Step) {
+		if p.Readable && checkTrusted(p) == nil && !slices.Contains(steps, p.Step) {
 			steps = append(steps, p.Step)
 		}
 	}

@@ -30,22 +30,22 @@ func (s *Server) jobOf(ctx context.Context, caller build.ID, commit string, make
 		return nil, status.Errorf(codes.Unavailable, "%s cannot read the CI job records for this file", s.farm.Name)
 	}
 	s.farm.FSM.Read(func(st *raftfsm.State) {
-		jobs = slices.DeleteFunc(jobs, func(j *provenance.Job) bool { return !sees(st, caller, j.Run) })
+		jobs = slices.DeleteFunc(jobs, func(j *provenance.Job) bool { return !maySeeJob(st, caller, j.Run) })
 	})
-	return best(jobs, caller, commit, makers[0]), nil
+	return bestJob(jobs, caller, commit, makers[0]), nil
 }
 
-// sees reports whether an account may see the token claims of a CI job. Getting the job's results from the cache is not
+// maySeeJob reports whether an account may see the token claims of a CI job. Getting the job's results from the cache is not
 // enough. An isolated job does not see its team's jobs, because it runs outside code.
-func sees(st *raftfsm.State, account build.ID, r *cirun.Run) bool {
+func maySeeJob(st *raftfsm.State, account build.ID, r *cirun.Run) bool {
 	reader := st.Teammate(account, "")
 	return account == r.Account || account == r.Payer ||
 		!reader.Isolated && (reader.Rule == r.Rule || reader.Reads(st.Teammate(r.Account, r.Rule)))
 }
 
-// best chooses which of the CI jobs that built or received a file is named in its provenance. The choice does not
+// bestJob chooses which of the CI jobs that built or received a file is named in its provenance. The choice does not
 // depend on the order of jobs. It returns nil if there is no job.
-func best(jobs []*provenance.Job, caller build.ID, commit string, last lineage.Step) *provenance.Job {
+func bestJob(jobs []*provenance.Job, caller build.ID, commit string, last lineage.Step) *provenance.Job {
 	if len(jobs) == 0 {
 		return nil
 	}

@@ -27,7 +27,7 @@ func TestWhichJobIsNamed(t *testing.T) {
 	for i, want := range ranked {
 		jobs := slices.Clone(ranked[i:])
 		rng.Shuffle(len(jobs), func(a, b int) { jobs[a], jobs[b] = jobs[b], jobs[a] })
-		if got := best(jobs, caller, "asked", last); got != want {
+		if got := bestJob(jobs, caller, "asked", last); got != want {
 			t.Errorf("job %d is named before job %d", slices.Index(ranked, got), i)
 		}
 	}

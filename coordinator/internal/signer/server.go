@@ -105,7 +105,7 @@ func (s *Server) Steps(ctx context.Context, in *gavelv1.StepStatementsRequest) (
 	out := &gavelv1.StepStatementsResponse{}
 	for i, size := 0, 0; i < len(of) && size < fullBytes; i++ {
 		one := &gavelv1.StepStatement{}
-		one.Bundle, err = s.stated(ctx, index, evidence, of[i].Step)
+		one.Bundle, err = s.signedStatement(ctx, index, evidence, of[i].Step)
 		if _, refused := errors.AsType[refusal](err); refused {
 			one.Refused = err.Error()
 		} else if err != nil {
@@ -129,13 +129,13 @@ func (s *Server) release(e *opened, of []lineage.Producer) (_ *gavelv1.StepState
 	return &gavelv1.StepStatementsResponse{Statements: []*gavelv1.StepStatement{{Bundle: bundle}}, Release: true}, err
 }
 
-// stated returns the signed statement of a step.
-func (s *Server) stated(ctx context.Context, index lineage.Farm, e *opened, step lineage.Step) ([]byte, error) {
+// signedStatement returns the signed statement of a step.
+func (s *Server) signedStatement(ctx context.Context, index lineage.Farm, e *opened, step lineage.Step) ([]byte, error) {
 	facts, err := e.facts(step)
 	if err != nil {
 		return nil, refusal{err}
 	}
-	if err := upheld(ctx, index, facts); err != nil {
+	if err := checkNotRefuted(ctx, index, facts); err != nil {
 		return nil, err
 	}
 	return s.sign(facts.Action())

@@ -45,7 +45,7 @@ func losses(st *raftfsm.State, a *raftfsm.Applied) map[build.ID][]*gavelv1.Loss 
 		}
 		if ok {
 			l.Build, l.Requester = slices.Clone(b.ID[:]), st.Name(payerOf(st, b.Requester))
-			l.Kind, l.Reason, l.Differs = explain(b, m.From, m.Purpose)
+			l.Kind, l.Reason, l.Differs = lossReason(b, m.From, m.Purpose)
 			if i := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == m.From && a.Slashed }); i >= 0 {
 				l.Manifest = slices.Clone(b.Attempts[i].Opening.Summary.Content[:])
 			}
@@ -90,10 +90,10 @@ const (
 	kindForfeit = "forfeit"
 )
 
-// explain returns the kind of a worker's loss in a build, and the reason in words. The booking's purpose is often not
+// lossReason returns the kind of a worker's loss in a build, and the reason in words. The booking's purpose is often not
 // enough: a debt has none, and a fine's purpose may only name the fee that it pays. So the reason is also derived from
 // the worker's attempts.
-func explain(b *build.Build, worker build.ID, purpose string) (kind, reason string, differs bool) {
+func lossReason(b *build.Build, worker build.ID, purpose string) (kind, reason string, differs bool) {
 	const silent = "it did not answer in time or gave the work up, as when a machine stalls, stops or loses its network"
 	ran := func(so func(*build.Attempt) bool) bool {
 		return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && so(&a) })

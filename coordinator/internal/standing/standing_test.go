@@ -183,7 +183,7 @@ func TestABidBelowZeroIsNotToldAsLateness(t *testing.T) {
 		b    build.Build
 		want string
 	}{{build.Build{Rules: build.NewestRules, Price: -1}, "below 0"}, {build.Build{Rules: build.RulesTolerant - 1, Price: 1}, "later"}} {
-		if _, reason, _ := explain(&c.b, build.ID{1}, "failure"); !strings.Contains(reason, c.want) {
+		if _, reason, _ := lossReason(&c.b, build.ID{1}, "failure"); !strings.Contains(reason, c.want) {
 			t.Errorf("a bid of %v under rules %d is told as %q", c.b.Price, c.b.Rules, reason)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"gavel/coordinator/consensus"
 )
 
-// sight holds the facts about the node and its peers that one health check has collected.
-type sight struct {
+// observation holds the facts about the node and its peers that one health check has collected.
+type observation struct {
 	self    string // its id in Raft
 	voters  int
 	raft    consensus.Health
@@ -52,8 +52,8 @@ type judge struct {
 	fenced  bool
 }
 
-// count updates and returns the number of consecutive health checks in which a condition was true.
-func count(looks *int, holds bool) int {
+// countStreak updates and returns the number of consecutive health checks in which a condition was true.
+func countStreak(looks *int, holds bool) int {
 	*looks++
 	if !holds {
 		*looks = 0
@@ -61,7 +61,7 @@ func count(looks *int, holds bool) int {
 	return *looks
 }
 
-func (j *judge) look(s sight) *verdict {
+func (j *judge) evaluate(s observation) *verdict {
 	v := &verdict{leader: s.raft.Leader, peers: s.peers, full: s.full != nil}
 	for _, p := range s.peers {
 		if p.silent != nil {
@@ -75,14 +75,14 @@ func (j *judge) look(s sight) *verdict {
 
 	// A node that only lacks room goes on serving: uploads move on by themselves, and reads are right.
 	grave := own != nil || link != nil
-	better := count(&j.better, grave && s.betterPeer() || clock != nil) // with a wrong clock it gets no pulses
-	alone := count(&j.alone, s.raft.Leader == "" && s.majorityWithout())
+	better := countStreak(&j.better, grave && s.betterPeer() || clock != nil) // with a wrong clock it gets no pulses
+	alone := countStreak(&j.alone, s.raft.Leader == "" && s.majorityWithout())
 	// An old state does not get newer when the others lose their leader too.
 	if j.fenced = better >= actLooks || alone >= aloneLooks || j.fenced && link != nil; j.fenced {
 		v.fenced = fault
 	}
 
-	switch faulty := count(&j.faulty, fault != nil); {
+	switch faulty := countStreak(&j.faulty, fault != nil); {
 	case j.fenced, faulty >= slowLooks, faulty >= actLooks && (s.raft.Leader == "" || s.raft.Failure != nil || s.full != nil):
 		v.fault = fault
 	case s.raft.Waiting > waitLimit:
@@ -95,13 +95,13 @@ func (j *judge) look(s sight) *verdict {
 		v.successors, v.deaf, unreachable = s.succession()
 		unfit = cmp.Or(own, s.full, unreachable)
 	}
-	if count(&j.unfit, unfit != nil && len(v.successors) > 0) >= actLooks {
+	if countStreak(&j.unfit, unfit != nil && len(v.successors) > 0) >= actLooks {
 		v.resign = unfit
 	}
 	return v
 }
 
-func (s *sight) diskFault() error {
+func (s *observation) diskFault() error {
 	switch {
 	case s.raft.Failure != nil:
 		return cmp.Or(s.full, fmt.Errorf("it cannot write Raft's log: %w", s.raft.Failure))
@@ -112,7 +112,7 @@ func (s *sight) diskFault() error {
 }
 
 // clockFault returns an error if this node's clock differs so much from a majority's clocks that tokens are refused.
-func (s *sight) clockFault() error {
+func (s *observation) clockFault() error {
 	var against []peer
 	for _, p := range s.peers {
 		if p.votes && p.timed && p.offset.Abs() > clockLimit {
@@ -122,12 +122,12 @@ func (s *sight) clockFault() error {
 	if len(against) == 0 || 2*len(against) <= s.voters {
 		return nil
 	}
-	return fmt.Errorf("its clock is %s most other coordinators' clocks; set the time", apart(-against[0].offset))
+	return fmt.Errorf("its clock is %s most other coordinators' clocks; set the time", describeSkew(-against[0].offset))
 }
 
-// apart describes how far one clock is ahead of or behind another. It rounds to 10 s, so that the text does not change
+// describeSkew describes how far one clock is ahead of or behind another. It rounds to 10 s, so that the text does not change
 // with every pulse.
-func apart(ahead time.Duration) string {
+func describeSkew(ahead time.Duration) string {
 	by := ahead.Abs().Round(10 * time.Second).String()
 	if ahead < 0 {
 		return by + " behind"
@@ -137,9 +137,9 @@ func apart(ahead time.Duration) string {
 
 // linkFault returns the network fault that keeps this node from following the leader or from sending it commands, if
 // any.
-func (j *judge) linkFault(s sight) error {
+func (j *judge) linkFault(s observation) error {
 	i := slices.IndexFunc(s.peers, func(p peer) bool { return p.id == s.raft.Leader })
-	if count(&j.lacking, s.applied < j.goal && i >= 0) == 0 {
+	if countStreak(&j.lacking, s.applied < j.goal && i >= 0) == 0 {
 		j.goal = 0
 	}
 	switch {
@@ -165,7 +165,7 @@ func (j *judge) linkFault(s sight) error {
 func (p *peer) silence() string {
 	switch code := status.Code(p.silent); {
 	case code == codes.Unauthenticated && p.timed && p.offset.Abs() > clockWarning:
-		return fmt.Sprintf("%s refuses its calls, because the clock of %[1]s is %s its own", p.name, apart(p.offset))
+		return fmt.Sprintf("%s refuses its calls, because the clock of %[1]s is %s its own", p.name, describeSkew(p.offset))
 	case code == codes.Unauthenticated, code == codes.PermissionDenied:
 		return fmt.Sprintf("%s refuses its calls: %s", p.name, status.Convert(p.silent).Message())
 	}
@@ -174,14 +174,14 @@ func (p *peer) silence() string {
 
 // betterPeer reports whether another voter is healthy enough to serve clients, and does not depend on this node as its
 // leader.
-func (s *sight) betterPeer() bool {
+func (s *observation) betterPeer() bool {
 	return slices.ContainsFunc(s.peers, func(p peer) bool {
 		return p.votes && p.pulse.GetWell() && p.pulse.Leader != s.self
 	})
 }
 
 // majorityWithout reports whether the other voters might have elected a leader without this node's knowledge.
-func (s *sight) majorityWithout() bool {
+func (s *observation) majorityWithout() bool {
 	n := 0
 	for _, p := range s.peers {
 		if p.votes && (p.pulse == nil || p.pulse.Leader != "") {
@@ -194,7 +194,7 @@ func (s *sight) majorityWithout() bool {
 // succession returns the voters that could take over as leader. It also returns an error if this node seems cut off.
 // That is the case if most answering followers cannot reach it (deaf is then true), or if it reaches none of several
 // peers.
-func (s *sight) succession() (successors []string, deaf bool, unreachable error) {
+func (s *observation) succession() (successors []string, deaf bool, unreachable error) {
 	var silent []string
 	answer, complain := 0, 0
 	for _, p := range s.peers {
@@ -233,7 +233,7 @@ func (v *verdict) remarks() (all []string) {
 			all = append(all, "its state differs from that of "+p.name)
 		}
 		if p.timed && p.offset.Abs() > clockWarning {
-			all = append(all, fmt.Sprintf("its clock is %s that of %s", apart(-p.offset), p.name))
+			all = append(all, fmt.Sprintf("its clock is %s that of %s", describeSkew(-p.offset), p.name))
 		}
 	}
 	return all

@@ -16,33 +16,33 @@ import (
 )
 
 // healthy is what a sees in a farm of n without a fault.
-func healthy(n int, leader string) sight {
-	s := sight{self: "a", voters: n, raft: consensus.Health{Leader: leader}, applied: 9}
+func healthy(n int, leader string) observation {
+	s := observation{self: "a", voters: n, raft: consensus.Health{Leader: leader}, applied: 9}
 	for _, name := range []string{"b", "c"}[:n-1] {
 		s.peers = append(s.peers, peer{name: name, id: name, votes: true, timed: true, pulse: &gavelv1.PulseResponse{Applied: 9, Leader: leader, Sound: true, Well: true}})
 	}
 	return s
 }
 
-type change func(*sight)
+type change func(*observation)
 
 func all(change func(*peer)) change {
-	return func(s *sight) {
+	return func(s *observation) {
 		for i := range s.peers {
 			change(&s.peers[i])
 		}
 	}
 }
 
-func first(change func(*peer)) change { return func(s *sight) { change(&s.peers[0]) } }
+func first(change func(*peer)) change { return func(s *observation) { change(&s.peers[0]) } }
 
 func TestVerdicts(t *testing.T) {
 	var (
-		unled    = func(s *sight) { s.raft.Leader = "" }
-		stalls   = func(s *sight) { s.raft.Stalled = time.Minute }
-		fails    = func(s *sight) { s.raft.Failure = syscall.ENOSPC }
-		full     = func(s *sight) { s.full = errors.New("no room") }
-		waits    = func(s *sight) { s.raft.Waiting = time.Minute }
+		unled    = func(s *observation) { s.raft.Leader = "" }
+		stalls   = func(s *observation) { s.raft.Stalled = time.Minute }
+		fails    = func(s *observation) { s.raft.Failure = syscall.ENOSPC }
+		full     = func(s *observation) { s.full = errors.New("no room") }
+		waits    = func(s *observation) { s.raft.Waiting = time.Minute }
 		silent   = func(p *peer) { p.pulse, p.silent = nil, status.Error(codes.Unavailable, "") }
 		refuses  = func(p *peer) { p.pulse, p.silent, p.offset = nil, status.Error(codes.Unauthenticated, ""), -time.Hour }
 		sick     = func(p *peer) { p.pulse.Sound, p.pulse.Well = false, false }
@@ -91,14 +91,14 @@ func TestVerdicts(t *testing.T) {
 		var j judge
 		var v *verdict
 		for look := 1; look <= 2*slowLooks; look++ {
-			if v = j.look(s); look < actLooks && (v.fenced != nil || v.resign != nil) {
+			if v = j.evaluate(s); look < actLooks && (v.fenced != nil || v.resign != nil) {
 				t.Errorf("%s: it acts at look %d", name, look)
 			}
 		}
 		if (v.fault == nil) != (c.fault == "") || !strings.Contains(fmt.Sprint(v.fault), c.fault) || (v.fenced != nil) != c.fenced || (v.resign != nil) != c.resign {
 			t.Errorf("%s: fault %v, fenced %v, resigns %v", name, v.fault, v.fenced, v.resign)
 		}
-		if v = j.look(healthy(c.nodes, c.leader)); name != "behind" && (v.fault != nil || v.resign != nil || !v.well) {
+		if v = j.evaluate(healthy(c.nodes, c.leader)); name != "behind" && (v.fault != nil || v.resign != nil || !v.well) {
 			t.Errorf("%s: afterwards %+v", name, v)
 		}
 	}
@@ -113,7 +113,7 @@ func TestSlownessIsNoFault(t *testing.T) {
 		if look%actLooks != 0 {
 			s.raft.Stalled = time.Minute
 		}
-		if v := j.look(s); v.fault != nil {
+		if v := j.evaluate(s); v.fault != nil {
 			t.Fatalf("look %d: %v", look, v.fault)
 		}
 	}

@@ -73,7 +73,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	for _, p := range m.probes {
 		loops.Go(func() { p.Run(ctx) })
 	}
-	loops.Go(func() { m.look(ctx) })
+	loops.Go(func() { m.evaluateLoop(ctx) })
 	loops.Go(func() { m.handOver(ctx) })
 	loops.Go(func() { m.report(ctx) })
 	for {
@@ -81,7 +81,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		if !retry.Pause(ctx, pulseEvery) {
 			return nil
 		}
-		if err := m.round(ctx, index); err != nil {
+		if err := m.pulseRound(ctx, index); err != nil {
 			m.odd.Store(&err)
 			m.config.Fence()
 			return err
@@ -99,10 +99,10 @@ func (m *Monitor) voters() map[string]bool {
 	return voters
 }
 
-func (m *Monitor) see() sight {
+func (m *Monitor) observe() observation {
 	self, others := m.config.Members.Now()
 	voters := m.voters()
-	s := sight{self: self.RaftID, voters: len(voters), raft: m.config.Raft.Health(), applied: m.config.Hashes.applied(), full: m.config.Store()}
+	s := observation{self: self.RaftID, voters: len(voters), raft: m.config.Raft.Health(), applied: m.config.Hashes.applied(), full: m.config.Store()}
 	for _, p := range m.probes {
 		s.hung, s.full = cmp.Or(s.hung, p.Hung(stallLimit)), cmp.Or(s.full, p.Failure())
 	}
@@ -117,16 +117,16 @@ func (m *Monitor) see() sight {
 	return s
 }
 
-// look checks the node's health periodically, and stores each verdict. It does not log, because the log file may be on
+// evaluateLoop checks the node's health periodically, and stores each verdict. It does not log, because the log file may be on
 // the disk that hangs.
-func (m *Monitor) look(ctx context.Context) {
+func (m *Monitor) evaluateLoop(ctx context.Context) {
 	var j judge
 	for retry.Pause(ctx, lookEvery) {
 		started := m.config.Started()
 		if !started {
 			j = judge{} // the node refuses clients anyway, and its wait for a leader is no fault
 		}
-		v := j.look(m.see())
+		v := j.evaluate(m.observe())
 		v.well = v.well && started
 		if before := m.now.Swap(v); v.fenced != nil && before.fenced == nil {
 			m.config.Fence()
@@ -209,7 +209,7 @@ func (m *Monitor) Faults() (all []string, differs bool) {
 // Measure adds the monitor's metrics.
 func (m *Monitor) Measure(r *watch.Registry) {
 	r.Gauge("gavel_peer_up", "1 if the other coordinator answered this one's last pulse, otherwise 0.", []string{"peer"}, func(set watch.Set) {
-		for _, p := range m.named() {
+		for _, p := range m.peersByName() {
 			if p.silent == nil {
 				set(1, p.name)
 			} else {
@@ -218,7 +218,7 @@ func (m *Monitor) Measure(r *watch.Registry) {
 		}
 	})
 	r.Gauge("gavel_clock_offset_seconds", "By how much the other coordinator's clock is ahead of this one's.", []string{"peer"}, func(set watch.Set) {
-		for _, p := range m.named() {
+		for _, p := range m.peersByName() {
 			if p.timed {
 				set(p.offset.Seconds(), p.name)
 			}
@@ -229,9 +229,9 @@ func (m *Monitor) Measure(r *watch.Registry) {
 	})
 }
 
-// named returns the peers by name. A new coordinator may have the same name as one that is leaving, and the voter is
+// peersByName returns the peers by name. A new coordinator may have the same name as one that is leaving, and the voter is
 // then preferred.
-func (m *Monitor) named() map[string]peer {
+func (m *Monitor) peersByName() map[string]peer {
 	all := make(map[string]peer)
 	for _, p := range m.now.Load().peers {
 		if !all[p.name].votes {

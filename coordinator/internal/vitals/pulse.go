@@ -59,9 +59,9 @@ func (s server) Pulse(ctx context.Context, in *gavelv1.PulseRequest) (*gavelv1.P
 	}, nil
 }
 
-// round asks all peers concurrently for their health and for their state hash after the Raft entry at index. It records
+// pulseRound asks all peers concurrently for their health and for their state hash after the Raft entry at index. It records
 // each answer as it arrives. It returns an error if the answers show that this node's state is wrong.
-func (m *Monitor) round(ctx context.Context, index uint64) error {
+func (m *Monitor) pulseRound(ctx context.Context, index uint64) error {
 	own, others := m.config.Hashes.at(index), m.config.Members.Others()
 	hashes := make([][]byte, len(others))
 	var asking sync.WaitGroup
