@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// This file records on a majority of the coordinators which results a Bazel invocation got. gate.go reads the records from a majority.
+// This file records on a majority of the coordinators which results a Bazel invocation got. invocations_query.go reads the records from a majority.
 
 const (
 	// maxTargetBytes limits the name of the Bazel target in an answer. maxAnswerBytes limits the answer's size without that name.
