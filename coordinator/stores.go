@@ -35,7 +35,7 @@ type stores struct {
 	uptime *uptime.Clock
 	here   directory
 
-	// The following stores are mirrored, or kept in a storage service.
+	// served and the stores after it are mirrored between the coordinators, or kept in a storage service.
 	served     service.Store
 	imageBlobs service.ImageStore
 	accounts   scope.Access

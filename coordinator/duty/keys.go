@@ -83,7 +83,7 @@ const (
 	stepRecall                      // compute the own share of a replaced key
 )
 
-// keyDuty is one step with the data that it needs.
+// keyDuty is one step of a key generation, with the data that the step needs.
 type keyDuty struct {
 	keyStep
 	of *Generation

@@ -52,8 +52,8 @@ func (d *Duties) checkOutputs(ctx context.Context, b *build.Build, attempt int) 
 	return found, nil
 }
 
-// deliverable finds an attempt whose outputs may be delivered, which needs an opened
-// commitment and a verdict.
+// deliverable returns a build and the index of an assignment's attempt, if that attempt may deliver its outputs. That
+// requires an opened commitment and a verdict.
 func (d *Duties) deliverable(buildID, assignment ID) (*build.Build, int, error) {
 	b, ok := d.config.Source.Build(buildID)
 	if !ok {

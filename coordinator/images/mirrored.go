@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// maxRevisionBytes bounds a revision: a record with thousands of layers.
+	// maxRevisionBytes limits the size of a revision. It is enough for the record of an image with thousands of layers.
 	maxRevisionBytes = 512 << 10
 	// useEvery is how often an image's last-use time is sent to the other coordinators.
 	useEvery = admission / 4

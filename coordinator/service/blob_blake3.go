@@ -13,7 +13,7 @@ import (
 	"gavel/internal/reapi/frontend"
 )
 
-// Rename implements gavelv1.FarmServer.
+// Rename implements gavelv1.FarmServer. It translates between BLAKE3 and SHA-256 digests.
 func (s *Server) Rename(ctx context.Context, in *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 	account, err := s.Caller(ctx)
 	if err != nil {
@@ -30,8 +30,8 @@ func (s *Server) Rename(ctx context.Context, in *gavelv1.RenameRequest) (*gavelv
 	return s.RenameFor(ctx, account, in)
 }
 
-// RenameFor is like Rename, for a known account or one of its users. The caller must limit the number of
-// concurrent calls.
+// RenameFor is like Rename, for a known account or one of its users. It translates an action's BLAKE3 digest to
+// SHA-256, or a result's digests to BLAKE3. The caller must limit the number of concurrent calls.
 func (s *Server) RenameFor(ctx context.Context, account [32]byte, in *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 	view := s.Names.View(s.Blobs.View(account))
 	if len(in.Result) > 0 {

@@ -52,7 +52,7 @@ func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf 
 	return m.Add(actions.Name, mirroredrows.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
 }
 
-// entries names, reads and mirrors the rows of the cache.
+// entries gives access to the rows of the cache: it computes their keys, reads them and mirrors them.
 type entries struct {
 	config *Config
 	set    *mirroredrows.Set

@@ -234,7 +234,7 @@ func (w *walk) add(p string, x leaf) error {
 	return w.checkLimits(int64(len(p)))
 }
 
-// read returns a blob that lists directories.
+// read returns the content of a Tree or Directory blob, and counts it against the walk's limits.
 func (w *walk) read(p *repb.Digest) ([]byte, error) {
 	d, err := w.requireBlob(p)
 	if err == nil {
@@ -250,7 +250,8 @@ func (w *walk) read(p *repb.Digest) ([]byte, error) {
 	return raw, err
 }
 
-// output adds an output directory, which has a Tree, or Directory messages in the store, or both.
+// output adds an output directory to the listing. The directory is given as a Tree, as Directory messages in the store,
+// or as both.
 func (w *walk) output(p string, d *repb.OutputDirectory) error {
 	if d.TreeDigest == nil && d.RootDirectoryDigest == nil {
 		return malformed("it has no digest")

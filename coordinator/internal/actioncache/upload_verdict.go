@@ -238,7 +238,7 @@ func (s uploads) announceWithdrawal(ctx context.Context, who reader, q Query, u 
 	return err
 }
 
-// judgement is the row in which a verified build has confirmed or withdrawn an upload. It never changes.
+// judgement is the stored verdict with which a verified build has confirmed or withdrawn an upload. It never changes.
 type judgement struct {
 	shown []byte // gavelv1.UploadedResult
 }

@@ -149,9 +149,9 @@ func (b *Book) synced() {
 	}
 }
 
-// Note records that an account is given a result of a build. The record is on the disk when Note returns, unless
-// other machines have confirmed the result. Such a record matters only if a challenge withdraws the result, so it is
-// written within a second, and a crash may lose it.
+// Note records that an account receives a build's result. For a result that no other machine has confirmed, the record
+// is on disk when Note returns. The record of a confirmed result matters only if a challenge withdraws the result. So
+// it is written within a second, and a crash may lose it.
 func (b *Book) Note(account, of build.ID, how How, wallMillis int64) error {
 	if how != Cached && b.has(keyOf(account, of, wallMillis), record{millis: wallMillis, how: how}) {
 		return nil

@@ -24,7 +24,8 @@ type quota struct {
 	used map[build.ID]int
 }
 
-// take reports whether an account may add a part of this size.
+// take charges a record part of the given size to an account's daily quota. It returns false if the quota does not
+// allow the part.
 func (q *quota) take(account build.ID, sizeBytes int, now time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

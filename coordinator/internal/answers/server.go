@@ -200,7 +200,8 @@ type listing struct {
 	partial  bool            // a coordinator's record began later
 }
 
-// listsAllHits reports whether each build from the cache is among the hits. Earlier releases record only the builds.
+// listsAllHits reports whether l.hits has an entry for every build whose result came from the cache. It may not,
+// because earlier releases record only the builds.
 func (l *listing) listsAllHits() bool {
 	hit := map[string]bool{}
 	for _, h := range l.hits {

@@ -59,7 +59,7 @@ func (s *Server) FetchDirectory(ctx context.Context, q *rapb.FetchDirectoryReque
 	return &rapb.FetchDirectoryResponse{Uri: f.uri, RootDirectoryDigest: f.content.Proto(), DigestFunction: repb.DigestFunction_SHA256}, nil
 }
 
-// candidate is a record that may answer a request.
+// candidate is the record of a pushed asset that may answer a fetch request.
 type candidate struct {
 	*record
 	uri string

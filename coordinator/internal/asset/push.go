@@ -32,7 +32,7 @@ func (s *Server) PushDirectory(ctx context.Context, q *rapb.PushDirectoryRequest
 	return new(rapb.PushDirectoryResponse), s.publicError(ctx, s.push(ctx, q, q.RootDirectoryDigest, true))
 }
 
-// push records names for content that the caller can read.
+// push records the request's URIs as names for a blob or directory. The caller must be able to read that content.
 func (s *Server) push(ctx context.Context, q pushRequest, content *repb.Digest, directory bool) error {
 	who, err := s.caller(ctx)
 	if err != nil {

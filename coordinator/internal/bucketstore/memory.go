@@ -9,8 +9,9 @@ import (
 	"gavel/cas"
 )
 
-// memoryBytes bounds the small blobs in memory, each of which also counts entryBytes. A coordinator reads an action's
-// command, directories and manifest several times, and each worker fetches the same inputs.
+// memoryBytes limits the in-memory cache of small blobs, in which each blob counts entryBytes extra. The cache helps
+// because a coordinator reads an action's command, directories and manifest several times, and each worker fetches the
+// same inputs.
 const (
 	memoryBytes = 64 << 20
 	entryBytes  = 256

@@ -73,7 +73,7 @@ func sharesHexPrefix(digest, other []byte, digits int) bool {
 	return 2*len(digest) >= digits && string(digest[:whole]) == string(other[:whole]) && (digits%2 == 0 || digest[whole]>>4 == other[whole]>>4)
 }
 
-// entryOf derives the entry of a build from what its requester sees.
+// entryOf builds the index entry of a build from the facts that its requester may see.
 func (x *Index) entryOf(ctx context.Context, t *build.Transcript, f facts, older uint64) (*entry, error) {
 	actions, err := f.actions(ctx)
 	if err != nil {

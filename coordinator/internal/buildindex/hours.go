@@ -14,9 +14,11 @@ import (
 // Totals counts the builds of all accounts that settled in a period. It has only facts that the log shows to everybody.
 type Totals struct {
 	Start time.Time // not encoded
-	// Timed counts the builds with a result, and Millis adds their times from the submission to the delivery.
+	// Builds counts all builds. Timed counts the builds with a result, and Millis is the sum of their times from submission
+	// to delivery.
 	Builds, Timed, Millis int64
-	// Reproduced and Differing count the actions that other machines built again: with the same result, and without.
+	// Reproduced counts the actions that other machines rebuilt with the same result. Differing counts the actions that
+	// they rebuilt with a different result.
 	Reproduced, Differing int64
 
 	last uint64 // item of the log

@@ -225,7 +225,7 @@ type counts struct {
 	hours   map[uint64]*Totals
 }
 
-// derive returns the entry of a build, and counts the build.
+// derive returns the index entry of a build, and adds the build to the totals of its workers and its hour.
 func (x *Index) derive(ctx context.Context, l publish.LoggedBuild, older uint64, c *counts) (*entry, error) {
 	t, err := x.Farm.SettledBuild(l.Build)
 	if err != nil {
@@ -248,7 +248,7 @@ func (x *Index) derive(ctx context.Context, l publish.LoggedBuild, older uint64,
 	return x.entryOf(ctx, t, f, older)
 }
 
-// makeRoom removes the oldest blocks of entries while there are too many.
+// makeRoom removes the oldest blocks of entries while the index exceeds its size limit.
 func (x *Index) makeRoom(ctx context.Context, s *state, b *kv.Batch) error {
 	limit := int64(maxBytes)
 	if x.BudgetBytes > 0 {

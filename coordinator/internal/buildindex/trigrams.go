@@ -16,7 +16,7 @@ func textOf(a *action.Action) string {
 // matches every text.
 type trigrams []byte
 
-// gramBytes is the length of a filter before it is folded.
+// gramBytes is the initial length of a trigram filter, before it is shrunk to fit its content.
 const gramBytes = 1 << 13
 
 // bitOf returns the bit of the trigram that a text begins with.

@@ -111,8 +111,8 @@ func (s *Server) began(b *build.Build) time.Time {
 	return now.Add(-time.Duration(age) * time.Millisecond)
 }
 
-// predecessorOf returns the newest earlier build with the same command or the same outputs, or nil. A job of gavel
-// run keeps its outputs when its command changes.
+// predecessorOf returns the newest earlier build with the same command or the same output paths, or nil. Output paths
+// are compared because a job of gavel run keeps them when its command changes.
 func (s *Server) predecessorOf(ctx context.Context, b *build.Build, a *action.Action) (*build.Build, error) {
 	for _, earlier := range s.buildsOf(b.Requester, b) {
 		if err := ctx.Err(); err != nil {

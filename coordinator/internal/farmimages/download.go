@@ -175,7 +175,7 @@ func (f *Finder) store(ctx context.Context, img *images.Image, from sandbox.Imag
 	return nil
 }
 
-// prepareTemp makes TempDir, and removes what a coordinator left there when it was killed during a pull.
+// prepareTemp creates TempDir, and removes the files that a coordinator left there when it was killed during a pull.
 func (f *Finder) prepareTemp() error {
 	left, _ := os.ReadDir(f.TempDir) // it may not exist yet
 	for _, e := range left {

@@ -62,8 +62,8 @@ func New(c Config) *Finder {
 	return f
 }
 
-// Changed tells the Finder that a name or the list of registries was changed here. It learns of changes at other
-// coordinators after platform.ImagesRemembered.
+// Changed clears the Finder's caches after an image name or the list of registries was changed at this coordinator.
+// Changes at other coordinators are noticed after platform.ImagesRemembered.
 func (f *Finder) Changed() {
 	f.found.Forget()
 	f.pulls.forgetFailures()

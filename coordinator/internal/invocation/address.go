@@ -19,7 +19,7 @@ func ActionPage(id string, n *gavelv1.InvocationNote) string {
 	return fmt.Sprintf("/build/%x?of=%s", n.Build, url.QueryEscape(id))
 }
 
-// ActionKey names an action that has no build.
+// ActionKey returns an id for an action that has no build, derived from its target, mnemonic and output.
 func ActionKey(n *gavelv1.InvocationNote) string {
 	return fmt.Sprintf("%.16x", wire.NewHasher("noted-action").Text(n.Target).Text(n.Mnemonic).Text(n.Output).Sum())
 }

@@ -35,7 +35,7 @@ type Run struct {
 	Cached, Built, Failed, Differing int
 	// Caught counts the actions for which a worker's result was rejected.
 	Caught int
-	// Incomplete says that events or notes were dropped. It is final after Store.Load.
+	// Incomplete is true if events or notes were dropped. Its value is reliable only after Store.Load.
 	Incomplete bool
 
 	// Project is the name that a gavel run has given its project. Store.Load sets it.
