@@ -79,7 +79,7 @@ func (ps *participants) open(id ID, key []byte, name, operator string, role escr
 	return out
 }
 
-// checkOpen returns the outcome of open, and changes nothing.
+// checkOpen returns the outcome that the method open would have for these arguments. It changes nothing.
 func (ps *participants) checkOpen(id ID, key []byte, name string, role escrow.Role) build.Outcome {
 	if a, ok := ps.accounts[id]; ok {
 		if a.Name == name && a.Role == role {
@@ -93,7 +93,7 @@ func (ps *participants) checkOpen(id ID, key []byte, name string, role escrow.Ro
 	return build.Outcome{Subject: id}
 }
 
-// mayOpen checks the key and name of a new account. yielding is zero, or the id of an account that is
+// mayOpen checks the key and name of a new account. The parameter yielding is zero, or the id of an account that is
 // about to be renamed. That account's current name counts as free.
 func (ps *participants) mayOpen(id ID, key []byte, name string, yielding ID) build.Outcome {
 	if owner, ok := ps.keyrings.owner(build.AccountID(key)); ok {

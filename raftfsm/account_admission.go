@@ -8,23 +8,25 @@ import (
 // This file says who belongs to the farm. Coordinators ask before they serve a call or propose a command. Apply never
 // asks, so the answers are no part of the farm's rules.
 
-// Admission says what an account or a key is to the farm.
+// Admission is the level of access that an account or a key has to the farm: stranger, customer or member.
 type Admission uint8
 
 const (
-	// AdmissionStranger has no tie to the farm.
+	// AdmissionStranger is the level of an account or key that is neither a member nor a customer of the farm.
 	AdmissionStranger Admission = iota
-	// AdmissionCustomer may use the pools with prices, or has credits left from them.
+	// AdmissionCustomer is the level of an account that may use the pools with prices, or still has credits from using
+	// them.
 	AdmissionCustomer
-	// AdmissionMember was let in by the admin, or helps to run the farm.
+	// AdmissionMember is the level of an account that the admin has admitted, or that helps to run the farm.
 	AdmissionMember
 )
 
 // String returns "stranger", "customer" or "member".
 func (a Admission) String() string { return [...]string{"stranger", "customer", "member"}[a] }
 
-// Admission returns what an account is to the farm now. A key without an account is asked for by its AccountID, and is a
-// member as soon as an operator lists it. A CI job counts as its payer. Admission does not check whether a key is revoked.
+// Admission returns whether an account is currently a member, a customer or a stranger. To ask about a key that has no
+// account, pass the key's AccountID: such a key is a member as soon as an operator lists it. A CI job has the level of
+// the account that pays for it. Admission does not check whether a key is revoked.
 func (s *State) Admission(account ID) Admission {
 	account = s.jobs.principal(account)
 	switch {
@@ -51,8 +53,9 @@ func (s *State) isMember(account ID) bool {
 	return registered || account == s.books.treasurer() || s.insider(account)
 }
 
-// isCustomer reports whether an account can buy build time, or can still fetch its credits. Credits count only on a farm
-// with prices or a treasurer. On any other farm they are worth nothing, and must not keep a dropped user in.
+// isCustomer reports whether an account can buy build time, or still has credits. Credits count only on a farm with
+// prices or a treasurer. On any other farm they are worthless, so they must not preserve the access of a user whom the
+// admin has removed.
 func (s *State) isCustomer(account ID) bool {
 	if _, opened := s.participants.account(account); !opened {
 		return false
@@ -72,13 +75,14 @@ func (s *State) ServesCustomers() bool {
 	return s.markets.hasPool(sells) || !s.markets.hasPool(isPrivate)
 }
 
-// ShutsOut reports whether the farm refuses an account or a key: the farm serves no customers, and the account is a
-// stranger's.
+// ShutsOut reports whether the farm denies access to an account or a key. It does so if the account is neither a member
+// nor a customer, and the farm accepts no new customers.
 func (s *State) ShutsOut(account ID) bool {
 	return s.Admission(account) == AdmissionStranger && !s.ServesCustomers()
 }
 
-// WaitingAccounts counts the strangers' accounts whose keys are not revoked. It stops counting at limit.
+// WaitingAccounts counts the requester accounts that wait to be admitted: they are neither members nor customers, and
+// their keys are not revoked. CI jobs are not counted. It stops counting at limit.
 func (s *State) WaitingAccounts(limit int) (waiting int) {
 	for id, a := range s.participants.unsorted() { // the loop only counts, so the order does not matter
 		if waiting == limit {

@@ -73,7 +73,8 @@ func (js *jobs) removeRule(id ID) {
 // maxSkewMillis is how far an issuer's clock may be ahead of the leader's.
 const maxSkewMillis = 300_000
 
-// timely refuses a token that has expired, or whose expiry is too far in the future.
+// timely refuses a token that has expired, or whose expiry is too far in the future. It also refuses the token if the
+// given table of used tokens is full.
 func (js *jobs) timely(in *spentPasses, u *build.TokenUse) build.Outcome {
 	if in.expired(u.ExpiresWallMillis) {
 		return build.Refuse(build.CodeNotAllowed, "the token has expired, or is older than an hour")

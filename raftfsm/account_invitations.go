@@ -44,8 +44,8 @@ func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	return key, key != nil && build.AccountID(key) == m.Sender
 }
 
-// notProven refuses a command that needs RuleJobsProven while the farm runs older rules. Older releases
-// cannot decode such a command and answer CodeMalformed, so notProven returns the same code.
+// notProven refuses a command that needs build.RuleJobsProven while the farm runs older rules. It returns
+// CodeMalformed, because older releases cannot decode such a command and answer with that code.
 func notProven(what string) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "%s need rules %d or newer (gavel cluster rules)", what, build.RuleJobsProven.Since())
 }
@@ -135,7 +135,7 @@ func newSpent(b *basis, what string) spentPasses {
 	return spentPasses{basis: b, head: wire.NewHasher("spent").Text(what).Sum(), uses: map[ID]*passUse{}}
 }
 
-// passUse records which account has used a pass.
+// passUse records which account has used a single-use credential (a pass), such as an invitation.
 type passUse struct {
 	Pass, By          ID
 	ExpiresWallMillis int64
@@ -154,7 +154,7 @@ type wallMillis int64
 // Code is the canonical encoding.
 func (w *wallMillis) Code(c *wire.Coder) { c.I64((*int64)(w)) }
 
-// expired reports whether a pass with the given expiry time is no longer valid.
+// expired reports whether a single-use credential with the given expiry time is no longer valid.
 func (p *spentPasses) expired(expiresWallMillis int64) bool {
 	return p.expiredAt(p.wall, expiresWallMillis)
 }
@@ -163,7 +163,7 @@ func (p *spentPasses) expiredAt(wall, expiresWallMillis int64) bool {
 	return expiresWallMillis <= max(wall, int64(p.forgotten))
 }
 
-// user returns the account that has used a pass.
+// user returns the account that has used a single-use credential (a pass).
 func (p *spentPasses) user(pass ID) (account ID, used bool) {
 	if u := p.uses[pass]; u != nil {
 		return u.By, true
@@ -171,7 +171,7 @@ func (p *spentPasses) user(pass ID) (account ID, used bool) {
 	return ID{}, false
 }
 
-// room returns a refusal if maxSpent passes are already remembered.
+// room returns a refusal if the table already contains maxSpent used credentials.
 func (p *spentPasses) room(what string) build.Outcome {
 	if len(p.uses) >= maxSpent {
 		return build.Refuse(build.CodeBusy, "the farm remembers %d used %s until they expire, which is the limit: try again later", len(p.uses), what)
@@ -179,7 +179,7 @@ func (p *spentPasses) room(what string) build.Outcome {
 	return build.Outcome{}
 }
 
-// add remembers the first use of a pass.
+// add records that an account has used a single-use credential (a pass). Only the first use is recorded.
 func (p *spentPasses) add(pass, by ID, expiresWallMillis int64) {
 	if p.uses[pass] == nil {
 		p.uses[pass] = &passUse{pass, by, expiresWallMillis}
@@ -188,7 +188,7 @@ func (p *spentPasses) add(pass, by ID, expiresWallMillis int64) {
 	}
 }
 
-// forget drops the passes that had expired at a wall time.
+// forget removes the used credentials whose expiry is at or before the given wall time.
 func (p *spentPasses) forget(passed int64) {
 	for len(p.expiry) > 0 && p.expiry[0].at <= passed {
 		e := heap.Pop(&p.expiry).(deadlineEntry)

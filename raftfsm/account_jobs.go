@@ -79,8 +79,8 @@ func (js *jobs) job(account ID) (Job, bool) {
 	return Job{}, false
 }
 
-// principal returns the account that stands behind an account: the payer if the account is a CI job's, and
-// otherwise the account itself. Checks of an account's operator and admission use this result.
+// principal returns the paying account if the given account belongs to a CI job, and otherwise the account itself.
+// Checks of an account's operator and admission use this result.
 func (js *jobs) principal(account ID) ID {
 	if j := js.byAccount[account]; j != nil {
 		return j.Payer
@@ -228,7 +228,9 @@ func (js *jobs) expire(passed int64) {
 	}
 }
 
-// shortenGrace is called when the clock has gone back. A job that ended under the later clock would keep its account until then.
+// shortenGrace limits the remaining grace period of each ended job to jobGraceMillis from now. It is called when the
+// wall clock has gone back. Without it, a job that ended before the jump would keep its account until the clock has
+// caught up.
 func (js *jobs) shortenGrace() {
 	for _, j := range js.byAccount { // jobs are independent, so the order does not matter
 		if j.Ended && j.UntilWallMillis > js.wall+jobGraceMillis {
@@ -237,7 +239,8 @@ func (js *jobs) shortenGrace() {
 	}
 }
 
-// close forgets a job. The account is kept only if the admin has revoked its key, so that the key stays revoked.
+// close deletes a job and its account. If the admin has revoked the account's key, the account is kept, so that the key
+// stays revoked.
 func (js *jobs) close(j *Job) {
 	js.giveBack(j)
 	if len(js.keyrings.events(j.Account)) == 0 {
@@ -248,9 +251,9 @@ func (js *jobs) close(j *Job) {
 	js.touch(kindJob, j.Account)
 }
 
-// nextDeadline requests a tick at the next end of a job while any running job has a budget, so that its payer
-// gets the refund on time. Other jobs and tokens need no extra ticks: they expire at the tick that precedes
-// the next command.
+// nextDeadline returns the farm time at which the next CI job may expire, so that a tick refunds the job's payer on
+// time. ok is false unless a running job has a budget. Other jobs and tokens need no tick of their own: they expire at
+// the tick that precedes the next command.
 func (js *jobs) nextDeadline() (at int64, ok bool) {
 	if js.funded == 0 {
 		return 0, false

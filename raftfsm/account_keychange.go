@@ -170,7 +170,8 @@ func (ks *keyrings) mayLose(account ID) build.Outcome {
 	return build.Outcome{}
 }
 
-// quorum checks that at least a threshold of the roster's members have signed msg. Revoked keys do not count.
+// quorum checks that enough of the roster's members have signed msg to reach the signing threshold. Revoked keys do not
+// count.
 func (ks *keyrings) quorum(roster []build.Coordinator, msg []byte, vouches []build.Vouch) build.Outcome {
 	good := 0
 	for i := range vouches {

@@ -119,8 +119,8 @@ func (ps *participants) outside(operator string) bool {
 	return a != nil && a.Outside
 }
 
-// keepsOut returns a refusal if the pool is private and the operator is an outsider. An outsider's workers
-// may join only priced pools.
+// keepsOut returns a refusal if the pool is private and the operator was admitted as an outsider. An outsider's workers
+// may join only pools with prices.
 func (ps *participants) keepsOut(pool *build.Pool, operator string) build.Outcome {
 	if isPrivate(pool) && ps.outside(operator) {
 		return build.Refuse(build.CodeNotAllowed, "pool %q is private, and operator %q is an outsider: its workers can join only pools with prices (--pool)", pool.Name, operator)
@@ -128,9 +128,9 @@ func (ps *participants) keepsOut(pool *build.Pool, operator string) build.Outcom
 	return build.Outcome{}
 }
 
-// invitedOperator returns the record of the operator that an invitation names, or a new record if the
-// operator is unknown. The new operator is marked as an outsider if the invitation is for a priced pool
-// and the farm also has a private pool.
+// invitedOperator returns the record of the operator that an invitation names, or a new record if the operator is
+// unknown. A new operator is marked as an outsider, which may not use private pools, if the invitation is for a priced
+// pool and the farm also has a private pool.
 func (ps *participants) invitedOperator(v *build.JoinInvitation, rules build.Rules) *build.Admit {
 	if known := ps.operators[v.Operator]; known != nil {
 		return known
@@ -139,9 +139,9 @@ func (ps *participants) invitedOperator(v *build.JoinInvitation, rules build.Rul
 	return &build.Admit{Operator: v.Operator, Outside: rules.Has(build.RuleSpareCapacity) && ok && !isPrivate(pool) && slices.ContainsFunc(ps.markets.all(), isPrivate)}
 }
 
-// admitUnder applies the admin's command to admit an operator, or to update an admitted operator's key
-// list. An update never changes whether the operator is an outsider. Otherwise an update that omits the
-// Outside flag would give an outsider access to private pools by mistake.
+// admitUnder applies the admin's command to admit an operator, or to update an admitted operator's key list. An update
+// never changes whether the operator is an outsider, which may not use private pools. Otherwise an update that omits
+// the Outside flag would grant that access by mistake.
 func (ps *participants) admitUnder(rules build.Rules, m *build.Admit) build.Outcome {
 	known := ps.operators[m.Operator]
 	switch {

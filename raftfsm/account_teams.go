@@ -20,7 +20,7 @@ type Team struct {
 	Logs    bool // the members read each other's logs in private pools; since build.RuleTeamLogs
 }
 
-// The bits of a team's byte of flags.
+// These constants are the bits of the flags byte in a Team's encoding.
 const (
 	teamUploads = 1 << iota
 	teamLogs
@@ -123,19 +123,20 @@ type Teammate struct {
 	Customer bool   // the account is no member of a farm that has a private pool, so the members' work is closed to it
 }
 
-// Reads reports whether m may read what the team sees of other's work, such as commands and lists of builds. A customer
-// does not read a member's work, because a dropped member may stay in a team as a customer.
+// Reads reports whether m may read the work that other shares with its team, such as commands and lists of builds. Both
+// must be in the same team. A customer may not read the work of a member of the farm, because a user whom the admin has
+// removed may remain in the team as a customer.
 func (m Teammate) Reads(other Teammate) bool {
 	return m.Team != "" && m.Team == other.Team && (!m.Customer || other.Customer)
 }
 
-// SharesUploads reports whether what one of the two has uploaded may answer the other. Nobody has checked an upload, so it
-// never passes between a customer and a member.
+// SharesUploads reports whether m and other may get each other's uploaded results from the cache. Uploads are not
+// verified, so they are never shared between a customer and a member of the farm.
 func (m Teammate) SharesUploads(other Teammate) bool { return m.Reads(other) && other.Reads(m) }
 
-// Teammate returns an account's current team. A stranger has none, even while a team lists the account. For a CI
-// job's account, pass the Teammate.Rule from an earlier call as `rule`, so that the team can still be found after the
-// job's record is deleted. Otherwise pass "".
+// Teammate returns an account's current team. An account that is neither a member nor a customer of the farm has no
+// team, even if a team lists it. For a CI job's account, pass the Teammate.Rule from an earlier call as `rule`, so that
+// the team can still be found after the job's record is deleted. Otherwise pass "".
 func (s *State) Teammate(account ID, rule string) Teammate {
 	m := Teammate{Name: s.Name(account), Rule: rule, Outsider: !s.insider(account) && s.trades()}
 	job, _ := s.jobs.job(account)
@@ -152,8 +153,8 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 	return m
 }
 
-// ListedTeam returns the name of the team that the admin has put an account into, or "". Unlike Teammate it also
-// answers for a stranger, so it gives no access.
+// ListedTeam returns the name of the team that the admin has put an account into, or "". Unlike Teammate, it also
+// returns the team of an account that has no access to the farm. Do not use the result to grant access.
 func (s *State) ListedTeam(account ID) string {
 	if t, _ := s.teams.listing(account, ""); t != nil {
 		return t.Name

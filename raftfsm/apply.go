@@ -103,8 +103,9 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	return out
 }
 
-// CheckAhead refuses a command whose expiry is too far ahead of the farm time now. build.RuleQuietTime triples the
-// limit, because a client may have learned two hours of farm time that a leader has lost in a crash.
+// CheckAhead refuses a command whose expiry is too far ahead of the farm time `now`. The limit is one hour, or three
+// hours under build.RuleQuietTime. The longer limit is needed because a leader's crash can lose two hours of farm time
+// that a client has already seen.
 func (s *State) CheckAhead(m *build.Command, now int64) build.Outcome {
 	limit, words := int64(maxValidAheadMillis), "an hour"
 	if s.Rules().Has(build.RuleQuietTime) {
@@ -179,8 +180,8 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 	return key, build.Outcome{}
 }
 
-// mayUse refuses a command that is signed with a revoked key. It allows a second
-// revocation, which changes nothing.
+// mayUse refuses a command that is signed with a revoked key, or that a CI job may not send. A revoked key may still
+// send a revocation, which changes nothing.
 func (s *State) mayUse(m *build.Command) build.Outcome {
 	if m.Type != build.TypeRevoke && s.keyrings.revoked(m.Sender) {
 		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked: the admin can replace the key (gavel keys rotate)", s.participants.name(m.Sender))

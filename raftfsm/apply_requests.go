@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// requests are the commands that must not be carried out twice, with their outcomes.
+// requests is the deduplication table. It stores the commands that must not be applied twice, with their outcomes.
 type requests struct {
 	*basis
 	byKey map[ID]*request // keyed by requestKey
@@ -17,7 +17,7 @@ type requests struct {
 	bySender map[ID]int   // number of remembered requests of each sender
 }
 
-// request is a remembered command that must not be carried out twice.
+// request is an entry of the deduplication table: a command that was applied and must not be applied again.
 type request struct {
 	Sender     ID
 	ValidUntil int64
@@ -39,13 +39,13 @@ func (r *request) Code(c *wire.Coder) {
 const (
 	// MaxRequests is the maximum number of remembered requests under rules 1 to 8.
 	MaxRequests = 65536
-	// maxRequestsEach is one sender's quota.
+	// maxRequestsEach is the number of entries that one sender may have in the table of remembered requests.
 	maxRequestsEach = 4096
-	// maxRemembered replaces MaxRequests under build.RuleHigherBounds. A full table takes about 500 MB of
-	// memory, and 120 MB of a snapshot.
+	// maxRemembered is the maximum number of remembered requests under build.RuleHigherBounds, where it replaces
+	// MaxRequests. A full table takes about 500 MB of memory, and 120 MB of a snapshot.
 	maxRemembered = 1 << 20
-	// Under build.RuleHigherBounds a sender may exceed its quota while the table has fewer than maxShared
-	// requests. The rest of the table holds the quotas of 64 other senders.
+	// maxShared is the size of the request table up to which a sender may exceed its quota, under build.RuleHigherBounds.
+	// The rest of the table is reserved for the quotas of 64 other senders.
 	maxShared = maxRemembered - 64*maxRequestsEach
 )
 
@@ -124,7 +124,7 @@ func (rs *requests) add(key ID, m *build.Command, out build.Outcome) {
 	rs.indexRequest(key, r)
 }
 
-// indexRequest updates the expiry order and the sender's count.
+// indexRequest adds a remembered request to the expiry heap, and counts it for its sender.
 func (rs *requests) indexRequest(key ID, r *request) {
 	heap.Push(&rs.expiry, deadlineEntry{r.ValidUntil, key})
 	rs.bySender[r.Sender]++

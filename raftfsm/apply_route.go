@@ -275,8 +275,8 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// applyProven applies a command that has no sender's signature. Such a command proves itself by its
-// content, for example by a beacon signature or by the signatures of enough coordinators.
+// applyProven applies a command that is not signed by a sender. The command's content authenticates it, for example a
+// beacon signature or the signatures of enough coordinators.
 func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 	switch m.Type {
 	case build.TypeTick:
@@ -309,8 +309,8 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// storedChecked applies a TypeStored command under build.RuleSaltedOutputs. The coordinators sign that a
-// build's outputs are stored, together with the result of checking the outputs' salted digests.
+// storedChecked applies a TypeStored command under build.RuleSaltedOutputs. In that command the coordinators confirm
+// that a build's outputs are stored, and report whether the outputs match their salted digests.
 func (s *State) storedChecked(m *build.Checked) build.Outcome {
 	if out := s.keyrings.quorum(s.membership.present(), m.Signed(s.cluster), m.Vouches); out.Code != build.Done {
 		return out

@@ -57,18 +57,19 @@ func (cryptography) assemble(c beacon.Ceremony, deals []*beacon.Deal) (*beacon.G
 	return beacon.Assemble(c, deals)
 }
 
-// knownSignatures holds the latest signatures that this process has verified before it proposed them. Apply need not
-// verify these signatures again. Only valid signatures enter, so no outcome depends on the set.
+// knownSignatures caches the latest signatures that this process verified before it proposed their commands to Raft.
+// Apply need not verify these signatures again. The cache contains only valid signatures, so it affects no outcome.
 type knownSignatures struct {
 	mu           sync.Mutex
 	newer, older map[ID]bool
 }
 
-// minKnownSignatures is how many signatures are kept at least. A signature is needed only until its Raft entry is
-// applied. If more are waiting, Apply verifies the oldest ones again.
+// minKnownSignatures is the minimum number of recent signatures that knownSignatures keeps. A signature is needed only
+// until its Raft entry is applied. If more signatures wait for that, Apply verifies the oldest ones again.
 const minKnownSignatures = 2048
 
-// scheme keeps the signatures of accounts apart from those of the coordinators' group.
+// scheme is the kind of a cached signature: by an account or by the coordinators' group. It keeps the two kinds apart
+// in knownSignatures.
 type scheme uint64
 
 const (
@@ -100,7 +101,8 @@ func (k *knownSignatures) add(s scheme, key, msg, sig []byte) {
 	k.newer[id] = true
 }
 
-// Combine calls g.Combine, which verifies the signature. This node then need not verify it again in Apply.
+// Combine combines partial signatures into a verified group signature by calling g.Combine. It caches the signature, so
+// that this node need not verify it again in Apply.
 func (f *FSM) Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (beacon.Signature, error) {
 	sig, err := g.Combine(msg, partials)
 	if err == nil {
@@ -109,7 +111,8 @@ func (f *FSM) Combine(g *beacon.Group, msg []byte, partials []beacon.Partial) (b
 	return sig, err
 }
 
-// VerifySignature calls wire.VerifySignature. This node need not verify a valid signature again in Apply.
+// VerifySignature verifies a signature by calling wire.VerifySignature. It caches a valid signature, so that this node
+// need not verify it again in Apply.
 func (f *FSM) VerifySignature(pkix, msg, sig []byte) error {
 	err := wire.VerifySignature(pkix, msg, sig)
 	if err == nil {

@@ -17,16 +17,18 @@ type concernedSet struct {
 	markets  map[ID]marketNews // what each market was when it last woke everyone
 }
 
-// marketNews has the fields of a market's head that the duties of its workers depend on.
+// marketNews contains the fields of a market that affect its workers' duties. When one of them changes, all watchers
+// are woken.
 type marketNews struct {
 	epoch uint64
 	state build.EpochState
 	late  int
-	// period counts periods of marketNewsMillis, because workers also learn which stake their pool needs.
+	// period is the farm time divided by marketNewsMillis. It lets a change of prices wake the workers once per period,
+	// because they must learn how much stake their pool requires.
 	period int64
 }
 
-// marketNewsMillis is how often a market wakes everyone at most, while only its prices change.
+// marketNewsMillis is the period in which a market wakes all watchers at most once, as long as only its prices change.
 const marketNewsMillis = 10_000
 
 func newConcerned() *concernedSet {
@@ -64,7 +66,8 @@ func (s *State) collectConcerned() {
 	}
 }
 
-// concernMarket adds the workers whose duties a changed record of a market may affect.
+// concernMarket adds to s.concerned the workers whose duties may be affected by the changed market record k, so that
+// they are woken.
 func (s *State) concernMarket(k recordKey) {
 	c := s.concerned
 	switch k.part {

@@ -27,9 +27,10 @@ func (s *State) dispatch() {
 	}
 }
 
-// dispatchRates gives the waiting builds of a rate pool to free workers. A rate pool can refill a slot in the same Raft entry that
-// frees it, so it could starve other pools that share its workers. Two rules prevent that. Rate pools are dispatched last. And a rate
-// pool leaves one slot free while such a pool, of another lane, holds an auction or draws a builder.
+// dispatchRates gives the waiting builds of a rate pool to free workers. A rate pool can refill a slot in the same Raft
+// entry that frees it, so it could starve other pools that share its workers. To prevent that, rate pools are
+// dispatched last. A rate pool also leaves one slot free while a pool of another lane that shares its workers holds an
+// auction or draws a builder.
 func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	waiting := s.builds.waiting(pool.Name)
 	if len(waiting) == 0 {

@@ -24,7 +24,8 @@ func (s *State) answerAuction(w *build.Worker, m *build.Command) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// answerAuctions applies the answers of a joint command, and returns their codes in the outcome's Subject.
+// answerAuctions applies the bids, passes and reveals that a worker sent together in one command. Byte i of the
+// outcome's Subject is the result code of answer i.
 func (s *State) answerAuctions(w *build.Worker, m *build.Joint) (out build.Outcome) {
 	for i, a := range m.Answers {
 		out.Subject[i] = byte(s.answerAuction(w, &build.Command{Type: a.Type, Payload: a.Payload}).Code)
@@ -44,8 +45,9 @@ func (s *State) AuctioneerDuties(coordinator ID) []build.Auctioneer {
 	return out
 }
 
-// Unhurried reports whether no build would get to its next step by these commands, so that they can wait a moment for others.
-// That is so for starts and heartbeats, and for answers to auctions that still lack other answers. No outcome depends on it.
+// Unhurried reports whether the commands may be delayed briefly, to be batched with later commands, because they would
+// not advance any build to its next step. That is true for starts and heartbeats, and for bids, passes and reveals in
+// auctions that still wait for other workers. No command's outcome depends on the result.
 func (s *State) Unhurried(commands []build.Command) bool {
 	answers := map[ID]int{} // by build
 	for i := range commands {

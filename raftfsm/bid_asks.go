@@ -5,7 +5,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// AskDuty tells a worker that a batch pool or a rate pool wants an ask from it.
+// AskDuty tells a worker that a batch pool or a rate pool requests its ask, which is the worker's price in that pool.
 type AskDuty struct {
 	EpochMillis int64 // how long an epoch lasts
 	Pool        string
@@ -15,18 +15,18 @@ type AskDuty struct {
 	Sealed      bool           // the worker has sent its sealed ask for Epoch, or need not send one
 	Opens       uint64         // the epoch for which the worker must now reveal its ask; 0 for none
 	Bond        escrow.Credits // how much free stake the worker needs as the bond for its ask
-	// Rated is true if the pool is a rate pool. Reserve is then the rate at which validators are paid. A
-	// worker whose own rate is higher must still send its ask. Otherwise the worker could be drawn as a
-	// validator and be paid the lower rate.
+	// Rated is true if the pool is a rate pool, which charges by the core-second. Reserve is then the rate at which
+	// validators are paid. A worker whose own rate is higher must still send its ask (its price). Otherwise the worker
+	// could be drawn as a validator and be paid the lower rate.
 	Rated bool
-	// Stands is true if the worker has a standing ask in a rate pool and has not sent a newer sealed ask.
-	// Standing is the rate of the standing ask. The pool requests no new ask from such a worker, but the
-	// worker may change its rate by sending a sealed ask for Epoch.
+	// Stands is true if the worker already has an ask (a price) in force in a rate pool, and has not sent a newer sealed
+	// ask. Standing is the rate of that ask. The pool requests no new ask from such a worker, but the worker may change its
+	// rate by sending a sealed ask for Epoch.
 	Stands   bool
 	Standing escrow.Credits
 }
 
-// assignAsks lists the asks that pools request from a worker.
+// assignAsks adds to out an AskDuty for each batch pool or rate pool that requests a price from the worker.
 func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 	for _, pool := range s.markets.all() {
 		if !pool.Lane.Asks() || !w.In(pool) {
@@ -65,7 +65,7 @@ func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, 
 	})
 }
 
-// update changes a worker's offer. A draining worker's standing asks are withdrawn.
+// update changes a worker's offer. If the worker starts draining, its asks in batch pools and rate pools are withdrawn.
 func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
 	out := s.participants.offer(w, m)
 	if out.Code != build.Done {

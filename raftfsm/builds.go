@@ -18,7 +18,7 @@ const (
 	// the limit, Submit answers CodeBusy. The limit is enough for a full backlog plus 2,000 builds a second
 	// that take 12 s each.
 	MaxUnderWay = 32768
-	// MaxLive replaces MaxUnderWay under rules 1 to 8.
+	// MaxLive limits the number of builds in progress under rules 1 to 8. Later rules use MaxUnderWay.
 	MaxLive = 16384
 )
 
@@ -56,7 +56,8 @@ func firstOf(list []build.Candidate) *build.Candidate {
 	return &list[0]
 }
 
-// touchLists calls touchList for each of a build's worker lists that has changed.
+// touchLists marks each of a build's two worker lists (Eligible and Names) for rehashing, if the list has been
+// replaced.
 func (bs *builds) touchLists(b *build.Build) {
 	if !b.InParts() {
 		return

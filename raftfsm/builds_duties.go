@@ -6,9 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// agenda indexes the running builds by the workers and coordinators that may have duties in them. It is
-// derived from the builds. The index lets a worker or coordinator find its duties without scanning other
-// builds.
+// agenda is an index of the running builds, by the workers and coordinators that may have duties in them. It is derived
+// from the builds. The index lets a worker or coordinator find its duties without scanning other builds.
 type agenda struct {
 	coordinators []*build.Build        // in order of submission
 	byParty      map[ID][]*build.Build // each list in order of submission
@@ -43,8 +42,8 @@ func (a *agenda) set(b *build.Build, awake bool) {
 	}
 }
 
-// asksCoordinators reports whether a build may be waiting for the coordinators to sign a draw, run its
-// auction or decrypt an opening.
+// asksCoordinators reports whether a build may be waiting for the coordinators to sign a draw, run its auction or
+// decrypt a sealed result.
 func asksCoordinators(b *build.Build) bool {
 	switch b.State {
 	case build.Queued, build.Bidding, build.Revealing, build.Committed, build.Challenged:

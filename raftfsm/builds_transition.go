@@ -72,7 +72,8 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 	return TranscriptOf{b.ID, build.TranscriptDigest(raw), raw}
 }
 
-// envOf is like env, for a transition of one build. It uses the build's roster and fees.
+// envOf returns the build.Env for a state transition of b, with the build's own roster and fees. Call `done` after the
+// transition, as with env.
 func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
 	pool := s.PoolOf(b)
 	e, done = s.env(pool)

@@ -11,7 +11,8 @@ import (
 // Standing is a coordinator's stage in joining or leaving the cluster.
 type Standing uint8
 
-// These are the standings, in the order in which a member passes through them. Numbers are append-only.
+// These are the stages of a coordinator's membership, in the order in which it passes through them. The numbers must
+// never change; new ones are appended.
 const (
 	StandingCandidate Standing = 1 // has joined, and is copying logs and blobs
 	StandingReady     Standing = 2 // has copied everything, and is waiting for the handover
@@ -24,7 +25,7 @@ func (s Standing) String() string {
 	return [...]string{"", "candidate", "ready", "member", "removing", "leaving"}[s]
 }
 
-// Counts reports whether a coordinator with this standing is in the current roster.
+// Counts reports whether a coordinator in this membership stage belongs to the current roster.
 func (s Standing) Counts() bool { return s == StandingMember || s == StandingRemoving }
 
 // Member is a coordinator that is in the cluster, or is joining or leaving it.
@@ -69,7 +70,7 @@ type membership struct {
 	members []Member       // sorted by id
 	chain   build.Rosters  // only ever appended to, so readers may keep it
 	planned []build.Roster // the roster that the current handover will install, if the members change
-	// unreconciled says that the treasurer has not yet booked the payments that were lost in the latest recovery.
+	// unreconciled is true until the treasurer has entered again the payments that the latest recovery of the farm lost.
 	unreconciled bool
 }
 
@@ -104,7 +105,7 @@ func (ms *membership) record() wire.Record {
 
 func (ms *membership) rebuild() { ms.touch(kindMembership, ID{}) }
 
-// edit marks the record as changed.
+// edit marks the membership record as changed, so that the state hash includes it and is updated.
 func (ms *membership) edit() {
 	ms.edited = true
 	ms.touch(kindMembership, ID{})
@@ -116,7 +117,7 @@ func (ms *membership) rosters() build.Rosters { return slices.Clip(ms.chain) }
 // version returns the version of the current roster.
 func (ms *membership) version() uint64 { return uint64(len(ms.chain)) }
 
-// at returns the members of a roster.
+// at returns the members of the roster with the given version.
 func (ms *membership) at(version uint64) []build.Coordinator {
 	return ms.chain.At(version, ms.genesis.Coordinators)
 }
@@ -150,7 +151,7 @@ func (ms *membership) coming() []build.Coordinator {
 // members change.
 func (ms *membership) all() []Member { return ms.members }
 
-// find returns a member in any state, or nil. A caller that changes the member must call edit.
+// find returns a member in any state, or nil. A caller that changes the member must call markChanged.
 func (ms *membership) find(id ID) *Member {
 	if i := slices.IndexFunc(ms.members, func(m Member) bool { return m.ID == id }); i >= 0 {
 		return &ms.members[i]
@@ -158,7 +159,7 @@ func (ms *membership) find(id ID) *Member {
 	return nil
 }
 
-// having counts the members that have one of the standings.
+// having counts the members that are in one of the given membership stages.
 func (ms *membership) having(standings ...Standing) int {
 	return count(ms.members, func(m Member) bool { return slices.Contains(standings, m.Standing) })
 }
@@ -181,7 +182,7 @@ func (ms *membership) drop(gone func(Member) bool) {
 // due reports whether a membership change is waiting for a handover to start or to finish.
 func (ms *membership) due() bool { return ms.having(StandingReady, StandingRemoving) > 0 }
 
-// plan sets the next roster. That roster has the members that stay and the candidates that are ready.
+// plan plans the next roster. It consists of the members that stay and the candidates that are ready.
 func (ms *membership) plan(oldKey beacon.GroupKey) {
 	r := build.Roster{Version: ms.version() + 1, OldKey: oldKey}
 	for i := range ms.members {

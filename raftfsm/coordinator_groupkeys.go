@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// groupKeys holds the coordinators' common keys: the current key, the next key during a handover, and the
-// former keys. The current key may still be being generated.
+// groupKeys holds the coordinators' threshold keys (group keys): the current key, the next key during a handover, and
+// the former keys. On a new farm, the generation of the current key may not have finished yet.
 type groupKeys struct {
 	*basis
 	membership *membership
@@ -113,7 +113,8 @@ func (g *groupKeys) codeSuccession(c *wire.Coder) { g.succession.Code(c) }
 
 func (g *groupKeys) rebuild() { g.touchKeys() }
 
-// touchKeys marks two records as changed: the current key's, and the succession, which holds the next key.
+// touchKeys marks two records as changed: the record of the current group key, and the succession record, which
+// contains the next key.
 func (g *groupKeys) touchKeys() {
 	g.touch(kindKeys, ID{})
 	g.touch(kindSuccession, ID{})

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// These constants limit handovers.
+// These constants limit handovers, in which the coordinators replace their group key.
 const (
 	// stageMillis is how long coordinators have to deal their shares, and then again to
 	// check the shares that they received. After that, the key is made without the
@@ -21,10 +21,10 @@ const (
 	maxFormerKeys = 64
 )
 
-// HandoverStage is the progress of a handover.
+// HandoverStage is the stage that a handover, the replacement of the coordinators' group key, has reached.
 type HandoverStage uint8
 
-// The stages of a handover.
+// These are the stages of a handover, in which the coordinators replace their group key.
 const (
 	HandoverDealing   HandoverStage = 1 // coordinators deal
 	HandoverAnswering HandoverStage = 2 // coordinators check their shares, and confirm or complain
@@ -124,7 +124,7 @@ func (g *groupKeys) underWay() (stage HandoverStage, note string) {
 	return HandoverSigning, g.succession.Note
 }
 
-// handOver begins a handover, or cancels the current one.
+// handOver begins the replacement of the group key (a handover), or cancels the current handover if m.GiveUp is set.
 func (g *groupKeys) handOver(m *build.Handover) build.Outcome {
 	h := g.succession.open()
 	switch {
@@ -235,7 +235,8 @@ func (g *groupKeys) draining() bool { return g.made() && !g.overlapping() }
 // drained reports whether every build that has begun is settled and has its certificate.
 func (g *groupKeys) drained() bool { return g.evidence.uncertified() == 0 && !g.builds.begun() }
 
-// handoverDemand returns the demand for the old group's signature over the new key.
+// handoverDemand returns the request for the old group's signature over the new group key. It returns false if that
+// signature is not due.
 func (g *groupKeys) handoverDemand() (Demand, bool) {
 	if !g.made() || g.draining() && !g.drained() || g.unendorsed() != nil {
 		return Demand{}, false
@@ -311,10 +312,9 @@ func (g *groupKeys) failHandover(note string) {
 	g.endHandover(note)
 }
 
-// newcomersSilent aborts the handover if a joining coordinator missed a stage of the key generation, and
-// reports whether it did so. A member that is offline from the start would only weaken the cluster. The
-// coordinators that missed the stage become candidates again. The next handover makes the other membership
-// changes.
+// newcomersSilent aborts the handover if a joining coordinator missed a stage of the key generation, and reports
+// whether it did so. A member that is offline from the start would only weaken the cluster. The coordinators that
+// missed the stage become candidates again. The next handover makes the other membership changes.
 func (g *groupKeys) newcomersSilent(tookPart func(index int) bool) bool {
 	var silent []string
 	for i, c := range g.membership.coming() {

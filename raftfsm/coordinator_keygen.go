@@ -22,7 +22,8 @@ type KeyGeneration struct {
 	// that this member complained about, in ascending order.
 	Answered []bool
 	Answers  [][]uint32
-	// Justified holds canonical beacon.Justifications, in order of arrival.
+	// Justified contains the accused dealers' answers to complaints, as encoded beacon.Justification values, in order of
+	// arrival.
 	Justified [][]byte
 	// Deadline is the farm time by which accused dealers must answer, or 0 if no answer is expected. In a
 	// handover it is the end of the current stage.
@@ -55,7 +56,7 @@ func (k *KeyGeneration) Code(c *wire.Coder) {
 	}
 }
 
-// justifyMillis is how long an accused dealer has to answer.
+// justifyMillis is how long a dealer in a key generation has to answer a complaint about its shares.
 const justifyMillis = 30_000
 
 // among returns the members that take part in k. k is the key generation for the current key or for the next key.
@@ -102,7 +103,7 @@ func (g *groupKeys) deal(sender ID, m *build.Deal) build.Outcome {
 	return build.Outcome{}
 }
 
-// dealt reports whether every member has dealt or the deadline for dealing has passed.
+// dealt reports whether all n members have sent their key shares, or the deadline for sending them has passed.
 func (k *KeyGeneration) dealt(n int) bool {
 	return len(k.Deals) == n && (k.Closed || !slices.ContainsFunc(k.Deals, func(b []byte) bool { return b == nil }))
 }
@@ -181,7 +182,7 @@ func (k *KeyGeneration) accused(dealer, accuser uint32) bool {
 	return accuser >= 1 && int(accuser) <= len(k.Answers) && slices.Contains(k.Answers[accuser-1], dealer)
 }
 
-// unanswered returns the complaints (dealer, accuser) without a justification.
+// unanswered returns the complaints that the accused dealer has not answered yet, as pairs (dealer, accuser).
 func (k *KeyGeneration) unanswered() [][2]uint32 {
 	justified := map[[2]uint32]bool{}
 	for _, raw := range k.Justified {

@@ -8,17 +8,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// These constants limit replaced groups.
+// These constants limit the former coordinator groups that still serve builds after their key was replaced.
 const (
-	// maxOldGroups is the maximum number of replaced groups that still have builds. At the limit, no new
-	// handover can start. Builds are never delayed by this limit.
+	// maxOldGroups is the maximum number of former coordinator groups that still serve builds. At the limit, no new
+	// handover of the group key can start. Builds are never delayed by this limit.
 	maxOldGroups = 16
-	// lostMillis is how long a replaced group may leave all its duties unanswered before it counts as lost. A
-	// coordinator restarts in a small fraction of this time.
+	// lostMillis is how long a former coordinator group may fail to perform any of its duties before it is marked as lost.
+	// A coordinator restarts in a small fraction of this time.
 	lostMillis = 60_000
 )
 
-// oldGroup is a group that was replaced and still serves the builds that began under its key.
+// oldGroup is a group of coordinators whose key was replaced. It still serves the builds that began under that key.
 type oldGroup struct {
 	Keys   KeyGeneration
 	Roster uint64
@@ -38,8 +38,8 @@ func (o *oldGroup) Code(c *wire.Coder) {
 	c.Bool(&o.Lost)
 }
 
-// oldGroups lets builds finish under the key and roster that they began with. It is used since
-// build.RulesOperated. A build that is in no old group belongs to the current group.
+// oldGroups holds the former coordinator groups, so that builds can finish under the key and roster that they began
+// with. It is used since build.RulesOperated. A build that is in no old group belongs to the current group.
 type oldGroups struct {
 	*basis
 	builds   *builds
@@ -64,10 +64,10 @@ func (gs *oldGroups) record() wire.Record {
 
 func (gs *oldGroups) rebuild() { gs.edit() }
 
-// edit marks the record as changed.
+// edit marks the record of the old groups as changed, so that the state hash is updated.
 func (gs *oldGroups) edit() { gs.touch(kindOldGroups, ID{}) }
 
-// all returns the groups, oldest first. A caller that changes a group must call edit.
+// all returns the old groups, oldest first. A caller that changes a group must call markChanged.
 func (gs *oldGroups) all() []*oldGroup { return gs.groups }
 
 // full reports whether the number of old groups has reached maxOldGroups.
@@ -123,7 +123,8 @@ func (gs *oldGroups) uncertified() (n int) {
 	return n
 }
 
-// answered records that a group has carried out a duty. A nil o means the current group.
+// answered clears the deadline of an old coordinator group, because the group has performed a duty. It does nothing for
+// a nil o, which means the current group.
 func (gs *oldGroups) answered(o *oldGroup) {
 	if o != nil {
 		o.Deadline = 0
@@ -176,9 +177,9 @@ func (gs *oldGroups) nextDeadline() (at int64, ok bool) {
 // The functions below decide which group is responsible for each build and each signature. A nil *oldGroup stands
 // for the current group.
 
-// signer returns the group that must make the signature that d asks for. A build's certificate and draws
-// are signed by the group under which the build began. That includes the draw that several builds of a
-// batch pool share. The current group signs everything else.
+// signer returns the old coordinator group that must make the signature that d asks for, or nil for the current group.
+// A build's certificate and draws are signed by the group under which the build began. That includes the draw that
+// several builds of a batch pool share. The current group signs everything else.
 func (s *State) signer(d Demand) *oldGroup {
 	if len(s.oldGroups.all()) == 0 {
 		return nil
@@ -201,7 +202,7 @@ func (s *State) signer(d Demand) *oldGroup {
 	return s.oldGroups.groupOf(d.Build)
 }
 
-// groupKey returns a group's key.
+// groupKey returns the key of an old coordinator group, or the current group key if o is nil.
 func (s *State) groupKey(o *oldGroup) beacon.GroupKey {
 	if o == nil {
 		return s.groupKeys.key()
@@ -209,9 +210,8 @@ func (s *State) groupKey(o *oldGroup) beacon.GroupKey {
 	return o.Keys.Group.Key
 }
 
-// In a batch pool, one draw (a "seal") chooses the validators of several committed builds. sealable
-// returns the builds that the next such draw may cover. One group signs the draw, so sealable returns only
-// the builds that belong to the same group as the oldest committed build.
+// sealable returns the committed builds of a batch pool that the next shared draw of validators (a "seal") may cover.
+// One coordinator group signs that draw, so the builds must belong to the same group as the oldest committed build.
 func (s *State) sealable(pool string) []*build.Build {
 	committed := s.builds.committed(pool)
 	if len(committed) == 0 || len(s.oldGroups.all()) == 0 {
@@ -221,9 +221,9 @@ func (s *State) sealable(pool string) []*build.Build {
 	return slices.DeleteFunc(slices.Clone(committed), func(b *build.Build) bool { return s.oldGroups.groupOf(b.ID) != group })
 }
 
-// watchOldGroups runs after an entry is applied. It updates the deadlines by which old groups must provide
-// the signatures and openings that builds wait for. It also forgets the removed coordinators that no build
-// needs any more.
+// watchOldGroups updates the deadlines by which former coordinator groups must provide the signatures and decrypted
+// results that builds wait for. It also forgets the removed coordinators that no build needs any more. It runs after
+// each entry is applied.
 func (s *State) watchOldGroups() {
 	if len(s.oldGroups.all()) == 0 {
 		return

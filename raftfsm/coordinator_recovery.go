@@ -115,11 +115,12 @@ func (ms *membership) replace(r build.Roster, money bool) *RosterItem {
 	return &RosterItem{Roster: r, FarmMillis: ms.now, WallMillis: ms.wall, Index: ms.index}
 }
 
-// reconciled unfreezes payouts and transfers.
+// reconciled records that the treasurer has entered the payments that a recovery lost. This unfreezes payouts and
+// transfers.
 func (ms *membership) reconciled() {
 	ms.unreconciled = false
 	ms.edit()
 }
 
-// awaitsBooks reports whether the treasurer has yet to book the payouts that were lost in the latest recovery.
+// awaitsBooks reports whether the treasurer must still enter the payouts that the latest recovery of the farm lost.
 func (ms *membership) awaitsBooks() bool { return ms.unreconciled }

@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Demand is a beacon signature that the state asks for.
+// Demand is a request for a beacon signature, which the coordinators make together with their group key.
 type Demand struct {
 	Purpose string
 	Build   ID
