@@ -27,7 +27,8 @@ type FSM struct {
 // fn must return quickly. Call Observe before the first Apply.
 func (f *FSM) Observe(fn func(Applied)) { f.observe = fn }
 
-// Inspect is like Observe, but fn also gets the state after the entry. Both functions can be set at the same time.
+// Inspect sets a function that is called after every entry, in order and under the state's lock. Unlike the function of
+// Observe, fn also gets the state after the entry. Both functions can be set at the same time.
 func (f *FSM) Inspect(fn func(*State, *Applied)) { f.inspect = fn }
 
 // New returns a cluster's state machine with no entries applied.

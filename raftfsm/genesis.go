@@ -34,10 +34,10 @@ func (f *Founder) Code(c *wire.Coder) {
 // Genesis is the initial configuration of a cluster. Its digest is the cluster's id.
 type Genesis struct {
 	Name string
-	// CreatedWallMillis is for information only.
+	// CreatedWallMillis is the wall-clock time at which the genesis was created. It is for information only.
 	CreatedWallMillis int64
 	Currency          string
-	// Simulated says that the whole farm runs on one machine. The farm's attestations include this flag.
+	// Simulated is true if the whole farm runs on one machine. The farm's attestations include this flag.
 	Simulated bool
 	// Rules are the market rules that the cluster begins with. 0 means build.RulesFirst.
 	Rules        build.Rules
@@ -60,9 +60,10 @@ const (
 	maxKeyBytes     = 512
 )
 
-// Code is the canonical encoding. Since rules 10 it is that of the genesis's envelope, which clients of all
-// releases can read. If a decoded envelope has rules that this binary does not know, g is the envelope: it
-// has the farm's id, keys and parameters, and no state machine starts from it.
+// Code encodes or decodes a genesis in its canonical form. Since rules 10, the genesis is wrapped in an envelope: an
+// outer genesis in an older format, which clients of all releases can read. If the wrapped genesis has rules that this
+// binary does not know, decoding leaves the envelope in g. The envelope has the farm's id, keys and parameters, but no
+// state machine can start from it.
 func (g *Genesis) Code(c *wire.Coder) {
 	if c.Decoding() {
 		g.codeSigned(c)
@@ -97,7 +98,7 @@ type unsigned struct{ *Genesis }
 
 func (u unsigned) Code(c *wire.Coder) { u.envelope().codeSigned(c) }
 
-// Digest is H("genesis" ‖ everything but the signature): the cluster's id.
+// Digest returns the cluster's id, which is H("genesis" ‖ all fields except the signature).
 func (g *Genesis) Digest() ID {
 	return wire.NewHasher("genesis").Var(wire.Encode(unsigned{g})).Sum()
 }

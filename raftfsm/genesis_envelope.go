@@ -20,12 +20,13 @@ const (
 	envelopeRules = build.Rules(0) // build.RulesFirst as it is decoded, which every release knows
 	envelopePool  = "envelope"     // a valid genesis needs a pool
 
-	// envelopeNote is the name of the first founder. It is not a valid name, so earlier releases print it when
-	// they refuse to run or audit the farm.
+	// envelopeNote is the format of the first founder's name in an envelope (see Genesis.Code). The name is invalid on
+	// purpose: earlier releases then refuse to run or audit the farm, and print it in their error.
 	envelopeNote = "this farm has rules %d and needs a newer gavel"
 )
 
-// enclosed is the part of a genesis that the envelope's founders carry. Later rules may add fields at its end.
+// enclosed encodes the part of a genesis that an envelope (see Genesis.Code) carries in its founders' key fields. Later
+// rules may add fields at its end.
 type enclosed struct{ *Genesis }
 
 func (e enclosed) Code(c *wire.Coder) {
@@ -35,7 +36,8 @@ func (e enclosed) Code(c *wire.Coder) {
 	wire.Records(c, &e.Operators, build.MaxWorkers)
 }
 
-// envelope returns the genesis that is encoded in the place of g. Under rules 1 to 9 that is g.
+// envelope returns the outer genesis that wraps g and is encoded instead of g, so that older clients can read it. Under
+// rules 1 to 9 it returns g itself.
 func (g *Genesis) envelope() *Genesis {
 	if !g.Rules.Has(build.RuleGenesisEnvelope) {
 		return g
@@ -50,7 +52,8 @@ func (g *Genesis) envelope() *Genesis {
 	return &e
 }
 
-// enclosedRules returns the rules of the genesis that g encloses. ok is false if g is no envelope.
+// enclosedRules returns the rules version of the genesis that is wrapped in the envelope g. ok is false if g is not an
+// envelope.
 func (g *Genesis) enclosedRules() (rules build.Rules, ok bool) {
 	if g.Rules != envelopeRules || len(g.Founders) == 0 || g.Founders[0].Role != 0 || len(g.Founders[0].Key) < 4 {
 		return 0, false
@@ -58,8 +61,8 @@ func (g *Genesis) enclosedRules() (rules build.Rules, ok bool) {
 	return build.Rules(binary.BigEndian.Uint32(g.Founders[0].Key)), true
 }
 
-// open replaces a decoded envelope with the genesis that it encloses. An envelope of rules that this binary
-// does not know stays closed, so that a client can still recognise the farm.
+// open replaces a decoded envelope with the genesis that is wrapped in it. If this binary does not know the wrapped
+// genesis's rules, g remains the envelope, so that a client can still recognise the farm.
 func (g *Genesis) open() error {
 	if g.Rules.Has(build.RuleGenesisEnvelope) {
 		return fmt.Errorf("a genesis of rules %d must be in an envelope", g.Rules)
@@ -83,7 +86,8 @@ func (g *Genesis) open() error {
 	return nil
 }
 
-// checkOpened returns an error for an envelope that stayed closed.
+// checkOpened returns an error if g is still an envelope, because this binary does not know the rules of the genesis
+// that is wrapped in it.
 func (g *Genesis) checkOpened() error {
 	rules, _ := g.enclosedRules()
 	return build.CheckRules(rules)

@@ -11,7 +11,7 @@ import (
 // MaxEntryBytes limits the size of an entry's record when it is decoded.
 const MaxEntryBytes = 64 << 20
 
-// Balance is an account's money after an entry that touched it.
+// Balance records an account's credits after a Raft entry that changed the account.
 type Balance struct {
 	Account                ID
 	Gone                   bool // the account was closed, such as the escrow of a settled build
@@ -66,11 +66,12 @@ type Applied struct {
 	Transcripts []TranscriptOf // transcripts of the builds that settled in this entry
 	FirstItem   uint64         // number of items that all earlier entries have produced
 	Items       []Item
-	// Bookings lists the credit movements in Record, each with its label. WallMillis is the leader's wall time
-	// at the last tick.
+	// Bookings lists the credit movements in Record, each with the label that gives its purpose. WallMillis is the leader's
+	// wall time at the last tick.
 	Bookings   []escrow.Booking
 	WallMillis int64
-	// Debts lists the fines of this entry that no held stake covered. From is the worker that owes Amount.
+	// Debts lists the fines of this entry that became debts, because no stake was on hold to cover them. In each booking,
+	// From is the worker that owes Amount.
 	Debts []escrow.Booking
 }
 

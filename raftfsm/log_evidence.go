@@ -5,7 +5,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// An epoch of the log ends when it reaches either of these limits.
+// These constants limit an epoch, the stretch of Raft entries that the transparency log publishes as one piece. An
+// epoch ends when it reaches either limit.
 const (
 	maxEpochEntries = 4096    // an auditor replays an epoch's entries one by one
 	maxEpochBytes   = 4 << 20 // an auditor reads a whole epoch at once
@@ -45,7 +46,7 @@ func (v *evidence) Code(c *wire.Coder) {
 
 func (v *evidence) rebuild() { v.touch(kindEvidence, ID{}) }
 
-// leave adds an item for the log.
+// leave adds an item that the current entry produces for the transparency log.
 func (v *evidence) leave(i Item) { v.items = append(v.items, i) }
 
 // settled adds a build's transcript, and queues the build in q for its certificate.
@@ -57,9 +58,8 @@ func (v *evidence) settled(t TranscriptOf, q *certificates) {
 // queue returns the builds that wait for the current group's certificate.
 func (v *evidence) queue() *certificates { return &v.certificates }
 
-// bind adds an entry's record to the hash chain and to the open epoch. If the entry ends the epoch, bind
-// returns an EpochItem for the log. The caller must then set the item's State and Secrets, and pass the
-// item to v.leave.
+// bind adds an entry's record to the hash chain and to the open epoch. If the entry ends the epoch, it returns an
+// EpochItem for the log. The caller must then set the item's State and Secrets, and pass the item to v.addItem.
 func (v *evidence) bind(index uint64, record []byte) (ended *EpochItem) {
 	v.certifyNext()
 	if v.Entries == 0 {
@@ -106,7 +106,8 @@ type Extent struct {
 
 func (v *evidence) extent() Extent { return Extent{v.Items, v.Epochs, v.First} }
 
-// CertifiedItem is a settled build whose transcript the group has signed.
+// CertifiedItem is the log's record of a settled build whose transcript the coordinators have signed with their group
+// key.
 type CertifiedItem struct {
 	Build       ID
 	Transcript  ID
@@ -120,7 +121,7 @@ func (i *CertifiedItem) Code(c *wire.Coder) {
 	i.Certificate.Code(c)
 }
 
-// EpochItem is an epoch that has ended.
+// EpochItem is the log's record of a finished epoch, which is a stretch of Raft entries that is published as one piece.
 type EpochItem struct {
 	Number      uint64 // from 1, without gaps
 	First, Last uint64 // Raft indexes of the first and the last entry; the range may have gaps
@@ -130,8 +131,8 @@ type EpochItem struct {
 	State       ID // the state hash after the epoch's last entry
 	FarmMillis  int64
 	WallMillis  int64
-	// Secrets lists the builds and pools about which the epoch's entries contain data that is not public yet.
-	// Only coordinators may read the entries until State.Secret returns false for every element.
+	// Secrets lists the builds and pools for which the epoch's entries contain data that is not public yet. Only
+	// coordinators may read the entries until State.Secret returns false for every element.
 	Secrets []Secret
 }
 

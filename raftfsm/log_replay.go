@@ -19,7 +19,7 @@ type Replay struct {
 	proofs *deferred
 }
 
-// NewReplay starts from a genesis.
+// NewReplay returns a Replay in the initial state of the farm with the given genesis.
 func NewReplay(g *Genesis) (*Replay, error) {
 	if err := g.Validate(); err != nil {
 		return nil, err
@@ -154,10 +154,9 @@ func (d *deferred) beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature)
 	return nil
 }
 
-// beacons always fails while checks are deferred. The state machine then falls back to calling d.beacon
-// for each signature that it actually uses, so only those signatures are stored for Prove. An entry may
-// also contain unused signatures. An invalid one among those has no effect, so Prove must not report it as
-// forged.
+// beacons verifies a batch of beacon signatures, but always fails while checks are deferred. The state machine then
+// calls d.beacon for each signature that it actually uses, so only those signatures are stored for Prove. An entry may
+// also contain unused signatures. An unused invalid signature has no effect, so Prove must not report it as forged.
 func (d *deferred) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature) error {
 	if d.checked {
 		return d.cryptography.beacons(key, msgs, sigs)

@@ -11,14 +11,15 @@ import (
 // A recovery can lose earnings, or a whole account, that the bank has already paid
 // out. The bank is then short of that amount. The one account owes it, and all others go on (build.RuleOverpaid).
 
-// maxOverpaid limits the overpayments in a farm's lifetime. Each stays after it is repaid, so that its reference is not
-// used again.
+// maxOverpaid limits the number of Overpayment records in a farm's lifetime. A record is kept after it is repaid, so
+// that its bank reference is never used again.
 const maxOverpaid = 8 * build.MaxLostPayouts
 
-// Overpayment is a lost payout that its account could not cover.
+// Overpayment is an account's debt for a payout that the bank made but that the farm lost in a recovery. The debt
+// arises if the restored account has too few credits to cover that payout.
 type Overpayment struct {
-	// Account is zero while the farm has no account of that name. The bank knows accounts only by name, so
-	// the name is reserved for the key that was paid.
+	// Account is the account that owes the amount, or zero while the farm has no account with the payout's name. The bank
+	// knows accounts only by name, so the name is reserved for the key that was paid.
 	Account ID
 	build.StrangerPayout
 	Owed escrow.Credits // the part that is not repaid
@@ -31,7 +32,7 @@ func (o *Overpayment) Code(c *wire.Coder) {
 	o.Owed.Code(c)
 }
 
-// overpayments are one record, oldest first.
+// overpayments lists all of a farm's Overpayment values, oldest first. The list is one record of the state.
 type overpayments []Overpayment
 
 // Code is the canonical encoding.
@@ -44,7 +45,7 @@ func (list overpayments) find(reference string) *Overpayment {
 	return nil
 }
 
-// Overpayments returns those that are not repaid, oldest first.
+// Overpayments returns the overpayments that are not fully repaid, oldest first.
 func (s *State) Overpayments() []Overpayment { return s.books.unpaid() }
 
 func (bk *treasuryBooks) unpaid() []Overpayment {
@@ -63,8 +64,9 @@ func (bk *treasuryBooks) reference(account ID, number uint64) string {
 	return build.PayoutReference((&build.Spend{Number: number}).Movement(bk.cluster, account))
 }
 
-// nextNumber returns the number of an account's next transfer or payout. It skips numbers whose references the bank
-// has paid, because a lost account may come back with its old key.
+// nextNumber returns the sequence number of an account's next transfer or payout. It skips the numbers whose bank
+// references were already paid. Such numbers exist if an account that was lost in a recovery is opened again with its
+// old key.
 func (bk *treasuryBooks) nextNumber(s *spender) uint64 {
 	n := s.next()
 	for len(bk.overpaid) > 0 && bk.overpaid.find(bk.reference(s.Account, n)) != nil {
@@ -73,10 +75,12 @@ func (bk *treasuryBooks) nextNumber(s *spender) uint64 {
 	return n
 }
 
-// searchedNumbers is how many payouts of a key are compared with a lost account's reference.
+// searchedNumbers is how many payout numbers reservedForDebtor tries, to find out whether a key belongs to the lost
+// account that received an overpayment.
 const searchedNumbers = 1 << 12
 
-// reserves reports whether a name has a debt that is another account's. A newcomer would inherit it.
+// reserves reports whether a name belongs to a lost account that still owes an overpayment, and the given account is
+// not that lost account. A newcomer with that name would inherit the debt.
 func (bk *treasuryBooks) reserves(name string, account ID) bool {
 	i := slices.IndexFunc(bk.overpaid, func(o Overpayment) bool { return o.Account == ID{} && o.OwedBy(account, name) })
 	for n := uint64(1); i >= 0 && n <= searchedNumbers; n++ {
@@ -87,7 +91,8 @@ func (bk *treasuryBooks) reserves(name string, account ID) bool {
 	return i >= 0
 }
 
-// mayOwe checks payouts to lost accounts. So many other payouts may become debts in the same command.
+// mayOwe checks payouts that the bank made to accounts which the farm lost in a recovery. The parameter others is the
+// number of further payouts that the same command may turn into debts; they count towards maxOverpaid too.
 func (bk *treasuryBooks) mayOwe(strangers []build.StrangerPayout, others int) build.Outcome {
 	if len(bk.overpaid)+len(strangers)+others > maxOverpaid {
 		return build.Refuse(build.CodeRefused, "the farm remembers at most %d payouts that their accounts could not cover, and has %d: list fewer at once, with --more", maxOverpaid, len(bk.overpaid))
@@ -105,10 +110,11 @@ func (bk *treasuryBooks) mayOwe(strangers []build.StrangerPayout, others int) bu
 	return build.Outcome{}
 }
 
-// maxOverpaidAmount keeps the sum of all overpayments from overflowing.
+// maxOverpaidAmount limits the amount of one overpayment, so that the sum of all overpayments cannot overflow.
 const maxOverpaidAmount = escrow.MaxCredits / maxOverpaid
 
-// owe records an overpayment unless it is known, and takes what its account has.
+// owe records an overpayment as an account's debt, and repays as much as possible from the account's available credits.
+// It does nothing if the overpayment is already recorded.
 func (bk *treasuryBooks) owe(account ID, p build.StrangerPayout) {
 	if bk.overpaid.find(p.Reference) != nil {
 		return
@@ -121,7 +127,7 @@ func (bk *treasuryBooks) owe(account ID, p build.StrangerPayout) {
 	bk.takeOverpaid(account)
 }
 
-// overpaidTo returns what an account still owes.
+// overpaidTo returns the total that an account still owes for overpayments.
 func (bk *treasuryBooks) overpaidTo(account ID) (sum escrow.Credits) {
 	for i := range bk.overpaid {
 		if o := &bk.overpaid[i]; o.OwedBy(account, bk.participants.name(account)) {
@@ -131,7 +137,8 @@ func (bk *treasuryBooks) overpaidTo(account ID) (sum escrow.Credits) {
 	return sum
 }
 
-// recoverOverpaid runs at the end of an entry, for the accounts whose balances have changed.
+// recoverOverpaid repays overpayments from the accounts whose balances changed in the current entry. It runs at the end
+// of each entry.
 func (bk *treasuryBooks) recoverOverpaid() {
 	if !slices.ContainsFunc(bk.overpaid, func(o Overpayment) bool { return o.Owed > 0 }) {
 		return
@@ -142,7 +149,8 @@ func (bk *treasuryBooks) recoverOverpaid() {
 	}
 }
 
-// takeOverpaid books an account's available credits as paid out, until they cover what the bank has paid it.
+// takeOverpaid repays an account's overpayments from its available credits, as far as these suffice. The ledger records
+// the credits as paid out, because the bank has already paid that money.
 func (bk *treasuryBooks) takeOverpaid(account ID) {
 	owner, known := bk.participants.account(account)
 	for i := 0; known && i < len(bk.overpaid); i++ {

@@ -89,9 +89,10 @@ func (bk *treasuryBooks) mayBookLost(paid []build.LostPayout, rules build.Rules)
 	return build.Outcome{}
 }
 
-// bookLost marks a payout as paid. If the farm has no record of the payout, bookLost creates one and
-// advances the account's sequence number past p.Number. The bank reference is derived from that number, so
-// no later payout gets the same reference. A payout that the account cannot cover becomes its debt.
+// bookLost marks as paid a payout that the bank made but the farm lost in a recovery. If the farm has no record of the
+// payout, bookLost creates one and advances the account's sequence number past p.Number. The bank reference is derived
+// from that number, so no later payout gets the same reference. A payout that the account cannot cover becomes its
+// debt.
 func (bk *treasuryBooks) bookLost(treasurer ID, p build.LostPayout) {
 	s, reference := bk.spender(p.Account), bk.reference(p.Account, p.Number)
 	if bk.overpaid.find(reference) != nil {

@@ -12,7 +12,8 @@ import (
 // each account, to recognise one that is sent again.
 const maxRecent = 8
 
-// spender is an account that has made a transfer or asked for a payout.
+// spender records the recent transfers and payouts of one account. An account has such a record once it has made a
+// transfer or requested a payout.
 type spender struct {
 	Account ID
 	Recent  []build.Spend // the most recent spends, oldest first; never empty

@@ -45,7 +45,7 @@ func (h *booksHead) Code(c *wire.Coder) {
 	h.PaidOut.Code(c)
 }
 
-// deposit is one booked deposit. Its ID is derived from its reference.
+// deposit is a bank payment that was credited to an account. Its ID is derived from the bank's reference.
 type deposit struct {
 	ID, Account ID
 	Amount      escrow.Credits

@@ -25,13 +25,13 @@ type markets struct {
 	names map[ID]string // pool names, by market id
 }
 
-// pool returns the named pool, with the prices that hold now.
+// pool returns the named pool, with its current prices.
 func (ms *markets) pool(name string) (*build.Pool, bool) {
 	p, ok := ms.made(name)
 	return ms.change(name).Prices.In(p), ok
 }
 
-// made returns the named pool as the genesis or the admin has made it.
+// made returns the named pool as it was created by the genesis or the admin, without later changes of its prices.
 func (ms *markets) made(name string) (*build.Pool, bool) {
 	if p, ok := ms.genesis.pool(name); ok {
 		return p, true
@@ -50,7 +50,7 @@ func (ms *markets) all() []*build.Pool {
 	return out
 }
 
-// hasPool reports whether some pool matches. The pools have the prices with which they were made.
+// hasPool reports whether matches returns true for any pool. matches sees each pool with its original prices.
 func (ms *markets) hasPool(matches func(*build.Pool) bool) bool {
 	for name := range ms.byPool { // any match is enough, so the order does not matter
 		if p, _ := ms.made(name); matches(p) {

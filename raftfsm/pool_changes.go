@@ -5,11 +5,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// poolChange is what the admin has changed of a pool. The pool as it was made stays, for the builds that began with it.
+// poolChange holds the admin's changes to a pool. The original pool is kept unchanged, for the builds that began under
+// it.
 type poolChange struct {
 	Prices          build.Prices
 	Closed, Default bool
-	// Ceilings are the prices that held when each standing order was opened, for the orders that are older than Prices.
+	// Ceilings maps each standing order that is older than Prices to the prices that applied when the order was opened.
 	Ceilings map[ID]build.Prices
 }
 
@@ -21,7 +22,7 @@ func (x *poolChange) Code(c *wire.Coder) {
 	wire.SortedMap(c, &x.Ceilings, maxOrders, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *build.Prices) { p.Code(c) })
 }
 
-// change returns what has changed of a pool, which may be nothing.
+// change returns the admin's changes to a pool, or the zero value if there are none.
 func (ms *markets) change(name string) poolChange {
 	if x := ms.changes[name]; x != nil {
 		return *x
@@ -79,7 +80,8 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 	return build.Outcome{Subject: s.markets.setChange(m.Name, &x)}
 }
 
-// setChange stores a pool's change, and returns the id of its market. Only one pool is the default.
+// setChange stores the admin's changes to a pool, and returns the id of the pool's market. If the pool becomes the
+// default, the previous default pool loses that status.
 func (ms *markets) setChange(name string, x *poolChange) ID {
 	for other, o := range ms.changes { // the order does not matter
 		if x.Default && o.Default {
@@ -92,7 +94,8 @@ func (ms *markets) setChange(name string, x *poolChange) ID {
 	return ms.byPool[name].ID
 }
 
-// ceilings returns a ceiling for each order: the one that it has, or else the given prices.
+// ceilings returns the price ceiling of each standing order. An order keeps its ceiling from the map `had`, if there is
+// one. Every other order gets the given prices.
 func (os *standingOrders) ceilings(had map[ID]build.Prices, prices build.Prices) map[ID]build.Prices {
 	all := map[ID]build.Prices{}
 	for id := range os.byID { // the loop only fills a map, so the order does not matter

@@ -36,7 +36,8 @@ func (s *State) SlotsWanted(queued map[string]uint64) map[string]uint64 {
 	return wanted
 }
 
-// Awaits reports whether an account has a live build and is allowed to submit to the pool.
+// Awaits reports whether an account has a build that has not settled, in any pool, and is allowed to submit to the
+// given pool.
 func (s *State) Awaits(account ID, pool string) bool {
 	_, out := s.poolFor(account, pool, true)
 	return out.Code == build.Done && s.builds.anyOf(account)

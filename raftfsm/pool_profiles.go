@@ -8,11 +8,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// firstWorkersMillis is how long after the first statement a pool waits for its other workers to state their
-// profiles. They all do so within seconds of a switch of rules, unless their release is too old.
+// firstWorkersMillis is how long a pool waits for its other workers to report their sandbox profiles, after the first
+// worker has done so. All workers report within seconds of a switch of rules, unless their release is too old.
 const firstWorkersMillis = 30_000
 
-// profiles holds the workers' statements and the pools' sandbox profiles, under build.RuleOneProfile.
+// profiles holds the sandbox profiles that each worker has reported, and the profile of each pool. It is used under
+// build.RuleOneProfile.
 type profiles struct {
 	*basis
 	stated map[ID]*build.Sandbox // by worker
@@ -87,11 +88,11 @@ func (ps *profiles) rebuild() {
 	}
 }
 
-// Sandbox returns what a worker has stated about its program.
+// Sandbox returns the description that a worker has reported of its sandbox, such as the profiles that it supports.
 func (s *State) Sandbox(worker ID) build.Sandbox { return s.profiles.sandbox(worker) }
 
-// Profile returns the sandbox profile of a pool's new builds, which is zero under older rules. If it is not fixed,
-// the pool's first workers may still change it.
+// Profile returns the sandbox profile for a pool's new builds. The profile is zero under older rules. While fixed is
+// false, the profile may still change to suit the pool's first workers.
 func (s *State) Profile(pool string) (p build.Profile, fixed bool) {
 	x := s.poolProfile(pool)
 	return x.Profile, x.Fixed
@@ -104,12 +105,13 @@ func (s *State) poolProfile(pool string) poolProfile {
 	return poolProfile{}
 }
 
-// working returns the workers of a pool that take work.
+// working returns the workers of a pool that accept work.
 func (s *State) working(pool *build.Pool) []*build.Worker {
 	return slices.DeleteFunc(s.participants.serving(pool), func(w *build.Worker) bool { return w.Absent || w.Draining || len(w.Platforms) == 0 })
 }
 
-// lacking returns the names of the workers that would lose work under a profile, and counts the domains of the others.
+// lacking returns the names of the pool's active workers that would lose work under sandbox profile p. domainsLeft is
+// the number of independent parties (domains) that own the other active workers.
 func (s *State) lacking(pool *build.Pool, p build.Profile) (names []string, domainsLeft int) {
 	left := map[string]bool{}
 	for _, w := range s.working(pool) {
@@ -122,8 +124,9 @@ func (s *State) lacking(pool *build.Pool, p build.Profile) (names []string, doma
 	return names, len(left)
 }
 
-// widelyGiven reports whether enough domains give a profile for a build, and more than half of all. Otherwise a few
-// workers that state theirs first could keep the pool for themselves.
+// widelyGiven reports whether sandbox profile p is supported by enough independent parties (domains) for one build, and
+// by more than half of the pool's parties. Without the second condition, a few workers that report their profile first
+// could keep the pool for themselves.
 func (s *State) widelyGiven(pool *build.Pool, p build.Profile) bool {
 	_, givers := s.lacking(pool, p)
 	_, all := s.lacking(pool, build.Profile{})
@@ -139,9 +142,10 @@ func (s *State) ProfileOpen(pool *build.Pool) bool {
 	return !s.widelyGiven(pool, p.Profile) || !slices.ContainsFunc(s.working(pool), func(w *build.Worker) bool { return len(s.Sandbox(w.ID).Profiles) > 0 })
 }
 
-// followFirstWorkers gives each pool whose profile is not fixed the one under which the fewest of its workers lose
-// work. The profile is fixed once it is widely given, and the others have stated theirs or have
-// had the time to. Farm time stands still while the farm is idle, so the coming of a newcomer ends that time too.
+// followFirstWorkers chooses a sandbox profile for each pool whose profile is not fixed yet. It picks the profile under
+// which the fewest of the pool's workers lose work. That profile becomes fixed once it is widely supported, and all
+// workers have reported their profiles or firstWorkersMillis have passed. The arrival of a new worker (newcomer) also
+// ends that wait, because farm time stands still while the farm is idle.
 func (s *State) followFirstWorkers(newcomer bool) {
 	for _, pool := range s.markets.all() {
 		was := s.poolProfile(pool.Name)
@@ -161,7 +165,8 @@ func (s *State) followFirstWorkers(newcomer bool) {
 	}
 }
 
-// chooseProfile sets a pool's profile. Builds that have been waiting for the pool's first workers take it too.
+// chooseProfile sets a pool's sandbox profile. If the old profile was not fixed, the queued builds that still wait for
+// the pool's first workers get the new profile too.
 func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	was := s.poolProfile(pool.Name)
 	k, _ := s.markets.market(pool.Name)
@@ -192,8 +197,8 @@ func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
 		p, pool.Name, left, pool.Domain, pool.LeastDomains(2), strings.Join(names, ", "))
 }
 
-// otherProfile says that a build's result is not one of its pool's present profile. A build under older rules had
-// number 1, with or without owners.
+// otherProfile reports whether a build ran under a sandbox profile that differs from its pool's current profile. A
+// build from older rules, which has no profile, matches every profile with number 1, with or without file owners.
 func (s *State) otherProfile(b *build.Build) bool {
 	now, _ := s.Profile(b.Terms.Pool)
 	if b.Profile.Number == 0 {

@@ -11,16 +11,19 @@ import (
 type marketRules struct {
 	*basis
 	inUse build.Rules // 0 means build.RulesFirst
-	// leaseMillis, unless 0, replaces the genesis' time until a worker counts as silent. Only under build.RuleWorkerTimeout.
+	// leaseMillis is how long a worker may send nothing before it counts as silent. 0 means the value from the genesis. It
+	// can be set only under build.RuleWorkerTimeout.
 	leaseMillis int64
 }
 
-// LeaseMillis returns how long the workers of new builds may be silent.
+// LeaseMillis returns the worker timeout for new builds: how long a worker may send no heartbeat before it loses its
+// assignment.
 func (s *State) LeaseMillis() int64 { return cmp.Or(s.rules.lease(), s.genesis.Params.LeaseMillis) }
 
 func (r *marketRules) lease() int64 { return r.leaseMillis }
 
-// setLease changes the worker timeout, unless millis is 0. The caller then calls set, which touches the record.
+// setLease changes the worker timeout, unless millis is 0. The caller must then call set, which marks the record as
+// changed.
 func (r *marketRules) setLease(millis int64) { r.leaseMillis = cmp.Or(millis, r.leaseMillis) }
 
 // stored returns the rules version as it is stored in the state. It may be 0, which means build.RulesFirst.

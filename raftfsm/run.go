@@ -37,7 +37,7 @@ type AuctionOffer struct {
 	Profile                      build.Profile
 }
 
-// RevealDuty is an auction in which the worker must open its bid.
+// RevealDuty identifies an auction in which the worker must reveal its sealed bid.
 type RevealDuty struct{ Build, Auction ID }
 
 // Lease is an assignment: one build that a worker must run.
@@ -64,8 +64,8 @@ type Lease struct {
 	LimitMillis                int64            // the run's time limit; below the action's timeout only in a rate pool
 	Size                       build.Size       // the size that the build's terms declare
 	Profile                    build.Profile    // of the sandbox
-	// WarmOwner identifies the requester or CI rule for which the worker may keep directories between builds
-	// (warm directories). Zero means that the worker keeps none. A recheck must not use those directories.
+	// WarmOwner identifies the requester or CI rule for which the worker may keep directories, such as a compiler's cache,
+	// from one build to the next. Zero means that the worker keeps none. A recheck must not use those directories.
 	WarmOwner ID
 }
 
@@ -76,9 +76,8 @@ type Upload struct {
 	Until                int64
 }
 
-// evidenceBuilds limits the requests for evidence. When a build's results differ, its workers are asked to
-// upload their outputs. The request stays open only while the build is among the newest evidenceBuilds
-// such settled builds.
+// evidenceBuilds is the number of recent settled builds with differing results whose workers are asked to upload their
+// outputs as evidence. For older builds, the request is dropped.
 const evidenceBuilds = 32
 
 // Assignments returns a worker's duties. An assignment does not say whether the worker is an ordinary

@@ -23,8 +23,9 @@ const (
 	backlogBuilds = 8192
 )
 
-// backlog indexes the rebuilds of provisional builds by worker. It is derived from the builds. The cost of
-// a Raft entry depends only on the builds that the entry changes, not on the size of the backlog.
+// backlog is an index, by worker, of the rebuilds of provisional builds, whose requesters get an answer before the
+// verdict. It is derived from the builds. The cost of a Raft entry depends only on the builds that the entry changes,
+// not on the size of the backlog.
 type backlog struct {
 	workers  map[ID]*workerBacklog
 	noted    map[ID]backlogNote // each build's contribution to the backlog
@@ -32,7 +33,7 @@ type backlog struct {
 	due      int                // how many of those builds are due, and so no longer wait for idle time
 }
 
-// workerBacklog is one worker's part of the backlog.
+// workerBacklog is one worker's part of the backlog of rebuilds that wait for idle time.
 type workerBacklog struct {
 	deferred []rebuild      // oldest first
 	due      int            // how many deferred rebuilds belong to due builds
@@ -40,7 +41,7 @@ type workerBacklog struct {
 	resting  []*build.Build // the worker's builds that only wait for deferred assignments, in order of submission
 }
 
-// rebuild is a deferred assignment.
+// rebuild is a validator's assignment that is deferred until its worker is idle.
 type rebuild struct {
 	of      *build.Build
 	attempt int
@@ -50,7 +51,8 @@ type rebuild struct {
 
 func (r rebuild) assignment() *build.Attempt { return &r.of.Attempts[r.attempt] }
 
-// backlogNote is one build's contribution to the backlog.
+// backlogNote records one build's entries in the backlog of deferred rebuilds, so that they can be removed when the
+// build changes.
 type backlogNote struct {
 	deferred []rebuild
 	due      bool
@@ -131,7 +133,8 @@ func (l *backlog) edit(worker ID) *workerBacklog {
 	return l.workers[worker]
 }
 
-// anyDue reports whether any build with a deferred assignment is due.
+// anyDue reports whether any build with a deferred rebuild is due, which means that its rebuilds must no longer wait
+// for idle time.
 func (bs *builds) anyDue() bool { return bs.backlog.due > 0 }
 
 // backlogOf returns a worker's backlog for reading. Its lists are valid only
@@ -155,7 +158,8 @@ func (bs *builds) room(worker ID) (until int64, ok bool) {
 	return until, len(have) < backlogEach && bs.backlog.deferred < backlogBuilds
 }
 
-// Backlog returns how many of a worker's rebuilds are waiting for idle time, and how many of those are due.
+// Backlog returns how many of a worker's rebuilds are deferred until it is idle. due is how many of these rebuilds
+// belong to builds that should not wait any longer.
 func (s *State) Backlog(worker ID) (deferred, due int) {
 	w := s.builds.backlogOf(worker)
 	return len(w.deferred), w.due

@@ -20,10 +20,10 @@ func (d *debt) Code(c *wire.Coder) {
 	d.Amount.Code(c)
 }
 
-// owe increases a worker's debt for something else than one build.
+// owe increases a worker's debt by a fine that belongs to no particular build.
 func (ps *participants) owe(worker ID, amount escrow.Credits) { ps.oweFor(ID{}, worker, amount) }
 
-// oweFor increases a worker's debt because of a build.
+// oweFor increases a worker's debt by a fine for the build with the given id.
 func (ps *participants) oweFor(id, worker ID, amount escrow.Credits) {
 	ps.incurred = append(ps.incurred, escrow.Booking{Movement: escrow.Movement{From: worker, Amount: amount}, Label: escrow.Label{Build: id}})
 	d := ps.debts[worker]
@@ -80,7 +80,7 @@ func (ps *participants) codeDebts(c *wire.Coder) {
 	codeByID(c, &ps.debts, build.MaxWorkers*MaxPools, func(d *debt) ID { return d.Worker })
 }
 
-// takeIncurred returns the debts of the current entry, and forgets them.
+// takeIncurred returns the debts that workers have incurred in the current entry, and clears that list.
 func (ps *participants) takeIncurred() []escrow.Booking {
 	debts := ps.incurred
 	ps.incurred = nil

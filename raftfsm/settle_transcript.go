@@ -62,8 +62,8 @@ func (q *certificates) certifying() (transcripts []ID) {
 	return transcripts
 }
 
-// certificateDemand returns the demand for the signature that certifies the
-// oldest settled builds.
+// certificateDemand returns the request for the group signature that certifies the oldest settled builds. It returns
+// false if no such request is pending.
 func (q *certificates) certificateDemand() (Demand, bool) {
 	if q.Certifying == 0 {
 		return Demand{}, false

@@ -75,8 +75,8 @@ func (k recordKey) hash() [32]byte {
 	return h.Sum()
 }
 
-// stateHash is the hash of all records. An entry marks the records that it changes.
-// Only the marked records are hashed again at the end of the entry.
+// stateHash maintains the hash of all records of the state. Applying an entry marks the records that it changes. Only
+// the marked records are hashed again at the end of the entry.
 type stateHash struct {
 	tree    *stateTree
 	root    ID // the hash after the last entry
@@ -210,7 +210,8 @@ func recordIn[T any, P interface {
 	return nil
 }
 
-// ledgerRecord returns an account's balance or a transfer, nil if there is none.
+// ledgerRecord returns the record for key k from the ledger: an account's balance or a transfer. It returns nil if
+// there is none.
 func ledgerRecord(l *escrow.Ledger, k recordKey) wire.Record {
 	if k.kind == kindBalance {
 		if a, ok := l.Account(k.id); ok {

@@ -91,8 +91,8 @@ func (s *State) Ready() bool { return s.groupKeys.ready() }
 // still be in progress. Callers must not change the result.
 func (s *State) Keys() *KeyGeneration { return s.groupKeys.inUse() }
 
-// NextKeys is like Keys, but for the new group key that a handover is creating. It returns nil if no
-// handover is in progress. Callers must not change the result.
+// NextKeys returns the state of the key generation for the new group key that a handover is creating. It returns nil if
+// no handover is in progress. Callers must not change the result.
 func (s *State) NextKeys() *KeyGeneration { return s.groupKeys.next() }
 
 // FormerKeys returns the group keys that are no longer in use, oldest first.
@@ -106,7 +106,8 @@ func (s *State) HandoverUnderWay() (stage HandoverStage, note string) { return s
 // may still be in progress.
 func (s *State) Ceremony() beacon.Ceremony { return s.groupKeys.ceremony(s.groupKeys.inUse()) }
 
-// NextCeremony is like Ceremony, but for the new group key that the current handover is creating.
+// NextCeremony identifies the run of the key generation protocol that creates the new group key of the current
+// handover. Without a handover it equals Ceremony.
 func (s *State) NextCeremony() beacon.Ceremony { return s.groupKeys.ceremony(s.groupKeys.generating()) }
 
 // KeyDuty returns the steps that a coordinator must take to help generate the current group key.
@@ -114,7 +115,8 @@ func (s *State) KeyDuty(coordinator ID) KeyDuty {
 	return s.groupKeys.duty(s.groupKeys.inUse(), coordinator)
 }
 
-// NextKeyDuty is like KeyDuty, but for the new group key that the current handover is creating.
+// NextKeyDuty returns the steps that a coordinator must take to help generate the new group key of the current
+// handover. Without a handover it equals KeyDuty.
 func (s *State) NextKeyDuty(coordinator ID) KeyDuty {
 	return s.groupKeys.duty(s.groupKeys.generating(), coordinator)
 }

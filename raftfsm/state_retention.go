@@ -5,18 +5,20 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// retention holds how long the farm keeps what it stores. No rule depends on it.
+// retention holds the coordinators' settings for how long the farm keeps stored data. No rule of the state machine
+// depends on them.
 type retention struct {
 	*basis
 	agreed build.Retention
 }
 
-// Retention returns what the coordinators have stated under build.RuleRetention. Callers may keep it.
+// Retention returns the retention settings that the coordinators have reported under build.RuleRetention. Callers may
+// keep the result.
 func (s *State) Retention() build.Retention { return s.retention.current() }
 
 func (r *retention) current() build.Retention { return r.agreed }
 
-// retain applies a coordinator's statement of its keys.
+// retain applies a command in which a coordinator reports its retention settings.
 func (s *State) retain(sender ID, m *build.Retain) build.Outcome {
 	stays := func(id ID) bool {
 		member := s.membership.find(id)
@@ -34,7 +36,8 @@ func (r *retention) state(sender ID, m *build.Retain, stays func(ID) bool) {
 	r.touch(kindRetention, ID{})
 }
 
-// record returns nil before the first statement, so that farms under older rules keep their state hash.
+// record returns the retention settings for the state hash. It returns nil until a coordinator has reported its
+// settings, so that farms under older rules keep their state hash.
 func (r *retention) record() wire.Record {
 	if r.agreed.Changes == 0 {
 		return nil
@@ -42,7 +45,8 @@ func (r *retention) record() wire.Record {
 	return &r.agreed
 }
 
-// codeAll codes the last part of a snapshot, which is absent before the first statement.
+// codeAll encodes or decodes the retention settings at the end of a snapshot. They are omitted until a coordinator has
+// reported its settings.
 func (r *retention) codeAll(c *wire.Coder) {
 	if !c.More(r.record() != nil) {
 		return

@@ -101,11 +101,12 @@ func keyMissing() build.Outcome {
 	return build.Refuse(build.CodeNotReady, "the coordinators have not generated their key yet: try again in a moment")
 }
 
-// Prospect is CheckSubmit for no requester in particular, and also says whether the build could begin. It visits all
-// workers of the pool, and changes nothing.
+// Prospect reports whether a build with terms t would be accepted now, and whether it could begin. It makes the checks
+// of CheckSubmit that do not depend on the requester. It visits all workers of the pool, and changes nothing.
 func (s *State) Prospect(t *build.Terms) build.Prospect { return s.ProspectAfter(build.Departure{}, t) }
 
-// ProspectAfter is Prospect for the farm as it would be after a departure. It changes nothing.
+// ProspectAfter returns the result that Prospect would give if the workers described by d had left the farm. It changes
+// nothing.
 func (s *State) ProspectAfter(d build.Departure, t *build.Terms) build.Prospect {
 	pool, out := s.openPool(t.Pool)
 	if out.Code != build.Done {

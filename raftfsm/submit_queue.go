@@ -16,7 +16,7 @@ type queue struct {
 	places    map[ID]place          // the part of the queue that each build is in
 }
 
-// place says which part of a queue a build is in.
+// place identifies the part of a pool's queue that a build is in.
 type place struct {
 	part   queuePart
 	worker ID // set only for an allotted build

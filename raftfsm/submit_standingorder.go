@@ -14,8 +14,8 @@ const (
 	// maxOrders is the maximum number of standing orders in a farm. It leaves room for a few orders per CI
 	// job.
 	maxOrders = 4 * maxJobs
-	// maxOrdersEach limits the orders of one account. At the limit, a new order replaces the order that ended
-	// earliest.
+	// maxOrdersEach limits the number of standing orders of one account. At the limit, a new order replaces the order that
+	// ended earliest.
 	maxOrdersEach = 256
 )
 
@@ -32,7 +32,8 @@ type standingOrders struct {
 	nextWall int64                         // no order is removed before this wall time
 }
 
-// StandingOrder returns an order that is still in the farm state. The order may have ended.
+// StandingOrder returns a standing order (an account's permission for coordinators to submit its builds) that is still
+// in the farm state. The order may have ended.
 func (s *State) StandingOrder(id ID) (build.StandingOrder, bool) {
 	if o := s.orders.order(id); o != nil {
 		return *o, true
@@ -40,8 +41,8 @@ func (s *State) StandingOrder(id ID) (build.StandingOrder, bool) {
 	return build.StandingOrder{}, false
 }
 
-// StandingOrders returns an account's orders, oldest first. The admin gets the
-// orders of all accounts.
+// StandingOrders returns an account's standing orders, oldest first. For the admin's account it returns the orders of
+// all accounts.
 func (s *State) StandingOrders(account ID) []build.StandingOrder { return s.orders.seenBy(account) }
 
 func (os *standingOrders) order(id ID) *build.StandingOrder { return os.byID[id] }
@@ -58,7 +59,7 @@ func (os *standingOrders) seenBy(account ID) (list []build.StandingOrder) {
 	return list
 }
 
-// add adds a new order, if its name is free and there is room.
+// add adds a new standing order, unless its name is taken or the limit on orders is reached.
 func (os *standingOrders) add(o *build.StandingOrder) build.Outcome {
 	if os.byID[o.ID] != nil {
 		return build.Refuse(build.CodeExists, "this request has already created a standing order")
@@ -126,14 +127,14 @@ func (os *standingOrders) end(o *build.StandingOrder) {
 	}
 }
 
-// endAll ends the orders of an account whose key can no longer submit.
+// endAll ends all standing orders of an account whose key can no longer submit builds.
 func (os *standingOrders) endAll(owner ID) {
 	for _, o := range os.byOwner[owner] {
 		os.end(o)
 	}
 }
 
-// removeAll forgets the orders of a closed account. The account must have no live builds.
+// removeAll deletes all standing orders of a closed account. The account must have no live builds.
 func (os *standingOrders) removeAll(owner ID) {
 	for _, o := range slices.Clone(os.byOwner[owner]) {
 		os.remove(o)
@@ -149,7 +150,8 @@ func (os *standingOrders) submitted(o *build.StandingOrder, b *build.Build) {
 	os.changed(o)
 }
 
-// settled adds a build's cost to its order, and frees the rest of the build's budget.
+// settled adds a settled build's cost to the spending of its standing order, and releases the rest of the build's
+// budget.
 func (os *standingOrders) settled(b *build.Build) {
 	if o := os.byID[b.Order]; o != nil {
 		o.Builds--

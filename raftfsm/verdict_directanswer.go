@@ -7,13 +7,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// answerMillis is the longest time between the signing of a direct answer and the submission of its shift.
-// refuteAnswer accepts every key that the worker has had since answerMillis before the submission. So a
+// answerMillis is the longest time from the signing of a direct answer to the submission of the build (the shift) that
+// verifies it. refuteAnswer accepts every key that the worker has had since answerMillis before the submission. So a
 // worker cannot disown its answers by rotating its key.
 const answerMillis = 60_000
 
-// refuteAnswer counts a worker as outvoted if its signed direct answer differs
-// from the shift's result.
+// refuteAnswer counts a worker as outvoted if a direct answer that it signed differs from the result of the build (the
+// shift) that later checked the action.
 func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	b, ok := s.builds.build(m.Build)
 	if !ok {
@@ -44,8 +44,9 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	return out
 }
 
-// HasPeers reports whether a worker of a private pool can be the builder of a build without an image. It cannot if
-// its class of tools is too small for so many validators or for the odds, and another class takes such builds.
+// HasPeers reports whether a worker of a private pool can be the builder of a build without an image. Only workers with
+// the same installed tools (the same class) can validate such a build. The result is false if the worker's class is too
+// small for the number of validators or for the required odds against collusion, and another class takes such builds.
 func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) bool {
 	class, domains := build.ToolClass(w.Class), map[string]bool{}
 	profile, _ := s.Profile(pool.Name)

@@ -2,16 +2,15 @@ package raftfsm
 
 import "gavel/raftfsm/build"
 
-// OpeningDuty is a worker's encrypted opening. A coordinator may now decrypt the opening and propose it to
-// Raft.
+// OpeningDuty is a worker's encrypted result (its opening) that a coordinator may now decrypt and propose to Raft.
 type OpeningDuty struct {
 	Build, Lease, Worker, Commitment ID
 	Lodged                           []byte
 	Rules                            build.Rules // the build's rules
 }
 
-// Openings lists the encrypted openings that may be decrypted now. An opening may be decrypted once every
-// worker in the same round has committed to a result.
+// Openings lists the workers' encrypted results (openings) that may be decrypted now. An opening may be decrypted once
+// every worker in the same round has committed to a result.
 func (s *State) Openings() []OpeningDuty {
 	var out []OpeningDuty
 	for _, b := range s.builds.coordinated() {

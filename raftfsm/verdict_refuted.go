@@ -54,7 +54,7 @@ func (i *WithdrawalItem) Code(c *wire.Coder) {
 	c.Bytes32(&i.Chain)
 }
 
-// withdrawals are the results that challenges have refuted.
+// withdrawals holds the list of results that challenges have refuted.
 type withdrawals struct {
 	*basis
 	Count uint64 // total number of withdrawals ever

@@ -39,7 +39,8 @@ func (s *State) penalise(b *build.Build) {
 	b.Points(challenged, func(worker ID, points int) { s.participants.penalise(b, worker, points) })
 }
 
-// addPoints changes a worker's points. A suspended worker's points do not change until the worker is reinstated.
+// addPoints adds to a worker's penalty points, or subtracts from them if points is negative. A suspended worker's
+// points do not change until the worker is reinstated.
 func (ps *participants) addPoints(worker, by ID, points int) {
 	p := ps.penalties[worker]
 	switch {
@@ -63,7 +64,7 @@ func (ps *participants) suspended(worker ID) bool {
 	return p != nil && p.Points >= build.SuspensionPoints
 }
 
-// reinstate clears a worker's points.
+// reinstate clears a worker's penalty points, which ends its suspension.
 func (ps *participants) reinstate(m *build.Reinstate) build.Outcome {
 	if ps.workers[m.Worker] == nil {
 		return build.Refuse(build.CodeUnknownAccount, "%s is not a registered worker (gavel worker list shows the workers)", ps.name(m.Worker))

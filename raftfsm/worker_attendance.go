@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// closedAnswerMillis is how long a worker has to answer a roll call after it closed its connection.
+	// closedAnswerMillis is how long a worker has to answer a roll call (a liveness check) that was started because the
+	// worker closed its connection.
 	closedAnswerMillis = 1000
 	// startMillis is how long a worker with a reusable invitation may take from joining to registering.
 	startMillis = 60_000
@@ -73,7 +74,8 @@ func (p *Presence) Code(c *wire.Coder) {
 	p.codeLastByte(c)
 }
 
-// codeLastByte codes Expired in the lowest bit, and Sickness above it. So a healthy worker's record is that of format 12.
+// codeLastByte encodes or decodes one byte with Expired in the lowest bit and Sickness in the higher bits. This layout
+// keeps a healthy worker's record the same as in data format 12.
 func (p *Presence) codeLastByte(c *wire.Coder) {
 	last := uint8(p.Sickness) << 1
 	if p.Expired {
@@ -87,11 +89,11 @@ func (p *Presence) codeLastByte(c *wire.Coder) {
 	}
 }
 
-// Called reports whether a roll call is waiting for the worker's answer. A worker that sends no command in
-// time is marked gone.
+// Called reports whether a roll call (a liveness check) is waiting for the worker's answer. A worker that sends no
+// command in time is marked gone.
 func (p *Presence) Called() bool { return p.Due > 0 && !p.Gone && !p.Expired }
 
-// Presence returns a worker's presence.
+// Presence returns the record of whether a worker is present, and why it takes no work.
 func (s *State) Presence(worker ID) Presence { return s.attendance.presenceOf(worker) }
 
 // presenceOf returns a worker's record, or the initial record if it has none.
@@ -150,7 +152,8 @@ func (at *attendance) indexPresence(p *Presence) {
 	at.touch(kindPresence, p.Worker)
 }
 
-// reportHealth records a worker's sickness, or its end. A drain of the worker or of the admin outlasts it.
+// reportHealth records that a worker has become sick, or has recovered. A worker that was drained by itself or by the
+// admin stays drained after it recovers.
 func (at *attendance) reportHealth(worker ID, m *build.Health) build.Outcome {
 	if at.sickness(worker) != m.Sickness {
 		at.change(worker, func(p *Presence) { p.Sickness = m.Sickness })
@@ -176,8 +179,8 @@ func (at *attendance) mayReturn(worker ID) build.Outcome {
 	return build.Outcome{}
 }
 
-// heard marks a worker as present after it has sent a command, and ends any roll call. A worker that has
-// said goodbye becomes present only by registering.
+// heard marks a worker as present after it has sent a command, and ends any roll call. A worker that has announced its
+// shutdown becomes present only by registering again.
 func (at *attendance) heard(worker ID, registered bool) {
 	p := at.byWorker[worker]
 	if p == nil || p.Expired || !registered && (p.Goodbye || !p.Gone && !p.Called()) || at.mayReturn(worker).Code != build.Done {
@@ -188,8 +191,8 @@ func (at *attendance) heard(worker ID, registered bool) {
 	})
 }
 
-// arrive records a worker's new process. An earlier process that is still running sees the change and exits. The
-// new one begins healthy, because a process of an earlier release never says that it is.
+// arrive records that a worker has started a new process. An earlier process that is still running sees the change and
+// exits. The new process starts as healthy, because a process of an earlier release never reports its health.
 func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
 	if at.presenceOf(worker).Process != m.Process {
 		at.change(worker, func(p *Presence) { p.Process, p.Starts, p.Sickness = m.Process, p.Starts+1, build.Healthy })
@@ -218,7 +221,8 @@ func (at *attendance) leave(worker ID, m *build.Leave) (drains bool, out build.O
 	return drains, build.Outcome{Subject: worker}
 }
 
-// call starts a roll call of the listed workers, except those that are gone. They must answer within the given time.
+// call starts a roll call (a liveness check) of the listed workers, except those that are gone. The workers must answer
+// within the given number of milliseconds.
 func (at *attendance) call(m *build.RollCall, within int64) build.Outcome {
 	if m.Closed {
 		within = min(within, closedAnswerMillis)

@@ -17,7 +17,8 @@ import (
 // settled. By then the log has the build's transcript, which identifies the worker.
 const closeMillis = 10_000
 
-// expireWorkers handles the workers whose Presence.Due has passed.
+// expireWorkers advances the workers whose Presence.Due has passed to their next stage: it marks them gone, expires
+// their records, or deletes the records.
 func (s *State) expireWorkers() {
 	var involved map[ID]bool
 	for _, id := range s.attendance.overdue() {
@@ -94,8 +95,8 @@ func (at *attendance) yields(worker ID) bool {
 	return at.keyrings.revoked(worker) || at.gone(worker) && !at.participants.suspended(worker)
 }
 
-// longestGone returns the worker in among that has been gone longest. It considers only workers for which
-// yields is true, and returns zero if there are none.
+// longestGone returns the worker in among that has been gone longest. It considers only workers whose records may be
+// expired early, and returns zero if there are none.
 func (at *attendance) longestGone(among []ID) (worker ID) {
 	for _, id := range among {
 		if at.yields(id) && (worker == ID{} || at.presenceOf(id).Since < at.presenceOf(worker).Since) {
@@ -254,9 +255,8 @@ func (ps *participants) writeOff(id ID) {
 	ps.touch(kindDebt, id)
 }
 
-// knows reports whether an account is the treasurer's or has made numbered
-// payments. Such an account must stay, so that a payment's number is never used
-// twice.
+// knows reports whether an account must be kept because it is the treasurer's, has made a transfer or payout, or owes
+// an overpayment. Keeping it ensures that a payment's sequence number is never used twice.
 func (bk *treasuryBooks) knows(account ID) bool {
 	return bk.spenders[account] != nil || bk.treasurer() == account || bk.overpaidTo(account) > 0
 }

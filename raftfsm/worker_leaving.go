@@ -103,11 +103,10 @@ func hasPart(b *build.Build, worker ID) bool {
 	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) })
 }
 
-// relieveGone runs at the end of an entry and stops builds from waiting for gone workers. In a private
-// pool, a gone worker loses its assignments at once. Other pools fine a worker for an unfinished
-// assignment, so there the worker keeps its assignments until they expire, and has time to restart. A
-// worker that joined with a reusable invitation and has said goodbye loses its assignments at once in
-// every pool.
+// relieveGone stops builds from waiting for workers that are gone. It runs at the end of an entry. In a private pool, a
+// gone worker loses its assignments at once. Other pools fine a worker for an unfinished assignment, so there the
+// worker keeps its assignments until they expire, and has time to restart. A worker that joined with a reusable
+// invitation and has announced its shutdown loses its assignments at once in every pool.
 func (s *State) relieveGone() {
 	went, anyAway := s.attendance.takeWent()
 	if !anyAway {

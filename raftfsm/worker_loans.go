@@ -75,8 +75,8 @@ func (b *basis) nextTransferID(purpose string, from, to ID) escrow.TransferID {
 	return b.transferID(wire.NewHasher("movement").U64(b.index).U64(uint64(len(b.ledger.Bookings()))).Sum(), purpose, from, to)
 }
 
-// repayLoans runs at the end of an entry. It checks only the workers whose
-// balances changed, because the others have nothing new to repay with.
+// repayLoans repays sponsors' loans from their workers' available credits. It runs at the end of an entry. It checks
+// only the workers whose balances changed, because the other workers have no new credits to repay with.
 func (ps *participants) repayLoans() {
 	if len(ps.loans) == 0 {
 		return

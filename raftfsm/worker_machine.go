@@ -100,7 +100,7 @@ func (ps *participants) codeKinds(c *wire.Coder) {
 // Kind returns the kind of machine that the admin has assigned to a worker, or "".
 func (s *State) Kind(worker ID) string { return s.participants.kindOf(worker) }
 
-// Census counts a pool's independence domains for each machine kind.
+// Census counts a pool's independent parties (operators or machines) for each machine kind.
 func (s *State) Census(pool *build.Pool) *build.Census {
 	return build.TakeCensus(s.genesis.Params.In(pool), pool, s.participants.serving(pool), s.participants.kindOf)
 }

@@ -53,7 +53,8 @@ func (s *State) leaseFee(w *build.Worker) escrow.Credits {
 	return s.genesis.Params.ValidatorFee
 }
 
-// declare registers a worker. A leased one may get fewer builds if it changes its tools, its profiles or its room.
+// declare registers a worker. If a known worker changes its tools or its sandbox profiles, or reduces its resources,
+// that counts as a change of its offer, which may end its lease (see changeOffer).
 func (s *State) declare(id ID, m *build.Register) build.Outcome {
 	command := func() build.Outcome { return s.register(id, m) }
 	if w, ok := s.participants.worker(id); ok && (s.Rules().Has(build.RuleOneClass) && build.ToolClass(w.Class) != build.ToolClass(m.Class) ||

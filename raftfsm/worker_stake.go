@@ -110,14 +110,14 @@ func (ps *participants) stopUnbonding(account ID) {
 // unbondingStake returns how much of an account's held stake is being withdrawn.
 func (ps *participants) unbondingStake(account ID) escrow.Credits { return ps.unbondingOf[account] }
 
-// WholeStake returns the stake that a worker has when its builds have ended and its debts are paid.
+// WholeStake returns the stake that a worker will have once its builds have ended and its debts are paid.
 func (s *State) WholeStake(worker ID) escrow.Credits {
 	a, _ := s.ledger.Account(worker)
 	return a.Stake + a.Held - s.participants.unbondingStake(worker) - s.books.payingOut(worker) - s.Owed(worker)
 }
 
-// StakeFor returns the stake that a build with these terms needs of each worker of a pool, if all have it. It is
-// at least the maximum price, also while the pool has too few workers.
+// StakeFor returns the stake that each worker of a pool needs for a build with terms t, assuming that all workers have
+// enough stake. The result is at least the build's maximum price, even if the pool has too few workers.
 func (s *State) StakeFor(pool *build.Pool, t *build.Terms) escrow.Credits {
 	f, _ := s.reading(pool).Field(t, ID{}, "", func(*build.Worker) escrow.Credits { return escrow.MaxCredits })
 	return max(f.Stake, t.Reserve)

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Ask offers up to Capacity units at Price each.
+// Ask is a seller's offer of up to Capacity units, at Price for each unit.
 type Ask struct {
 	Tie      [32]byte // breaks ties in price: the lower Tie sells first, then the earlier ask
 	Price    escrow.Credits
@@ -45,8 +45,8 @@ func ClearBatch(asks []Ask, units uint64, reserve escrow.Credits, pricing Pricin
 	return out, nil
 }
 
-// asEntries validates the asks, and converts those priced at or below the reserve to entries. Each entry's
-// id encodes the index of its ask.
+// asEntries validates the asks, and converts the asks priced at or below the reserve to entries. Each entry's id
+// encodes the index of its ask.
 func asEntries(asks []Ask, units uint64, reserve escrow.Credits, pricing Pricing) ([]Entry, error) {
 	if err := checkPurchase(units, reserve, pricing); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (b CandleBid) Total() (escrow.Credits, error) {
 	return b.total(), nil
 }
 
-// total is like Total, for a bid that is known to be valid.
+// total returns the cost of the bid if it wins. Unlike Total, it assumes that the bid is valid.
 func (b CandleBid) total() escrow.Credits {
 	return b.PerPeriod * escrow.Credits(b.Last-b.First+1)
 }
@@ -184,7 +184,7 @@ func (k *CandleBook) RunnerUp() ([]CandleBid, escrow.Credits) {
 	return best(others, 1)
 }
 
-// best returns the best set of bids for the periods from `next` onwards.
+// best returns the set of non-overlapping bids with the highest total, for the periods from `next` onwards.
 func best(bids []CandleBid, next uint8) (winners []CandleBid, total escrow.Credits) {
 	for _, b := range bids {
 		if b.First < next {

@@ -13,7 +13,7 @@ type Win struct {
 	Payment    escrow.Credits // the total payment for those units
 }
 
-// Clearing is the result of buying units from standing bids.
+// Clearing is the result of buying units from the bids in a [Standing] (an order book).
 type Clearing struct {
 	Wins   []Win          // in the order of sale
 	Units  uint64         // units bought; fewer than asked for if fewer are offered within the reserve

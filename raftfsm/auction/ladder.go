@@ -108,7 +108,7 @@ func (l *ladder) join(at, left, right int32) int32 {
 	return at
 }
 
-// add inserts an entry that is not on the ladder and returns its index.
+// add inserts an entry that is not in the tree yet, and returns its index.
 func (l *ladder) add(e Entry) int32 {
 	at := int32(len(l.rungs))
 	if n := len(l.free); n > 0 {

@@ -5,13 +5,13 @@ const (
 	// evaluated for every bid.
 	MaxSteps = 64
 
-	// MaxDomainBytes is the maximum length of an independence domain's key. The key is a hash in hex or a
-	// machine's declared id.
+	// MaxDomainBytes is the maximum length of the key that identifies an independent party (a domain). The key is a hash in
+	// hex or a machine's declared id.
 	MaxDomainBytes = 128
 
-	// MaxDomains is the maximum number of domains for which odds are computed. The odds use exact binomial
-	// coefficients. With this limit, they are fast enough to compute while the state machine applies a
-	// submission.
+	// MaxDomains is the maximum number of independent parties (domains) for which the odds of collusion are computed. The
+	// odds use exact binomial coefficients. With this limit, they are fast enough to compute while the state machine
+	// applies a submission.
 	MaxDomains = 1 << 20
 
 	// MaxValidators limits k, the number of validators. More validators would cost much more and barely

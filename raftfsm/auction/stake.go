@@ -15,8 +15,8 @@ const PPM = 1_000_000
 // panel never convicts or builds are never sampled.
 var ErrNoStake = errors.New("no stake is high enough to make forgery unprofitable: draw more validators from more domains, or raise the sampling rate")
 
-// Odds are the exact probabilities of the ways in which a forged build can end, if c
-// domains collude. They sum to 1.
+// Odds are the exact probabilities of the ways in which a forged build can end, if some of the independent parties
+// (domains) collude. They sum to 1.
 type Odds struct {
 	PAll   *big.Rat // all first-round validators collude, and confirm the forgery
 	PFlip  *big.Rat // not PAll, and at least two thirds of the panel collude: the panel acquits the forger and convicts honest workers

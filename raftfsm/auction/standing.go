@@ -15,16 +15,16 @@ type Entry struct {
 	Units uint64
 }
 
-// Standing keeps standing bids in the order of sale, one per bidder. Looking up an id takes constant time,
-// clearing takes O(w · log n) for w winners, and every other operation takes O(log n). Results depend only
-// on the set of entries, not on the order of insertion. A Standing is not safe for concurrent use. Errors
-// wrap ErrRefused or escrow.ErrOverflow, and an operation that fails changes nothing.
+// Standing is an order book: it keeps open bids in the order of sale, one per bidder. Looking up an id takes constant
+// time, clearing takes O(w · log n) for w winners, and every other operation takes O(log n). Results depend only on
+// the set of entries, not on the order of insertion. A Standing is not safe for concurrent use. Errors wrap ErrRefused
+// or escrow.ErrOverflow, and an operation that fails changes nothing.
 type Standing struct {
 	ladder *ladder
 	byID   map[[32]byte]int32 // each bidder's index in ladder.rungs; never iterated, so map order cannot matter
 }
 
-// Purchase is the result of Prefix: what it would cost to buy a number of the cheapest units.
+// Purchase is the result of Standing.Prefix: the cost of buying a number of the cheapest units.
 type Purchase struct {
 	Units  uint64 // units bought; fewer than requested if fewer are offered
 	Cost   escrow.Credits
