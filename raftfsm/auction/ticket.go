@@ -12,7 +12,7 @@ import (
 // TicketRule says who pays for lottery tickets. Numbers are append-only.
 type TicketRule uint8
 
-// The ticket rules.
+// These are the rules for when a lottery ticket is paid.
 const (
 	TicketAllPay     TicketRule = 1 // every ticket is paid when it is bought
 	TicketWinnerPays TicketRule = 2 // a ticket is paid when it is drawn
@@ -45,8 +45,8 @@ const (
 	// MaxTickets is the maximum number of tickets in one lottery. It keeps the count from overflowing.
 	MaxTickets = 1 << 40
 
-	// MaxHolders and MaxSlots are the maximum numbers of owners and slots in one draw. A draw scans all owners
-	// for each slot.
+	// MaxHolders is the maximum number of ticket owners in one draw, and MaxSlots the maximum number of slots. The limits
+	// are needed because a draw scans all owners for each slot.
 	MaxHolders = 1 << 16
 	MaxSlots   = 1 << 12
 )

@@ -88,9 +88,9 @@ func (v *ValueFunction) Code(c *wire.Coder) {
 // A failed build has no value. A winner has failed if its run hit a time or memory limit, and a panel found that the build
 // can finish. Only builds of the first version of the rules are paid in this way.
 
-// FailurePayment returns the payment to the winner of a failed build: −min(reserve, reference). The amount
-// is never positive. The winner pays for the score that the best competing bid would have achieved, but
-// never more than the reserve.
+// FailurePayment returns the payment to the winner of a failed build: −min(reserve, reference). The amount is never
+// positive, because the winner pays. It pays the score of the best competing bid (reference), but never more than the
+// reserve.
 func FailurePayment(reference, reserve escrow.Credits) (escrow.Credits, error) {
 	return Payment(0, max(0, reference), reserve)
 }

@@ -61,9 +61,10 @@ func (o Outcome) Winner() (Ranked, bool) {
 	return o.Ranking[o.drawn], true
 }
 
-// Clear finds an auction's winner and its reference. The order of bids does not matter. sigma is a random signature of the
-// coordinators that nobody knew during the bidding, and it breaks ties. If the winner abandons the build, call Clear again
-// without its bid. Clear fails if a bid is invalid or a worker bids twice, because the caller should have refused such a bid.
+// Clear finds an auction's winner, and the runner-up's score (Outcome.Reference) that sets the price. The order of bids
+// does not matter. sigma breaks ties: it is a random signature of the coordinators that nobody knew during the bidding.
+// If the winner abandons the build, call Clear again without its bid. Clear fails if a bid is invalid or a worker bids
+// twice, because the caller should have refused such a bid.
 func Clear(bids []Bid, value ValueFunction, sigma []byte) (Outcome, error) {
 	ranking, err := rankBids(bids, value, sigma)
 	if err != nil {
@@ -99,8 +100,8 @@ func rankBids(bids []Bid, value ValueFunction, sigma []byte) ([]Ranked, error) {
 	return ranking, nil
 }
 
-// compareRanked puts the higher score first. A tie goes to the operator with the lower lot, so more workers give an
-// operator no more chances. Among one operator's workers it goes to the lower id.
+// compareRanked puts the higher score first. A tie goes to the operator with the lower random tie-breaker (Tie), so an
+// operator gains no chances by having more workers. Among one operator's workers, a tie goes to the lower id.
 func compareRanked(a, b Ranked) int {
 	return cmp.Or(
 		cmp.Compare(b.Score, a.Score),
@@ -109,8 +110,8 @@ func compareRanked(a, b Ranked) int {
 	)
 }
 
-// secondScore returns the best score of a domain other than the winner's. It is 0 if no such bid could have won, and
-// the winner is then paid the build's whole value.
+// secondScore returns the best score of an independent party (domain) other than the winner's. It is 0 if no such bid
+// could have won, and the winner is then paid the build's whole value.
 func secondScore(ranking []Ranked) escrow.Credits {
 	for _, r := range ranking {
 		if r.Domain != ranking[0].Domain {
@@ -130,7 +131,7 @@ func Payment(value, reference, reserve escrow.Credits) (escrow.Credits, error) {
 	return PaymentWithin(value, reference, -reserve, reserve)
 }
 
-// PaymentWithin is Payment with the range [least, most].
+// PaymentWithin returns the second price, value minus reference, clamped to the range [least, most].
 func PaymentWithin(value, reference, least, most escrow.Credits) (escrow.Credits, error) {
 	payment, err := value.Sub(reference)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// wide is an unsigned 128-bit amount, for sums that may exceed MaxCredits.
-// MaxAsks entries of MaxUnits at MaxCredits cost 2¹²².
+// wide is an unsigned 128-bit amount, for sums that may exceed MaxCredits. The largest possible sum, MaxAsks ×
+// MaxUnits × MaxCredits, is 2¹²².
 type wide struct{ hi, lo uint64 }
 
 // product returns price × units. price must not be negative.

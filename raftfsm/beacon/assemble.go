@@ -44,7 +44,8 @@ func Assemble(c Ceremony, qualified []*Deal) (*Group, error) {
 	return publicGroup(c, sum)
 }
 
-// publicGroup evaluates the summed commitments for the key and every member.
+// publicGroup derives the group key and every member's public share by evaluating the summed commitments of the
+// dealers.
 func publicGroup(c Ceremony, sum []bls.G2Affine) (*Group, error) {
 	// The proof of possession keeps a dealer from cancelling another's commitment on
 	// purpose. This check stays because no signature could be verified under the identity.
@@ -62,8 +63,8 @@ func publicGroup(c Ceremony, sum []bls.G2Affine) (*Group, error) {
 	return out, nil
 }
 
-// CombineShares adds up the secrets that the qualified dealers gave to member index,
-// one of each dealer, and checks the sum against the member's public share.
+// CombineShares returns the key share of the member with the given index. It adds up parts, which has one secret from
+// each qualified dealer, and checks the sum against the member's public share.
 func CombineShares(index uint32, parts []Secret, pub PublicShare) (Share, error) {
 	var sum fr.Element
 	for i, p := range parts {

@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// coefficientBytes is the size of a batch coefficient. With 16 bytes, a batch with a
-// bad signature passes for one choice of coefficients in 2¹²⁸.
+// coefficientBytes is the size of a random coefficient in VerifyBatch. With 16 bytes, a batch that contains a bad
+// signature passes with a probability of 2⁻¹²⁸.
 const coefficientBytes = 16
 
 // VerifyBatch checks sigs[i] on msgs[i] under one key. It takes two pairings for all of
@@ -65,8 +65,8 @@ func verifyEach(key GroupKey, msgs [][]byte, sigs []Signature) error {
 	return nil
 }
 
-// batchCoefficients derives rᵢ = SHA-256(H("beacon-batch" ‖ key ‖ n ‖ (msg, sig)…) ‖ i),
-// its first 16 bytes.
+// batchCoefficients derives the coefficients for VerifyBatch. Coefficient rᵢ is the first 16 bytes of
+// SHA-256(H("beacon-batch" ‖ key ‖ n ‖ (msg, sig)…) ‖ i).
 func batchCoefficients(key GroupKey, msgs [][]byte, sigs []Signature) [][coefficientBytes]byte {
 	h := wire.NewHasher("beacon-batch").Var(key[:]).U64(uint64(len(sigs)))
 	for i := range sigs {
@@ -81,10 +81,9 @@ func batchCoefficients(key GroupKey, msgs [][]byte, sigs []Signature) [][coeffic
 	return out
 }
 
-// linearCombination is Σ rᵢ·Pᵢ by Straus' method with windows of 4 bits: the
-// doublings are shared, and each point costs 15 additions for its table and 32
-// for its digits. The library's own routine starts goroutines and takes scalars
-// of full width.
+// linearCombination returns Σ rᵢ·Pᵢ, computed by Straus' method with windows of 4 bits. The doublings are shared,
+// and each point costs 15 additions for its table and 32 for its digits. The library's own routine is not used, because
+// it starts goroutines and takes scalars of full width.
 func linearCombination(points []bls.G1Affine, coefficients [][coefficientBytes]byte) bls.G1Affine {
 	tables := make([]bls.G1Jac, 0, 15*len(points))
 	for i := range points {

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Ceremony names one key generation. Every deal, proof and sealed share is bound to it,
-// so that none can be replayed in another ceremony.
+// Ceremony identifies one run of the distributed key generation. Every deal, proof and encrypted share is bound to it,
+// so that none can be replayed in another run.
 type Ceremony struct {
 	Cluster [32]byte // the cluster's id
 	Round   uint64   // 0 when the cluster forms, one more for each handover to a new group key
@@ -26,7 +26,7 @@ func (c *Ceremony) Code(w *wire.Coder) {
 	}
 }
 
-// Threshold is t of the group that the ceremony makes.
+// Threshold returns how many members of the ceremony's group must sign to make a group signature.
 func (c Ceremony) Threshold() int { return Threshold(int(c.Members)) }
 
 func (c Ceremony) validate() error {
@@ -44,15 +44,16 @@ func (c Ceremony) member(role string, index uint32) error {
 	return nil
 }
 
-// possessionMessage is what a dealer signs to prove that it knows the constant
-// term behind commitment.
+// possessionMessage returns the message that a dealer signs to prove that it knows its polynomial's constant term.
+// commitment is the commitment to that term.
 func (c Ceremony) possessionMessage(dealer uint32, commitment []byte) []byte {
 	m := wire.NewHasher("dkg-possession").Fixed(c.Cluster).U64(c.Round).U64(uint64(c.Members)).
 		U64(uint64(dealer)).Var(commitment).Sum()
 	return m[:]
 }
 
-// sealInfo binds a sealed share to ceremony, dealer and receiver.
+// sealInfo returns the HPKE info with which a share is encrypted. It binds the share to the ceremony, the dealer and
+// the receiver.
 func (c Ceremony) sealInfo(dealer, receiver uint32) []byte {
 	m := wire.NewHasher("dkg-share").Fixed(c.Cluster).U64(c.Round).U64(uint64(c.Members)).
 		U64(uint64(dealer)).U64(uint64(receiver)).Sum()

@@ -6,9 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Complaint is a member's claim that the share it was dealt is wrong. It proves
-// nothing. The dealer must post a Justification before the deadline, or it is
-// disqualified.
+// Complaint is a member's claim that a dealer sent it a wrong key share. The claim contains no proof. The dealer must
+// post a Justification before the deadline, or it is disqualified.
 type Complaint struct {
 	Accuser uint32
 	Dealer  uint32
@@ -20,9 +19,8 @@ func (k *Complaint) Code(c *wire.Coder) {
 	c.U32(&k.Dealer)
 }
 
-// Justification is a dealer's answer to a complaint: it publishes the accuser's share.
-// An honest dealer loses no secrecy by that: an accuser that lied knew its share
-// already, and fewer than t members lie.
+// Justification is a dealer's answer to a complaint, in which it publishes the accuser's share. This does not endanger
+// an honest dealer's secret: a lying accuser already knew its share, and fewer members lie than the signing threshold.
 type Justification struct {
 	Dealer  uint32
 	Accuser uint32
@@ -36,8 +34,8 @@ func (j *Justification) Code(c *wire.Coder) {
 	c.Bytes32(&j.Value)
 }
 
-// Open checks the justification against the deal's commitments, as Apply does, and
-// returns the value. The accuser uses it as its share from then on.
+// Open checks the justification against the deal's commitments, and returns the published share. The state machine
+// makes the same check. From then on, the accuser uses the result as its share from this dealer.
 func (j *Justification) Open(c Ceremony, d *Deal) (Secret, error) {
 	if err := c.member("accuser", j.Accuser); err != nil {
 		return Secret{}, err

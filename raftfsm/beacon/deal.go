@@ -11,12 +11,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrBadDeal says that the public part of a deal is wrong. Every member can see that,
-// so the dealer is disqualified without a complaint.
+// ErrBadDeal means that the public part of a deal is wrong. Every member can check that part, so the dealer is
+// disqualified without a complaint.
 var ErrBadDeal = errors.New("deal is not valid")
 
-// ErrBadShare says that the share for one member does not match the dealer's
-// commitments. That member must post a Complaint.
+// ErrBadShare means that the share for one member does not match the dealer's commitments. That member must post a
+// Complaint.
 var ErrBadShare = errors.New("share does not match the deal's commitments")
 
 // Commitment is one coefficient of a dealer's polynomial times the G2 generator.
@@ -25,14 +25,15 @@ type Commitment [keyBytes]byte
 // Code is the canonical encoding.
 func (k *Commitment) Code(c *wire.Coder) { codeG2(c, (*[keyBytes]byte)(k)) }
 
-// Deal is what a dealer posts: Feldman's commitments to a random polynomial f of
-// degree t−1, and f(j) sealed to each member j.
+// Deal is the message that a dealer posts in the key generation. It contains Feldman commitments to a random polynomial
+// f of degree t−1, where t is the signing threshold. For each member j it also contains f(j), encrypted to that
+// member.
 type Deal struct {
 	Dealer      uint32
 	Commitments []Commitment // t of them, the constant term first
-	// Possession is a signature under the constant term on a message that names ceremony
-	// and dealer. Without it a dealer could post a commitment that cancels those of others
-	// (a rogue key: Ristenpart and Yilek, EUROCRYPT 2007).
+	// Possession is a proof of possession: a signature on the ceremony and the dealer, made with the polynomial's constant
+	// term as the key. Without it, a dealer could post a commitment that cancels other dealers' commitments (a rogue key:
+	// Ristenpart and Yilek, EUROCRYPT 2007).
 	Possession Signature
 	Shares     [][]byte // n of them: f(j) for member j at [j-1], each of 80 bytes
 }
@@ -45,8 +46,8 @@ func (d *Deal) Code(c *wire.Coder) {
 	wire.List(c, &d.Shares, MaxMembers, func(c *wire.Coder, s *[]byte) { c.Blob(s, sealedBytes) })
 }
 
-// Verify checks all public parts of a deal: counts, points and the proof of possession.
-// Only their receivers can check the sealed shares.
+// Verify checks all public parts of a deal: the counts, the points and the proof of possession. It cannot check the
+// encrypted shares, which only their receivers can decrypt.
 func (d *Deal) Verify(c Ceremony) error {
 	if err := c.validate(); err != nil {
 		return err
@@ -91,8 +92,8 @@ func (d *Deal) points() ([]bls.G2Affine, error) {
 	return out, nil
 }
 
-// check says whether value is the f(index) that the deal commits to:
-// value·g2 = Σ indexᵏ·Cₖ (Feldman, FOCS 1987).
+// check returns an error unless value is the share f(index) that the deal commits to: value·g2 = Σ indexᵏ·Cₖ
+// (Feldman, FOCS 1987).
 func (d *Deal) check(index uint32, value *fr.Element) error {
 	points, err := d.points()
 	if err != nil {
@@ -105,7 +106,8 @@ func (d *Deal) check(index uint32, value *fr.Element) error {
 	return nil
 }
 
-// evaluate is Σ xᵏ·Cₖ by Horner's rule.
+// evaluate returns Σ xᵏ·points[k], the value at x of a polynomial whose coefficients are curve points. It uses
+// Horner's rule.
 func evaluate(points []bls.G2Affine, x uint32) bls.G2Affine {
 	var sum bls.G2Jac
 	for k := len(points) - 1; k >= 0; k-- {
@@ -117,8 +119,8 @@ func evaluate(points []bls.G2Affine, x uint32) bls.G2Affine {
 	return out
 }
 
-// mulSmall is x·p by doubling and adding. An index has at most five bits, for which the
-// library's faster methods gain nothing.
+// mulSmall returns x·p, computed by double-and-add. x is a member's index and has at most five bits, so the library's
+// faster methods would gain nothing.
 func mulSmall(p *bls.G2Jac, x uint32) bls.G2Jac {
 	var sum bls.G2Jac
 	for bit := 31; bit >= 0; bit-- {
@@ -130,10 +132,9 @@ func mulSmall(p *bls.G2Jac, x uint32) bls.G2Jac {
 	return sum
 }
 
-// OpenShare unseals the share that a verified deal holds for member index and checks it
-// against the commitments. On ErrBadShare the member must post a Complaint. A wrong key
-// gives the same error, so the caller first makes sure that its key is the one that
-// genesis names.
+// OpenShare decrypts the share that a verified deal contains for the member with the given index, and checks it against
+// the commitments. On ErrBadShare the member must post a Complaint. A wrong decryption key gives the same error, so the
+// caller must first check that its key is the one listed in the genesis.
 func OpenShare(c Ceremony, d *Deal, index uint32, key hpke.PrivateKey) (Secret, error) {
 	if err := c.member("member", index); err != nil {
 		return Secret{}, err

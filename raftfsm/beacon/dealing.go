@@ -8,15 +8,14 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 )
 
-// Dealing is the secret side of a dealer's Deal: its polynomial. The dealer writes
-// Bytes to disk before it posts the deal, and removes the file when the ceremony ends.
-// A dealer that lost it in a crash could not answer a complaint and would be
-// disqualified.
+// Dealing is the secret polynomial from which a dealer makes its Deal. The dealer must write Bytes to disk before it
+// posts the deal, and removes the file when the ceremony ends. A dealer that lost the polynomial in a crash could not
+// answer a complaint, and would be disqualified.
 type Dealing struct {
 	ceremony Ceremony
 	dealer   uint32
-	// polynomial has t coefficients, the constant term first. It is behind a
-	// pointer so that fmt of whatever holds a Dealing shows an address.
+	// polynomial has as many coefficients as the signing threshold, the constant term first. It is a pointer so that fmt
+	// prints an address, not the secret, for any value that contains a Dealing.
 	polynomial *[]fr.Element
 }
 
@@ -42,7 +41,7 @@ func NewDealing(random io.Reader, c Ceremony, dealer uint32) (*Dealing, error) {
 	return &Dealing{ceremony: c, dealer: dealer, polynomial: &polynomial}, nil
 }
 
-// at is f(x).
+// at returns the value of the dealer's polynomial at x.
 func (d *Dealing) at(x uint32) *fr.Element {
 	var sum, at fr.Element
 	at.SetUint64(uint64(x))
@@ -54,9 +53,8 @@ func (d *Dealing) at(x uint32) *fr.Element {
 	return &sum
 }
 
-// Deal makes the Deal to post. It seals each member's share to its X25519 key:
-// receivers[j-1] is the key of member j. A second call seals anew, with the same
-// commitments.
+// Deal returns the Deal that the dealer posts. It encrypts each member's share to that member's X25519 key:
+// receivers[j-1] is the key of member j. A second call returns the same commitments, with newly encrypted shares.
 func (d *Dealing) Deal(receivers []hpke.PublicKey) (*Deal, error) {
 	c := d.ceremony
 	if len(receivers) != int(c.Members) {
@@ -82,7 +80,7 @@ func (d *Dealing) Deal(receivers []hpke.PublicKey) (*Deal, error) {
 	return out, nil
 }
 
-// Justify answers a complaint of accuser by making its share public.
+// Justify answers the complaint of the member accuser by publishing that member's share.
 func (d *Dealing) Justify(accuser uint32) (Justification, error) {
 	if err := d.ceremony.member("accuser", accuser); err != nil {
 		return Justification{}, err
@@ -90,7 +88,7 @@ func (d *Dealing) Justify(accuser uint32) (Justification, error) {
 	return Justification{Dealer: d.dealer, Accuser: accuser, Value: d.at(accuser).Bytes()}, nil
 }
 
-// Format prints only who deals, so that the polynomial gets into no log.
+// Format prints only the dealer's number, so that the secret polynomial never appears in a log.
 func (d *Dealing) Format(f fmt.State, _ rune) {
 	_, _ = fmt.Fprintf(f, "beacon dealing of member %d (hidden)", d.dealer)
 }

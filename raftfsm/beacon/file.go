@@ -10,21 +10,22 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The PEM types of the two secret files. They tell a person who finds one what it is.
+// These are the PEM block types of the two secret files. They identify a file's content to a person who finds it.
 const (
 	sharePEM   = "GAVEL BEACON SHARE"
 	dealingPEM = "GAVEL BEACON DEALING"
 )
 
-// ShareFile is a share as it lies on disk, with the group it belongs to.
+// ShareFile is the content of a file that stores a member's key share, together with the share's ceremony and group
+// key.
 type ShareFile struct {
 	Ceremony Ceremony
 	Group    GroupKey
 	Share    Share
 }
 
-// Bytes is the file's content: PEM around the canonical encoding. The caller
-// writes it with mode 0600.
+// Bytes returns the file's content: the canonical encoding in a PEM block. The caller must write the file with mode
+// 0600.
 func (f ShareFile) Bytes() []byte {
 	if f.Share.secret.value == nil {
 		panic("beacon: writing an empty share")
@@ -45,8 +46,8 @@ func (f *ShareFile) Code(c *wire.Coder) {
 	}
 }
 
-// ParseShareFile reads what Bytes wrote. The caller compares Ceremony and Group
-// with its state and calls Share.Check before it signs.
+// ParseShareFile parses the output of ShareFile.Bytes. Before signing with the share, the caller must compare Ceremony
+// and Group with its own state, and call Share.Check.
 func ParseShareFile(b []byte) (ShareFile, error) {
 	var f ShareFile
 	if err := parsePEM(b, sharePEM, &f); err != nil {
@@ -55,7 +56,7 @@ func ParseShareFile(b []byte) (ShareFile, error) {
 	return f, nil
 }
 
-// Bytes is the content of a dealing's file. The caller writes it with mode 0600.
+// Bytes returns the content of the file that stores the dealing. The caller must write the file with mode 0600.
 func (d *Dealing) Bytes() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: dealingPEM, Bytes: wire.Encode(d)})
 }
@@ -81,7 +82,7 @@ func (d *Dealing) Code(c *wire.Coder) {
 	}
 }
 
-// ParseDealing reads what Dealing.Bytes wrote.
+// ParseDealing parses the output of Dealing.Bytes.
 func ParseDealing(b []byte) (*Dealing, error) {
 	d := new(Dealing)
 	if err := parsePEM(b, dealingPEM, d); err != nil {
@@ -90,8 +91,8 @@ func ParseDealing(b []byte) (*Dealing, error) {
 	return d, nil
 }
 
-// codeSecret codes 32 bytes big-endian. Decoding refuses zero and values not below the
-// group order. It decodes into the value that s points to, if any.
+// codeSecret encodes or decodes a secret scalar as 32 big-endian bytes. Decoding refuses zero, and values that are not
+// below the group order. If s already points to a value, decoding overwrites that value.
 func codeSecret(c *wire.Coder, s *Secret) {
 	var raw [scalarBytes]byte
 	if !c.Decoding() {
@@ -115,7 +116,8 @@ func codeSecret(c *wire.Coder, s *Secret) {
 	s.value.Set(value)
 }
 
-// parsePEM reads one PEM block of the given type and nothing around it.
+// parsePEM decodes a file that consists of exactly one PEM block of the given type. It refuses any other text in the
+// file.
 func parsePEM(b []byte, kind string, into wire.Record) error {
 	if len(b) > maxFileBytes {
 		return fmt.Errorf("reading %s: the file has %d bytes, but at most %d are allowed", kind, len(b), maxFileBytes)

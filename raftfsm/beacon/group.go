@@ -10,15 +10,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrTooFew says that there are fewer than t valid partial signatures yet: wait for
-// more.
+// ErrTooFew means that there are fewer valid partial signatures than the threshold. The caller should wait for more.
 var ErrTooFew = errors.New("too few valid partial signatures")
 
-// Threshold is how many of members must sign: ⌊members/2⌋+1, which is any majority.
+// Threshold returns how many members must sign in a group of the given size: ⌊members/2⌋+1, the smallest majority.
 func Threshold(members int) int { return members/2 + 1 }
 
-// Group is the public outcome of a key generation: the group key and every
-// member's public share, the share of member i at Shares[i-1].
+// Group is the public result of a key generation: the group key and every member's public share. The share of member i
+// is Shares[i-1].
 type Group struct {
 	Key    GroupKey
 	Shares []PublicShare
@@ -30,7 +29,7 @@ func (g *Group) Code(c *wire.Coder) {
 	wire.Records(c, &g.Shares, MaxMembers)
 }
 
-// VerifyPartial checks a partial signature against the public share it names.
+// VerifyPartial checks a partial signature against the public share of the member p.Index.
 func (g *Group) VerifyPartial(msg []byte, p Partial) error {
 	if p.Index < 1 || int(p.Index) > len(g.Shares) {
 		return fmt.Errorf("partial signature of member %d: no such member: the group has only %d members", p.Index, len(g.Shares))
@@ -38,9 +37,8 @@ func (g *Group) VerifyPartial(msg []byte, p Partial) error {
 	return VerifyPartial(g.Shares[p.Index-1], msg, p)
 }
 
-// Combine makes the group's signature on msg from any t valid partials of different
-// members. It ignores invalid ones. The signature is the same whichever t are used, and
-// it has been verified.
+// Combine returns the group's signature on msg. It needs valid partial signatures from a threshold of different
+// members, and ignores invalid ones. The result is verified, and does not depend on which members signed.
 func (g *Group) Combine(msg []byte, partials []Partial) (Signature, error) {
 	t := Threshold(len(g.Shares))
 	distinct := distinctMembers(partials, len(g.Shares))
@@ -85,9 +83,9 @@ func distinctMembers(partials []Partial, members int) []Partial {
 	return out
 }
 
-// interpolate is Σ λᵢ·sigᵢ with Lagrange's coefficients at zero (Boldyreva,
-// "Threshold signatures based on the gap Diffie-Hellman group", PKC 2003).
-// Indices must be distinct and not zero.
+// interpolate combines partial signatures into Σ λᵢ·sigᵢ, where λᵢ are the Lagrange coefficients at zero
+// (Boldyreva, "Threshold signatures based on the gap Diffie-Hellman group", PKC 2003). The members' indexes must be
+// distinct and not zero.
 func interpolate(partials []Partial) (Signature, error) {
 	var sum bls.G1Jac
 	for i, p := range partials {
@@ -104,7 +102,8 @@ func interpolate(partials []Partial) (Signature, error) {
 	return Signature(out.Bytes()), nil
 }
 
-// lagrangeAtZero is Π xⱼ/(xⱼ−xᵢ) over j ≠ i.
+// lagrangeAtZero returns the Lagrange coefficient at zero for partials[i]: Π xⱼ/(xⱼ−xᵢ) over j ≠ i, where
+// xⱼ is the index of member j.
 func lagrangeAtZero(partials []Partial, i int) fr.Element {
 	var numerator, denominator, xi fr.Element
 	numerator.SetOne()

@@ -12,11 +12,11 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 )
 
-// ErrBadPoint says that bytes are not the compressed encoding of a point of the
-// prime-order subgroup, or that they encode the identity. The sender is at fault.
+// ErrBadPoint means that bytes are not the compressed encoding of a point of the prime-order subgroup, or that they
+// encode the identity. The sender is at fault.
 var ErrBadPoint = errors.New("not a valid curve point")
 
-// ErrBadScalar says that 32 bytes are not a scalar below the group order.
+// ErrBadScalar means that 32 bytes are not a scalar below the group order.
 var ErrBadScalar = errors.New("not a canonical scalar")
 
 const (
@@ -40,10 +40,10 @@ var negatedG2 = func() (neg bls.G2Affine) {
 	return neg
 }()
 
-// decodeG1 reads a compressed G1 point. gnark-crypto checks flags, field range, curve
-// and subgroup. decodeG1 also refuses the identity, which verifies under any sum of
-// keys that is the identity too. And it compares the bytes with the point's own
-// encoding, so that a point has one encoding even if the library accepts more.
+// decodeG1 decodes a compressed G1 point. gnark-crypto checks the flags, field range, curve and subgroup. decodeG1 also
+// refuses the identity, because as a signature it verifies under any keys that sum to the identity. Finally it
+// re-encodes the point and compares the bytes, so that each point has only one encoding even if the library accepts
+// more.
 func decodeG1(b []byte) (p bls.G1Affine, err error) {
 	if _, err := p.SetBytes(b); err != nil {
 		return p, fmt.Errorf("%w: G1: %w", ErrBadPoint, err)
@@ -57,7 +57,8 @@ func decodeG1(b []byte) (p bls.G1Affine, err error) {
 	return p, nil
 }
 
-// decodeG2 reads a compressed G2 point under the same rules as decodeG1.
+// decodeG2 decodes a compressed G2 point. It refuses a point outside the subgroup, the identity, and an encoding that
+// is not canonical.
 func decodeG2(b []byte) (p bls.G2Affine, err error) {
 	if _, err := p.SetBytes(b); err != nil {
 		return p, fmt.Errorf("%w: G2: %w", ErrBadPoint, err)
@@ -71,8 +72,8 @@ func decodeG2(b []byte) (p bls.G2Affine, err error) {
 	return p, nil
 }
 
-// lastKey is what decodeKey has read last. Nearly all signatures are of one key, and to read it takes a tenth of
-// the time of a check.
+// lastKey caches the key that decodeKey decoded last. Nearly all signatures use the same key, and decoding it takes a
+// tenth of the time of a verification.
 var lastKey atomic.Pointer[decodedKey]
 
 type decodedKey struct {
@@ -80,7 +81,7 @@ type decodedKey struct {
 	point bls.G2Affine
 }
 
-// decodeKey is decodeG2 for a key that is used again and again.
+// decodeKey decodes a public key like decodeG2, and caches the last result, because the same key is used repeatedly.
 func decodeKey(b []byte) (bls.G2Affine, error) {
 	if last := lastKey.Load(); last != nil && last.raw == string(b) {
 		return last.point, nil
@@ -92,7 +93,7 @@ func decodeKey(b []byte) (bls.G2Affine, error) {
 	return p, err
 }
 
-// decodeScalar reads 32 bytes big-endian below the group order.
+// decodeScalar decodes a scalar from 32 big-endian bytes. The value must be below the group order.
 func decodeScalar(b []byte) (*fr.Element, error) {
 	var s fr.Element
 	if len(b) != scalarBytes || s.SetBytesCanonical(b) != nil {
@@ -101,8 +102,8 @@ func decodeScalar(b []byte) (*fr.Element, error) {
 	return &s, nil
 }
 
-// randomScalar draws 48 bytes and reduces them, which is within 2⁻¹²⁸ of uniform (RFC
-// 9380 section 5.1).
+// randomScalar returns a random scalar. It reads 48 bytes and reduces them modulo the group order, which is within
+// 2⁻¹²⁸ of uniform (RFC 9380 section 5.1).
 func randomScalar(random io.Reader) (fr.Element, error) {
 	var wide [48]byte
 	var s fr.Element
@@ -130,14 +131,14 @@ func mulG1(p *bls.G1Affine, s *fr.Element) (r bls.G1Affine) {
 	return r
 }
 
-// mulBaseG2 is s times the G2 generator: the public half of s.
+// mulBaseG2 returns s times the G2 generator, which is the public key for the secret s.
 func mulBaseG2(s *fr.Element) (r bls.G2Affine) {
 	var k big.Int
 	r.ScalarMultiplicationBase(s.BigInt(&k))
 	return r
 }
 
-// pairs says whether e(sig, generator) = e(hash, key), the BLS equation.
+// pairs reports whether the BLS equation e(sig, generator) = e(hash, key) holds.
 func pairs(sig, hash *bls.G1Affine, key *bls.G2Affine) bool {
 	ok, err := bls.PairingCheck([]bls.G1Affine{*sig, *hash}, []bls.G2Affine{negatedG2, *key})
 	return ok && err == nil

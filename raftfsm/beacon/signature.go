@@ -8,8 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrBadSignature says that a signature is well formed but does not match this message
-// and key.
+// ErrBadSignature means that a signature is well formed but does not match the message and key.
 var ErrBadSignature = errors.New("beacon signature does not match")
 
 // GroupKey is the group's public key, a compressed point of G2. An auditor needs no
@@ -81,7 +80,7 @@ func VerifyPartial(pub PublicShare, msg []byte, p Partial) error {
 	return nil
 }
 
-// Check says whether the key is a point of its group other than the identity.
+// Check returns an error unless the key is a valid point of G2 other than the identity.
 func (k GroupKey) Check() error {
 	if _, err := decodeG2(k[:]); err != nil {
 		return fmt.Errorf("reading group key: %w", err)

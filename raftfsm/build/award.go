@@ -10,9 +10,9 @@ import (
 // The award gives a build to its builder. In an auction, ../auction/vickrey.go decides the winner and the second price, and
 // award applies that outcome. A private pool and a lottery draw the builder, and other lanes appoint it.
 
-// award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its price is
-// above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier winners that
-// abandoned the build. It does so only now, because a penalty depends on the new auction outcome.
+// award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its
+// price is above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier
+// winners that abandoned the build. It cannot do so earlier, because a penalty depends on the new auction outcome.
 func (b *Build) award(e *Env) {
 	for i := range b.Bids {
 		if b.Bids[i].Revealed {
@@ -75,9 +75,9 @@ func (b *Build) engageWinner(e *Env, worker ID, domain string, hold escrow.Trans
 	b.assign(e, RoundFirst, 0, Candidate{Domain: domain, Worker: worker}, hold)
 }
 
-// appoint gives a build to a worker without an auction, at a price that the lane sets. begun is true if the worker got the
-// build. If not, the build is unchanged, and able says whether a later try can succeed: able is false if the worker is not
-// eligible for this build.
+// appoint gives a build to a worker without an auction, at a price that the pool's lane sets. begun is true if the
+// worker got the build. Otherwise the build is unchanged, and able reports whether a later try can succeed. able is
+// false if the worker is not eligible for this build.
 func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bool) {
 	f := e.kindField(b)
 	if !f.ok {
@@ -103,8 +103,8 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	return true, true
 }
 
-// drawBuilder awards a build of a private or lottery pool. It permutes the eligible
-// workers and takes the first idle one.
+// drawBuilder chooses the builder of a build in a private or lottery pool. It shuffles the eligible workers and awards
+// the build to the first idle one.
 func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
@@ -121,9 +121,9 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 	b.nextMachine(e)
 }
 
-// nextMachine awards the build to the next idle worker of the permutation that is not
-// left out. If there is none, the build waits for another draw. A suspended worker
-// builds only if no other is left.
+// nextMachine awards the build to the next idle worker in the drawn order, skipping the workers that are excluded after
+// an earlier attempt. If there is none, the build waits for another draw. A suspended worker builds only if no other
+// worker is left.
 func (b *Build) nextMachine(e *Env) {
 	tried := b.leftOutBuilders()
 	fresh, trusted := false, false
@@ -150,8 +150,9 @@ func (b *Build) nextMachine(e *Env) {
 	b.requeue(e)
 }
 
-// awardNamed gives a new build to the worker that its terms name. That worker has run the rows, so it needs no
-// free slot. If it is not eligible, or suspended, the build stays in the queue.
+// awardNamed gives a new build to the worker that its terms name as builder. That worker has already run the build's
+// actions to give direct answers, so it needs no free slot. If the worker is not eligible or is suspended, the build
+// stays in the queue.
 func (b *Build) awardNamed(e *Env) {
 	worker := b.Terms.Builder
 	if worker == (ID{}) || e.suspended(worker) {

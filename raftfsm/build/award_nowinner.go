@@ -93,8 +93,9 @@ func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	}
 }
 
-// retryBusy sends a build back to the queue whose bidders have become busy. It has no pause if an eligible
-// worker that has not answered is free now. One that has passed would pass again, and the auctions would follow without end.
+// retryBusy returns a build to the queue because its bidders have become busy. The next auction starts without the
+// usual pause if an eligible worker that has not answered is free now. A worker that has passed does not count: it
+// would pass again, and auctions would repeat without end.
 func (b *Build) retryBusy(e *Env) {
 	overtaken := slices.ContainsFunc(b.Bids, func(bid Bid) bool { w := e.Peek(bid.Worker); return bid.Skipped && w != nil && !w.Idle() })
 	atOnce := b.Rules.Has(RuleFreeWorkerFirst) && overtaken &&
@@ -105,7 +106,8 @@ func (b *Build) retryBusy(e *Env) {
 	}
 }
 
-// hasLeased says that a leased worker of the requester can still take a build that has spilled.
+// hasLeased reports whether one of the requester's leased workers can still take a build that overflowed into the
+// auction.
 func (b *Build) hasLeased(e *Env) bool {
 	return b.Rules.Has(RuleFreeWorkerFirst) && e.Pool.Lane == LaneLease && len(b.untried(e.ableOf(b, e.Market.serving(e)[b.Requester]))) > 0
 }

@@ -31,7 +31,8 @@ func (b *Build) standing(e *Env) []auction.Bid {
 	return bids
 }
 
-// chance is m of RuleEqualChance: among how many of the best bids the builder is drawn.
+// chance returns the number of best bids among which the builder is drawn under RuleEqualChance. It is 1 if the best
+// bid simply wins.
 func (b *Build) chance(e *Env) int {
 	if !b.Rules.Has(RuleEqualChance) {
 		return 1
@@ -44,7 +45,8 @@ func (b *Build) Score(bid *Bid) escrow.Credits {
 	return b.Terms.Value.Score(uint64(b.CountedFinish(bid)), b.counted(bid))
 }
 
-// tied says that two opened bids have the same score. A tie behind the winner counts too, because the winner may default.
+// tied reports whether any two revealed bids have the same score. A tie among losing bids counts too, because the
+// winner may abandon the build.
 func (b *Build) tied() bool {
 	scores := map[escrow.Credits]bool{}
 	for i := range b.Bids {
@@ -61,11 +63,13 @@ func (b *Build) tied() bool {
 	return false
 }
 
-// awaitsLots says that the auction lacks the beacon's signature that breaks ties and draws among equal chances.
+// awaitsLots reports whether the auction still needs the beacon signature that breaks ties and draws the winner among
+// equally ranked bids.
 func (b *Build) awaitsLots() bool { return !b.NoLots && b.Sigma == [48]byte{} }
 
-// clear clears the auction among the standing bids. Each successor of a defaulter has a new draw. With the
-// same lots, the bid that moves up would meet only those that have lost once.
+// clear computes the auction's outcome from the bids that still compete. If the builder is drawn among the best bids,
+// each replacement for a winner that abandoned the build gets a new draw. With the old draw, a bid that moves up would
+// compete only with bids that have already lost once.
 func (b *Build) clear(e *Env) auction.Outcome {
 	outcome, err := auction.Clear(b.standing(e), b.Terms.Value, b.Sigma[:])
 	must(err)
@@ -75,8 +79,9 @@ func (b *Build) clear(e *Env) auction.Outcome {
 	return outcome
 }
 
-// skipBeforeDraw skips all bidders that cannot take the build, if the builder is drawn. So the draw is made
-// once, and is uniform. busy says that one of them may take the build later.
+// skipBeforeDraw marks all bidders that cannot take the build as skipped, if the builder is drawn among the best bids.
+// The draw is then made only once, and is uniform. busy reports whether a skipped bidder may be able to take the build
+// later.
 func (b *Build) skipBeforeDraw(e *Env) (busy bool) {
 	if b.chance(e) == 1 {
 		return false
@@ -90,7 +95,7 @@ func (b *Build) skipBeforeDraw(e *Env) (busy bool) {
 	return busy
 }
 
-// leastBid is the lowest price that a bid may name.
+// leastBid returns the lowest price that a bid may have.
 func (b *Build) leastBid() escrow.Credits {
 	if b.Rules.Has(RuleNegativePrices) {
 		return -maxAmount
@@ -98,11 +103,13 @@ func (b *Build) leastBid() escrow.Credits {
 	return 0
 }
 
-// counted is the price with which a bid competes. No builder pays more than R, so a lower bid would cost nothing.
+// counted returns the price with which a bid competes. It is at least minus the build's maximum price. No builder pays
+// more than that amount, so a lower bid would be free of risk.
 func (b *Build) counted(bid *Bid) escrow.Credits { return max(bid.Price, -b.Terms.Reserve) }
 
-// leastFinish is the lowest finish that a bid may name. Under RuleSpeedPromised −t promises the finish t, so the
-// estimates of released workers promise nothing.
+// leastFinish returns the lowest finish time that a bid may have. Under RuleSpeedPromised it is negative: a bid
+// promises the finish time t by sending −t. The positive estimates that older workers send are therefore not
+// promises.
 func (b *Build) leastFinish() int64 {
 	if b.Rules.Has(RuleSpeedPromised) {
 		return -math.MaxInt64
@@ -110,13 +117,15 @@ func (b *Build) leastFinish() int64 {
 	return 0
 }
 
-// promises says that a bid is ranked and paid by its finish. A worker that sells a finished result knows its finish.
+// promises reports whether a bid's finish time is a promise, by which the bid is ranked and paid. The finish time of a
+// bid that sells an already finished result always counts as a promise.
 func (b *Build) promises(bid *Bid) bool {
 	return !b.Rules.Has(RuleSpeedPromised) || bid.Finish < 0 || bid.Result != ID{}
 }
 
-// CountedFinish is the finish with which a bid competes. All bids without a promise have the declared time, because an
-// estimate that costs nothing would be a way to win at a higher price.
+// CountedFinish returns the finish time with which a bid competes. A bid that promises no finish time competes with the
+// time that the requester declared. Otherwise a bidder could win at a higher price with an optimistic estimate that
+// costs it nothing.
 func (b *Build) CountedFinish(bid *Bid) int64 {
 	if !b.promises(bid) {
 		return b.Terms.Size.Millis
@@ -128,11 +137,12 @@ func (b *Build) CountedFinish(bid *Bid) int64 {
 // its price alone. Otherwise a coalition could keep the others busy with builds of its own, and be
 // paid a stranger's maximum price. docs/spec/PROTOCOL.md, 7.4.
 
-// ceilingTimes is the ceiling as a multiple of the going price. It leaves room for dearer workers.
+// ceilingTimes is an auction's price ceiling as a multiple of the pool's going price. It leaves room for workers with
+// higher costs.
 const ceilingTimes = 2
 
-// watchCrowding gives the auction a ceiling if the pool is crowded now. An overdue build gets none,
-// because it may really cost more than most.
+// watchCrowding gives the auction a price ceiling if too few workers are free for real competition. A build that has
+// already waited long gets no ceiling, because it may really cost more than most builds.
 func (b *Build) watchCrowding(e *Env) {
 	if !b.Rules.Has(RuleCeiling) || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
 		return
@@ -142,8 +152,9 @@ func (b *Build) watchCrowding(e *Env) {
 	}
 }
 
-// crowded says that some eligible domains cannot take the build now, and that fewer than two can
-// beside those that may collude. A second price needs two honest bids.
+// crowded reports whether too few workers are free for a fair second price, which needs two honest bids. That is so if
+// some eligible parties (domains) cannot take the build now, and fewer than two can beyond the number assumed to
+// collude.
 func (b *Build) crowded(e *Env) bool {
 	domains := int(b.Domains)
 	wanted, last := min(domains, auction.Colluders(uint64(e.Params.GammaPPM), max(domains, int(b.Classes.Domains)))+2), ""
@@ -160,7 +171,7 @@ func (b *Build) crowded(e *Env) bool {
 	return true
 }
 
-// capped is a price, or the auction's ceiling if that is lower.
+// capped returns price, or the auction's price ceiling if there is one and it is lower.
 func (b *Build) capped(price escrow.Credits) escrow.Credits {
 	if b.Ceiling > 0 {
 		return min(price, b.Ceiling)

@@ -16,7 +16,7 @@ func (b *Build) open(e *Env) {
 	b.watchCrowding(e)
 }
 
-// takesBids says that the time for bids of an auction is running.
+// takesBids reports whether the given auction is the build's current one, and still accepts bids.
 func (b *Build) takesBids(e *Env, auction ID) bool {
 	return b.State == Bidding && !b.BiddingDone && e.Now < b.Deadline && b.Auction() == auction
 }
@@ -106,8 +106,8 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	return Outcome{Subject: m.Auction}
 }
 
-// endReveals ends the reveal phase. Bidders who did not reveal their bids forfeit their bonds. Next, the auction waits
-// for its lots if it needs any, and then for the auctioneer.
+// endReveals ends the reveal phase. Bidders who did not reveal their bids forfeit their bonds. The auction then waits
+// for a beacon signature, if it needs one for a tie or a draw, and after that for the auctioneer.
 func (b *Build) endReveals(e *Env) {
 	b.RevealsDone, b.Deadline = true, 0
 	opened := 0

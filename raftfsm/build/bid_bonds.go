@@ -6,7 +6,7 @@ import "gavel/raftfsm/escrow"
 // honest workers, and a coalition would bid alone. Rules older than RulesGuarded hold a bond for each bid.
 // docs/spec/PROTOCOL.md, 7.2 and 10.3, has the reasons.
 
-// Bond is the free stake that a bid for the build holds.
+// Bond returns how much of a worker's free stake a bid for the build locks.
 func (b *Build) Bond() escrow.Credits {
 	if b.Rules.Has(RuleBidHoldsNothing) {
 		return 0
@@ -14,7 +14,8 @@ func (b *Build) Bond() escrow.Credits {
 	return b.Stake
 }
 
-// bidBond checks that a bidder has the stake, and holds its bond if the rules have one.
+// bidBond checks that a bidder has the stake that the build requires. If the build's rules demand a bond, it also locks
+// that stake and returns the hold.
 func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	if b.Rules.Has(RuleBidHoldsNothing) {
 		if has := e.wholeStake(w); has < b.Stake {
@@ -29,8 +30,9 @@ func (b *Build) bidBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	return bond, Outcome{}
 }
 
-// forfeitBid fines a bidder that has not opened its bid: as one that opens it in the last moment, or before
-// RuleFinesFollowPay by S. A bidder without S free owes the fine.
+// forfeitBid fines a bidder that has not revealed its bid. The fine equals that for revealing at the last moment.
+// Before RuleFinesFollowPay it is the build's whole required stake. If the bidder's free stake is below the required
+// stake, the fine becomes a debt.
 func (b *Build) forfeitBid(e *Env, bid *Bid) {
 	fine := b.Stake
 	if b.Rules.Has(RuleFinesFollowPay) {
@@ -46,8 +48,8 @@ func (b *Build) forfeitBid(e *Env, bid *Bid) {
 	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: fine, purpose: "forfeit"}})
 }
 
-// lateFine is what a bidder owes that opens its bid so long after bidding closed. The whole auction has waited for it, so
-// it pays what a silent worker pays for the same time.
+// lateFine returns the fine for revealing a bid afterMillis after the bidding closed. The whole auction has waited for
+// the bidder, so it pays the same as a worker that is silent for that time.
 func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	p := e.Params
 	late := afterMillis - patienceMillis
@@ -62,8 +64,9 @@ func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	return min(b.Stake, fine)
 }
 
-// AskBond is the free stake that a worker's ask holds: the pool's reserve. Since RulesGuarded a worker
-// that has the reserve as stake bonds as much of it as is free.
+// AskBond returns how much of a worker's free stake is locked as the bond for its ask (its price offer). The bond is
+// the pool's reserve. Since RulesGuarded, a worker whose whole stake covers the reserve locks only the part that is
+// free.
 func (e *Env) AskBond(w *Worker) escrow.Credits {
 	reserve := e.Pool.askStake()
 	if e.Rules.Has(RuleAskBondsFreeStake) && e.wholeStake(w) >= reserve {
@@ -72,7 +75,8 @@ func (e *Env) AskBond(w *Worker) escrow.Credits {
 	return reserve
 }
 
-// charge ends an ask's bond by paying an amount to the treasury. The worker owes what the bond lacks.
+// charge pays amount from an ask's bond to the treasury, and releases the rest of the bond. If the bond is too small,
+// the worker owes the difference.
 func (a *Ask) charge(e *Env, amount escrow.Credits, purpose string) {
 	bond, _ := e.Ledger.Pending(a.Bond)
 	paid := min(amount, bond.Amount)

@@ -11,7 +11,8 @@ import (
 // too. Otherwise the last bidder could end the auction at a moment when a cheaper rival is busy.
 // docs/spec/PROTOCOL.md, 7.2, has the reasons.
 
-// TypePass is signed by a worker, and says that it will not bid in an auction. Only under RuleEarlyClose.
+// TypePass is the command by which a worker declares that it will not bid in an auction. The worker signs it. It exists
+// only under RuleEarlyClose.
 const TypePass Type = 106
 
 // Pass is a worker's final answer that it does not bid.
@@ -23,7 +24,8 @@ func (m *Pass) Code(c *wire.Coder) {
 	c.Bytes32(&m.Auction)
 }
 
-// codeAnswers codes who has answered without a bid, and when bidding ended.
+// codeAnswers encodes or decodes the workers that passed or were barred from bidding, and the time at which the bidding
+// ended.
 func (b *Build) codeAnswers(c *wire.Coder) {
 	wire.List(c, &b.Passed, MaxInvited, (*wire.Coder).Bytes32)
 	wire.List(c, &b.Barred, MaxInvited, (*wire.Coder).Bytes32)
@@ -51,13 +53,14 @@ func (b *Build) Pass(e *Env, worker *Worker, m *Pass) Outcome {
 
 func (b *Build) hasPassed(worker ID) bool { return slices.Contains(b.Passed, worker) }
 
-// answered says that a worker has bid or passed, or that bidding has ended without it because it may not bid.
+// answered reports whether the auction no longer waits for a worker: it has bid or passed, or the bidding ended without
+// it because it may not bid.
 func (b *Build) answered(worker ID) bool {
 	return b.hasBid(worker) || b.hasPassed(worker) || slices.Contains(b.Barred, worker)
 }
 
-// unanswered returns how many invited workers can still bid or pass. barred are those that have not answered and may not bid:
-// workers of the auctioneer's operator, and those that are leased to another account.
+// unanswered returns how many invited workers can still bid or pass. barred lists the invited workers that have not
+// answered and may not bid: the workers of the auctioneer's operator, and workers that are leased to another account.
 func (b *Build) unanswered(e *Env) (awaited int, barred []ID) {
 	for _, id := range b.Bidders() {
 		switch w := e.Peek(id); {
@@ -83,7 +86,7 @@ func (b *Build) closeIfAnswered(e *Env) {
 	}
 }
 
-// AwaitedAnswers returns how many bids, passes or reveals the auction's present phase lacks.
+// AwaitedAnswers returns how many bids, passes or reveals the auction still waits for in its current phase.
 func (b *Build) AwaitedAnswers(e *Env) (n int) {
 	switch {
 	case b.State == Bidding && !b.BiddingDone:
@@ -98,7 +101,7 @@ func (b *Build) AwaitedAnswers(e *Env) (n int) {
 	return n
 }
 
-// stopBids ends the time for bids.
+// stopBids marks the bidding period as over.
 func (b *Build) stopBids(e *Env) {
 	b.BiddingDone = true
 	if b.Rules.Has(RuleEarlyClose) {
@@ -110,19 +113,22 @@ func (b *Build) stopBids(e *Env) {
 // A lone bid is paid the requester's maximum, and on a loaded machine the second one is often just late.
 
 const (
-	// graceMillis is how much longer they are taken at most.
+	// graceMillis is the longest time by which a bidding period is extended, while too few workers have sent their bids or
+	// asks.
 	graceMillis = 3_000
-	// graceStepMillis is how often the farm looks whether it must still wait.
+	// graceStepMillis is the step by which a bidding period is extended. After each step the farm checks whether it must
+	// wait longer.
 	graceStepMillis = 250
 )
 
-// answers counts the domains whose workers could take a build now, by whether they have answered.
+// answers maps each independent party (domain) whose workers could take a build now to whether that party has sent a
+// bid or an ask.
 type answers map[string]bool
 
 func (a answers) add(domain string, answered bool) { a[domain] = a[domain] || answered }
 
-// extend returns the next deadline of a time for bids that began at opened. ok is false if the time is over:
-// two domains have answered, no other one could, or the grace is used up.
+// extend returns the next deadline of a bidding period that began at the time opened. ok is false if the period is
+// over: two parties have answered, no other party could answer, or graceMillis is used up.
 func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 	answered := 0
 	for _, domain := range wire.SortedKeys(a, strings.Compare) {
@@ -134,7 +140,8 @@ func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 	return min(last, e.Now+graceStepMillis), answered < min(2, len(a)) && e.Now < last
 }
 
-// answers looks at the invited workers. One that has passed or become busy does not count, because it cannot win.
+// answers returns which parties (domains) among the invited workers have bid. It leaves out the workers that have
+// passed or become busy, because they cannot win.
 func (b *Build) answers(e *Env) answers {
 	all := answers{}
 	for _, id := range b.Bidders() {
@@ -149,8 +156,9 @@ func (b *Build) hasBid(worker ID) bool {
 	return slices.ContainsFunc(b.Bids, func(bid Bid) bool { return bid.Worker == worker })
 }
 
-// endBidding ends the time for bids, or extends it. An auction without any bid is repeated anyway, so it waits only once,
-// and only while the queue is empty. Otherwise builds that nobody wants could hold the queue up ten times as long.
+// endBidding ends the bidding period, or extends it if too few parties have bid. An auction without any bid is repeated
+// anyway, so only the build's first such auction is extended, and only while the queue is empty. Otherwise builds that
+// nobody wants could delay the queue ten times as long.
 func (b *Build) endBidding(e *Env) {
 	if b.Rules.Has(RuleBiddingWaits) && (len(b.Bids) > 0 || b.AuctionNumber == 0 && len(e.Waiting()) == 0) {
 		if deadline, ok := b.answers(e).extend(e, b.OpenedAt); ok {
@@ -162,7 +170,7 @@ func (b *Build) endBidding(e *Env) {
 	b.arm(e)
 }
 
-// gather begins the last time for the asks of a batch pool's next epoch.
+// gather starts the final period in which a batch pool accepts asks (price offers) for its next epoch.
 func (p *Epoch) gather(e *Env) {
 	e.Touch()
 	p.State, p.Deadline = EpochGathering, e.Now+e.Params.BiddingMillis
@@ -171,8 +179,9 @@ func (p *Epoch) gather(e *Env) {
 	}
 }
 
-// gathersOn extends that time, and says whether it did. A worker that had no ask in the last epoch is not
-// waited for: it has had a whole epoch to seal one.
+// gathersOn extends the period in which a batch pool accepts asks, if too few parties have sent one, and reports
+// whether it did so. It does not wait for a worker that had no ask in the last epoch, because that worker has had a
+// whole epoch to send one.
 func (p *Epoch) gathersOn(e *Env) bool {
 	if !e.Rules.Has(RuleBiddingWaits) || e.Pool.Lane != LaneBatch {
 		return false

@@ -7,12 +7,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxInvited is how many workers may bid for a build under RulesGrowth. The cheapest of so many,
-// drawn at random, is among the cheapest few per cent of all.
+// MaxInvited is how many workers may bid for a build under RulesGrowth. That is enough, because the cheapest of so many
+// randomly drawn workers is among the cheapest few per cent of all workers.
 const MaxInvited = 32
 
-// Invitation says who may bid for a build that more than MaxInvited workers could get. It follows
-// from the signature that drew the auctioneer, which nobody knows before the build is submitted.
+// Invitation lists the workers that may bid for a build with more than MaxInvited eligible workers. The list is drawn
+// from the same beacon signature as the auctioneer, so nobody knows it before the build is submitted.
 type Invitation struct {
 	Round     uint64 // of that signature
 	Signature [48]byte
@@ -26,7 +26,7 @@ func (i *Invitation) Code(c *wire.Coder) {
 	wire.List(c, &i.Workers, MaxInvited, (*wire.Coder).Bytes32)
 }
 
-// codeInvitation codes the end of a build's record under RulesGrowth.
+// codeInvitation encodes or decodes the optional list of invited bidders, which a build's record has under RulesGrowth.
 func (b *Build) codeInvitation(c *wire.Coder) {
 	invited := b.Invitation != nil
 	c.Bool(&invited)
@@ -39,12 +39,12 @@ func (b *Build) codeInvitation(c *wire.Coder) {
 	b.Invitation.Code(c)
 }
 
-// drawnToBid is how many workers are looked at for an invitation.
+// drawnToBid is how many workers are drawn as candidates, from which the invited bidders are chosen.
 const drawnToBid = 2 * MaxInvited
 
-// invite draws who may bid: of the workers looked at those that are idle now, or the first if none
-// is. The auctioneer's operator may not bid, and leased workers build for their holder alone, so
-// these are passed over as well.
+// invite draws the workers that may bid, if the build has more than MaxInvited eligible workers. From the drawn
+// candidates it takes the idle workers, or the first busy ones if none is idle. It passes over the workers of the
+// auctioneer's operator, which may not bid, and workers that are leased to another account.
 func (b *Build) invite(e *Env) {
 	b.Invitation = nil
 	if !b.Rules.Has(RuleInvitedBidders) || len(b.Eligible) <= MaxInvited {
@@ -70,7 +70,8 @@ func (b *Build) invite(e *Env) {
 	}
 }
 
-// bidOrder draws workers: one of each domain, then another one of each that has more, and so on.
+// bidOrder returns up to drawnToBid workers in random order. It draws one worker from each independent party (domain),
+// then a second one from each party that has more, and so on.
 func bidOrder(signature [48]byte, eligible []Candidate) []ID {
 	var order []ID
 	taken := map[ID]bool{}

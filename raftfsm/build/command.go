@@ -11,8 +11,8 @@ import (
 // its meaning when it is replayed.
 type Type uint16
 
-// The commands. Commands marked "signed" carry the signature of Sender. The others
-// carry their own proof, except TypeTick, which comes from the leader alone.
+// These are the command types. Commands marked "signed" carry the signature of Sender. The other commands carry their
+// own proof, except TypeTick, which only the leader proposes.
 const (
 	TypeTick       Type = 1  // farm time advances
 	TypeDeal       Type = 2  // signed, coordinator: a dealer's part of the key generation
@@ -97,7 +97,7 @@ func (t Type) String() string {
 	return fmt.Sprintf("command-%d", uint16(t))
 }
 
-// Signed says whether a command of this type needs its sender's signature.
+// Signed reports whether a command of this type needs its sender's signature.
 func (t Type) Signed() bool {
 	switch t {
 	case TypeTick, TypeBeacon, TypeOpening, TypeMismatch, TypeStored:
@@ -109,7 +109,8 @@ func (t Type) Signed() bool {
 // Version is the only version of Command there is.
 const Version = 1
 
-// MaxPayloadBytes bounds one command: a deal for nine members is the largest.
+// MaxPayloadBytes is the maximum size of a command's payload. The largest payload is a key generation deal for nine
+// coordinators.
 const MaxPayloadBytes = 64 << 10
 
 // Command is one input of the state machine. Sending it twice does no harm: the second
@@ -117,12 +118,11 @@ const MaxPayloadBytes = 64 << 10
 type Command struct {
 	Version uint8
 	Type    Type
-	// Request is a random number of the sender's choice. Sender and Request together name
-	// the command.
+	// Request is a random number that the sender chooses. Sender and Request together identify the command.
 	Request [16]byte
 	Sender  ID
-	// ValidUntilMillis is the farm time after which the command is refused, at most three
-	// hours ahead. It keeps others from replaying a recorded command later.
+	// ValidUntilMillis is the farm time after which the command is refused. It may be at most three hours ahead. The expiry
+	// prevents anybody from replaying a recorded command later.
 	ValidUntilMillis int64
 	Payload          []byte
 	Signature        []byte
@@ -139,8 +139,8 @@ func (m *Command) Code(c *wire.Coder) {
 	c.Blob(&m.Signature, MaxSignatureBytes)
 }
 
-// SigningBytes is what the sender signs: the 32 bytes of
-// H("command" ‖ cluster ‖ version ‖ type ‖ request ‖ sender ‖ valid until ‖ payload).
+// SigningBytes returns the 32 bytes that the sender signs: H("command" ‖ cluster ‖ version ‖ type ‖ request ‖
+// sender ‖ valid until ‖ payload).
 func (m *Command) SigningBytes(cluster ID) []byte {
 	h := wire.NewHasher("command").Fixed(cluster).U64(uint64(m.Version)).U64(uint64(m.Type)).
 		Var(m.Request[:]).Fixed(m.Sender).I64(m.ValidUntilMillis).Var(m.Payload).Sum()
@@ -150,10 +150,10 @@ func (m *Command) SigningBytes(cluster ID) []byte {
 // AccountID is the id of a signing key: SHA-256 of its PKIX DER.
 func AccountID(pkix []byte) ID { return sha256.Sum256(pkix) }
 
-// MaxBatch bounds the commands of one Raft entry.
+// MaxBatch is the maximum number of commands in one Raft entry.
 const MaxBatch = 512
 
-// Batch is one Raft entry.
+// Batch is the list of commands in one Raft entry.
 type Batch struct{ Commands []Command }
 
 // Code is the canonical encoding.
@@ -162,7 +162,7 @@ func (b *Batch) Code(c *wire.Coder) { wire.Records(c, &b.Commands, MaxBatch) }
 // Code is the outcome of a command. Numbers are append-only.
 type Code uint32
 
-// The outcomes. Only Done changes the state.
+// These are the outcome codes of a command. Only a command with the outcome Done changes the state.
 const (
 	Done               Code = 0
 	CodeMalformed      Code = 1  // not canonical, or out of range
@@ -192,7 +192,7 @@ type Outcome struct {
 	Subject ID     // id of what was made or changed
 }
 
-// Refuse makes the outcome of a refusal. The text is its Detail.
+// Refuse returns the Outcome of a refused command. The formatted text becomes the outcome's Detail.
 func Refuse(code Code, format string, args ...any) Outcome {
 	return Outcome{Code: code, Detail: fmt.Sprintf(format, args...)}
 }
@@ -209,8 +209,8 @@ func Failure(o Outcome) error {
 type Tick struct {
 	ElapsedMillis int64 // since the leader's previous tick; 0 at its first and after a pause
 	WallMillis    int64 // the leader's clock
-	// DoubtMillis is how much of WallMillis may come from jumps of that clock in the leader's last 30 days of running, and
-	// RecentDoubtMillis the same for its last hour. Only under RuleJumpsEndNothing.
+	// DoubtMillis is how much of WallMillis may be due to jumps of the leader's clock in its last 30 days of running.
+	// RecentDoubtMillis counts only the jumps of the last hour. Both are set only under RuleJumpsEndNothing.
 	DoubtMillis, RecentDoubtMillis int64
 }
 

@@ -8,12 +8,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Admit lets an operator take part with the listed accounts. Only their keys can act
-// for the operator. A second Admit of the same operator replaces the list.
+// Admit is the admin's command that admits an operator with the listed accounts. Only the keys of these accounts can
+// act for the operator. A second Admit for the same operator replaces the list.
 type Admit struct {
 	Operator string
 	Members  []Member // sorted by account
-	// Outside says that the operator's keys have no part in private pools. Only under RuleSpareCapacity.
+	// Outside is true if the operator is an outsider, whose keys may not use private pools. It can be set only under
+	// RuleSpareCapacity.
 	Outside bool
 }
 
@@ -35,10 +36,10 @@ func (m *Admit) Code(c *wire.Coder) {
 	wire.Records(c, &m.Members, maxMembers)
 }
 
-// maxMembers keeps an Admit within MaxPayloadBytes.
+// maxMembers is the maximum number of accounts of one operator. It keeps an Admit command within MaxPayloadBytes.
 const maxMembers = 512
 
-// Member finds an account among the operator's.
+// Member returns the operator's member with the given account, if there is one.
 func (m *Admit) Member(account ID) (Member, bool) {
 	i, ok := slices.BinarySearchFunc(m.Members, account, func(x Member, id ID) int { return wire.Compare32(x.Account, id) })
 	if !ok {
@@ -52,7 +53,8 @@ func (m *Admit) SortMembers() {
 	slices.SortFunc(m.Members, func(a, b Member) int { return wire.Compare32(a.Account, b.Account) })
 }
 
-// outsidePrefix stands before the encoded name of an operator that is an outsider. No valid name has a colon.
+// outsidePrefix is put before an operator's name in the encoding, if the operator is an outsider (see Admit.Outside).
+// It cannot be mistaken for part of a name, because no valid name has a colon.
 const outsidePrefix = "outside:"
 
 func (m *Admit) codeOperator(c *wire.Coder) {
@@ -75,7 +77,7 @@ type Money struct {
 // Code is the canonical encoding.
 func (m *Money) Code(c *wire.Coder) { c.Bytes32(&m.Account); c.I64((*int64)(&m.Amount)) }
 
-// Open opens a requester's account.
+// Open is the command that opens a requester's account.
 type Open struct {
 	Key  []byte // PKIX DER; Sender is its hash
 	Name string

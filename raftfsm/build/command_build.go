@@ -46,18 +46,22 @@ func (m *Reveal) Code(c *wire.Coder) {
 	c.Bytes32(&m.Nonce)
 }
 
-// TypeJoint is signed by a worker, and has its answers to several auctions. Only under RuleJointAnswers.
+// TypeJoint is the command in which a worker sends its bids, passes and reveals for several auctions under one
+// signature. It exists only under RuleJointAnswers.
 const TypeJoint Type = 107
 
 const (
-	// MaxJoint is how many answers one command may have. The Subject of its outcome has one byte for each.
+	// MaxJoint is the maximum number of bids, passes and reveals in one Joint command. The limit exists because the
+	// outcome's Subject has one byte for each of them.
 	MaxJoint = len(ID{})
-	// maxAnswerBytes is enough for a reveal, which is the largest answer.
+	// maxAnswerBytes is the maximum payload size of one answer in a Joint command. It is enough for a reveal, which is the
+	// largest answer.
 	maxAnswerBytes = 256
 )
 
-// Joint has bids, passes and reveals under one signature. Each is applied as if it were a command of its own, in their
-// order. The outcome is Done, and byte i of its Subject is the code of answer i.
+// Joint is a command that contains several bids, passes and reveals (answers) under one signature. The answers are
+// applied in order, each as if it were a command of its own. The outcome is Done, and byte i of its Subject is the
+// result code of answer i.
 type Joint struct{ Answers []JointAnswer }
 
 // JointAnswer is the type and payload of a bid, a pass or a reveal.
@@ -66,7 +70,7 @@ type JointAnswer struct {
 	Payload []byte
 }
 
-// answersAuction says that a command of this type may be part of a Joint.
+// answersAuction reports whether t is a bid, a pass or a reveal. Only these commands may be part of a Joint.
 func (t Type) answersAuction() bool { return t == TypeBid || t == TypePass || t == TypeReveal }
 
 // Code is the canonical encoding.
@@ -83,7 +87,7 @@ func (m *Joint) Code(c *wire.Coder) {
 // Act is a step of an auction that the auctioneer takes.
 type Act uint8
 
-// The acts of an auctioneer.
+// These are the steps that an auctioneer takes: it opens the bidding, closes it, and clears the auction.
 const (
 	ActOpen  Act = 1
 	ActClose Act = 2
@@ -135,20 +139,21 @@ type LeaseRef struct{ Build, Lease ID }
 // Code is the canonical encoding.
 func (m *LeaseRef) Code(c *wire.Coder) { c.Bytes32(&m.Build); c.Bytes32(&m.Lease) }
 
-// LeaseID names an assignment: H("lease" ‖ build ‖ worker ‖ ordinal). Ordinal counts
-// the worker's own attempts at the build from 0. So the id does not tell the worker
-// whether it is a validator or sits on a panel.
+// LeaseID returns the id of an assignment: H("lease" ‖ build ‖ worker ‖ ordinal). ordinal counts only this
+// worker's attempts at the build, from 0. So the id does not reveal to the worker whether it is a validator or a member
+// of a panel.
 func LeaseID(build, worker ID, ordinal uint32) ID {
 	return wire.NewHasher("lease").Fixed(build).Fixed(worker).U64(uint64(ordinal)).Sum()
 }
 
-// Commit ends the work on an assignment. It carries the commitment, and the opening
-// sealed to each coordinator.
+// Commit is the command with which a worker finishes an assignment. It contains the commitment to the worker's result,
+// and the result itself (the opening) encrypted to each coordinator.
 type Commit struct {
 	Build, Lease ID
 	Commitment   ID
 	Lodged       []byte // canonical Lodgement
-	// LeftOut names the rows of a shift that the builder has left out. See Build.MayLeaveOut.
+	// LeftOut lists the actions (rows) that the builder has left out of a shift, which is a build of many short actions.
+	// See Build.MayLeaveOut.
 	LeftOut RowPlan
 
 	beforeRows bool // decode as rules 1 to 8 do, whose refusals are in old logs word for word
@@ -167,9 +172,9 @@ func (m *Commit) Code(c *wire.Coder) {
 	m.LeftOut.codeLast(c)
 }
 
-// Lodgement holds an Opening sealed to every coordinator. Entry i is for the i-th
-// coordinator by id. Each is one HPKE base-mode message (RFC 9180; DHKEM(X25519,
-// HKDF-SHA256), HKDF-SHA256, ChaCha20Poly1305) with LodgeInfo as info.
+// Lodgement is a worker's Opening (its result and nonce), encrypted to every coordinator. Entry i is for the i-th
+// coordinator, in order of id. Each entry is one HPKE base-mode message (RFC 9180; DHKEM(X25519, HKDF-SHA256),
+// HKDF-SHA256, ChaCha20Poly1305) with LodgeInfo as info.
 type Lodgement struct {
 	Sealed [][]byte
 
@@ -185,7 +190,8 @@ func (m *Lodgement) Code(c *wire.Coder) {
 	wire.List(c, &m.Sealed, 64, func(c *wire.Coder, b *[]byte) { c.Blob(b, limit) })
 }
 
-// LodgeInfo binds a sealed opening to its commitment.
+// LodgeInfo returns the HPKE info with which a worker encrypts its result to the coordinators. It binds the ciphertext
+// to the cluster, the build, the assignment and the commitment.
 func LodgeInfo(cluster, build, lease, commitment ID) []byte {
 	return wire.NewHasher("lodge").Fixed(cluster).Fixed(build).Fixed(lease).Fixed(commitment).Preimage()
 }
@@ -203,8 +209,8 @@ func (m *OpeningOf) Code(c *wire.Coder) {
 	m.Opening.Code(c)
 }
 
-// Hurry says that somebody waits for the verdict of a provisional build, so its rebuilds no longer wait for
-// idle time. A zero Build stands for all live builds of the sender.
+// Hurry is the command that reports that somebody waits for the verdict of a provisional build. The build's rebuilds
+// then no longer wait for idle time. A zero Build means all live builds of the sender.
 type Hurry struct{ Build ID }
 
 // Code is the canonical encoding.
@@ -222,11 +228,11 @@ func (m *Vouch) Code(c *wire.Coder) {
 	c.Blob(&m.Signature, MaxSignatureBytes)
 }
 
-// Vouched is the payload of TypeMismatch and TypeStored: a statement about an attempt,
-// signed by at least t coordinators. The signatures are sorted by coordinator id.
+// Vouched is the payload of TypeMismatch and TypeStored: a statement about a worker's attempt, signed by a threshold of
+// coordinators. The signatures are sorted by coordinator id.
 type Vouched struct {
 	Build, Lease ID
-	// Digest is the commitment (mismatch) or the result digest (stored).
+	// Digest is the worker's commitment for TypeMismatch, and the result's digest for TypeStored.
 	Digest  ID
 	Vouches []Vouch
 }
@@ -239,8 +245,8 @@ func (m *Vouched) Code(c *wire.Coder) {
 	wire.Records(c, &m.Vouches, 64)
 }
 
-// VouchBytes is what a coordinator signs: the 32 bytes of
-// H("mismatch" or "stored" ‖ cluster ‖ build ‖ assignment ‖ digest).
+// VouchBytes returns the 32 bytes that a coordinator signs for a Vouched statement: H("mismatch" or "stored" ‖
+// cluster ‖ build ‖ assignment ‖ digest).
 func VouchBytes(t Type, cluster, build, assignment, digest ID) []byte {
 	h := wire.NewHasher(t.String()).Fixed(cluster).Fixed(build).Fixed(assignment).Fixed(digest).Sum()
 	return h[:]

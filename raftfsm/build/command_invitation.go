@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// JoinInvitation is the admin's statement that the holder of a one-time key may join the farm once,
-// or as a Reusable allows. It has no secret. Since RulesOperated.
+// JoinInvitation is the admin's signed statement that the holder of a one-time key may join the farm. It can be used
+// once, unless a Reusable command allows more. It contains no secret. It exists since RulesOperated.
 type JoinInvitation struct {
 	Cluster           ID
 	Key               []byte      // the public half of the one-time key, PKIX DER
@@ -34,28 +34,28 @@ func (v *JoinInvitation) Code(c *wire.Coder) {
 	c.Blob(&v.Signature, MaxSignatureBytes)
 }
 
-// ID is H("invitation" ‖ the encoding with an empty signature).
+// ID returns the invitation's id: H("invitation" ‖ the encoding with an empty signature).
 func (v *JoinInvitation) ID() ID {
 	unsigned := *v
 	unsigned.Signature = nil
 	return wire.NewHasher("invitation").Var(wire.Encode(&unsigned)).Sum()
 }
 
-// SigningBytes is what the admin signs: the 32 bytes of the ID.
+// SigningBytes returns the bytes that the admin signs, which are the 32 bytes of the invitation's ID.
 func (v *JoinInvitation) SigningBytes() []byte {
 	id := v.ID()
 	return id[:]
 }
 
-// AcceptanceBytes is what the one-time key signs: the 32 bytes of
-// H("accept-invitation" ‖ invitation ‖ the newcomer's account).
+// AcceptanceBytes returns the 32 bytes that the invitation's one-time key signs: H("accept-invitation" ‖ invitation
+// ‖ the newcomer's account).
 func (v *JoinInvitation) AcceptanceBytes(newcomer ID) []byte {
 	h := wire.NewHasher("accept-invitation").Fixed(v.ID()).Fixed(newcomer).Sum()
 	return h[:]
 }
 
-// InvitationProof shows that the holder of an invitation has chosen one account to join. Readers
-// of the log cannot use it for another account.
+// InvitationProof proves that the holder of an invitation has chosen one particular account to join. Somebody who reads
+// the proof in the log cannot use it for another account.
 type InvitationProof struct {
 	Invitation JoinInvitation
 	Acceptance []byte // the one-time key's signature over AcceptanceBytes
@@ -84,13 +84,13 @@ func (m *JoinWorker) Code(c *wire.Coder) {
 	m.Proof.Code(c)
 }
 
-// Without returns a copy of the admission that lacks an account.
+// Without returns a copy of m whose member list omits the given account.
 func (m *Admit) Without(account ID) *Admit {
 	others := slices.DeleteFunc(slices.Clone(m.Members), func(x Member) bool { return x.Account == account })
 	return &Admit{Operator: m.Operator, Members: others, Outside: m.Outside}
 }
 
-// With returns a copy of the admission that has one more member. ok is false if there is no room.
+// With returns a copy of m with the given member added. ok is false if the operator then has too many members.
 func (m *Admit) With(member Member) (more *Admit, ok bool) {
 	more = m.Without(member.Account)
 	more.Members = append(more.Members, member)

@@ -5,20 +5,21 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The CI systems whose tokens a farm understands.
+// These are the CI systems whose tokens a farm accepts.
 const (
 	GitHub = "github"
 	GitLab = "gitlab"
 )
 
-// Bounds of CI rules and tokens.
+// These constants limit CI rules and tokens.
 const (
 	MaxCINameBytes = 40 // a job's account is named after its rule
 	MaxCITextBytes = 255
 	MaxCIRefs      = 32
-	// MaxJobMillis is the longest life of a job's key: as long as a job may run at GitHub.
+	// MaxJobMillis is the longest lifetime of a CI job's key. It equals the longest time that a job may run at GitHub.
 	MaxJobMillis = 6 * 3_600_000
-	// MaxTokenMillis is how long after it was issued a token is accepted, and so remembered.
+	// MaxTokenMillis is how long a CI token is accepted after it was issued. The farm must remember a used token for that
+	// long.
 	MaxTokenMillis = 3_600_000
 )
 
@@ -37,12 +38,12 @@ type CIRule struct {
 	Demands      CIDemands      // only under RuleJobsProven
 }
 
-// CIDemands narrow a rule by further claims of the token.
+// CIDemands are further conditions that a CI rule places on the claims of a job's token.
 type CIDemands struct {
 	Environment string // that the job runs in; empty accepts any
 	Workflow    string // the path of the job's file in the repository; empty accepts any
 	Protected   bool   // the branch or tag must be protected
-	// UnprotectedTags accepts tags of GitLab that are not protected. Other rules refuse them.
+	// UnprotectedTags makes the rule accept jobs of GitLab tags that are not protected. Without it, such jobs are refused.
 	UnprotectedTags bool
 }
 
@@ -57,11 +58,12 @@ func (d *CIDemands) Code(c *wire.Coder) {
 	}
 }
 
-// flagMore is the bit of a boolean's byte that says that an optional part follows. Without the part, a
-// record has the encoding of the releases.
+// flagMore is a bit in the byte of an encoded boolean. If it is set, an optional part follows. A record without that
+// part keeps the encoding that earlier releases use.
 const flagMore = 2
 
-// codeBoolAndMore codes a boolean, and returns whether an optional part follows it.
+// codeBoolAndMore encodes or decodes a boolean together with the bit flagMore, in one byte. It reports whether an
+// optional part follows.
 func codeBoolAndMore(c *wire.Coder, flag *bool, more bool) bool {
 	var flags uint8
 	if *flag {
@@ -80,7 +82,8 @@ func codeBoolAndMore(c *wire.Coder, flag *bool, more bool) bool {
 	return c.Err() == nil && flags&flagMore != 0
 }
 
-// CodeJob codes whether a CI job is isolated, and the digest of its run if that is not zero.
+// CodeJob encodes or decodes whether a CI job is isolated, followed by the digest of its run unless that digest is
+// zero.
 func CodeJob(c *wire.Coder, isolated *bool, run *ID) {
 	if !codeBoolAndMore(c, isolated, *run != ID{}) {
 		return
@@ -105,10 +108,11 @@ func (r *CIRule) Code(c *wire.Coder) {
 	c.I64(&r.LifeMillis)
 }
 
-// ID is H("ci-rule" ‖ the encoding).
+// ID returns the rule's id: H("ci-rule" ‖ the rule's encoding).
 func (r *CIRule) ID() ID { return wire.NewHasher("ci-rule").Var(wire.Encode(r)).Sum() }
 
-// ChangeCIRule adds a rule, or removes the one that has Rule's name.
+// ChangeCIRule is the admin's command that adds a CI rule. If Remove is set, it removes the rule with the name
+// Rule.Name instead.
 type ChangeCIRule struct {
 	Remove bool
 	Rule   CIRule
@@ -117,8 +121,8 @@ type ChangeCIRule struct {
 // Code is the canonical encoding.
 func (m *ChangeCIRule) Code(c *wire.Coder) { c.Bool(&m.Remove); m.Rule.Code(c) }
 
-// TokenUse says which key a CI system's token is exchanged for. It does not reveal the token. It is the
-// payload of TypeReserveToken.
+// TokenUse names the key for which a CI system's token is exchanged, without revealing the token. It is the payload of
+// TypeReserveToken.
 type TokenUse struct {
 	Key               []byte // PKIX DER
 	Token             ID     // H("ci-token" ‖ issuer ‖ the claim jti)
@@ -132,21 +136,22 @@ func (u *TokenUse) Code(c *wire.Coder) {
 	c.I64(&u.ExpiresWallMillis)
 }
 
-// ReservedBytes is what a coordinator signs to say that the farm state has reserved the token for the
-// key: the 32 bytes of H("token-reserved" ‖ cluster ‖ the encoding).
+// ReservedBytes returns the 32 bytes that a coordinator signs to confirm that the token is reserved for the key:
+// H("token-reserved" ‖ cluster ‖ the encoding).
 func (u *TokenUse) ReservedBytes(cluster ID) []byte {
 	h := wire.NewHasher("token-reserved").Fixed(cluster).Var(wire.Encode(u)).Sum()
 	return h[:]
 }
 
-// StartJob opens the account of a CI job whose token t coordinators have checked.
+// StartJob is the command that opens a CI job's account, after a threshold of coordinators have checked the job's
+// token.
 type StartJob struct {
 	TokenUse
 	Rule     ID
 	Isolated bool
 	Vouches  []Vouch // over VouchBytes, ascending
-	// Run is the digest of what the token says about the job (internal/proof/cirun). It hides that from the log's
-	// readers. Only under RuleJobsProven.
+	// Run is the digest of the token's claims about the job (see internal/proof/cirun). Only the digest is recorded, so
+	// that readers of the log cannot see the claims. It is set only under RuleJobsProven.
 	Run ID
 }
 
@@ -158,7 +163,8 @@ func (m *StartJob) Code(c *wire.Coder) {
 	wire.Records(c, &m.Vouches, 64)
 }
 
-// VouchBytes is the 32 bytes of H("start-job" ‖ cluster ‖ the encoding without vouches).
+// VouchBytes returns the 32 bytes that each coordinator signs: H("start-job" ‖ cluster ‖ the encoding without
+// Vouches).
 func (m *StartJob) VouchBytes(cluster ID) []byte {
 	bare := *m
 	bare.Vouches = nil
@@ -166,7 +172,7 @@ func (m *StartJob) VouchBytes(cluster ID) []byte {
 	return h[:]
 }
 
-// EndJob ends the life of its sender's key early.
+// EndJob is the command with which a CI job ends itself early. The job's key can then submit no more builds.
 type EndJob struct{}
 
 // Code is the canonical encoding.

@@ -49,8 +49,8 @@ func ValidReason(text string) bool {
 	return true
 }
 
-// Revoke makes a key invalid from the entry on that carries it. Sender is the key's
-// owner or the admin.
+// Revoke is the command that makes a key invalid, starting with the Raft entry that contains the command. Its sender
+// must be the key's owner or the admin.
 type Revoke struct {
 	Account ID // the key's account; for the cluster's own key its ClusterKeyID
 	Key     ID // AccountID of the present key; if the key was replaced meanwhile, the command is refused
@@ -64,19 +64,19 @@ func (m *Revoke) Code(c *wire.Coder) {
 	c.String(&m.Reason, MaxReasonBytes)
 }
 
-// Rotate replaces an account's key. The account keeps its id, its money and its roles.
-// The state machine decides whose signatures are needed beside that of the new key.
+// Rotate is the command that replaces an account's key. The account keeps its id, its money and its roles. The new key
+// must always sign; the state machine decides which other signatures are needed.
 type Rotate struct {
 	Account ID
 	OldKey  ID     // AccountID of the key that is replaced
 	NewKey  []byte // PKIX DER
 	// Possession is the new key's signature over RotationBytes.
 	Possession []byte
-	// Old is the old key's signature. Only the cluster's key needs it, because the
-	// account's old key signs the command itself.
+	// Old is the old key's signature over RotationBytes. It is needed only to replace the cluster's key. An account's old
+	// key signs the command itself.
 	Old []byte
-	// Vouches are coordinators' signatures over the same bytes, ascending, where
-	// coordinators must agree.
+	// Vouches are the coordinators' signatures over RotationBytes, sorted by coordinator id. They are needed only for a
+	// rotation that the coordinators must approve.
 	Vouches []Vouch
 	Reason  string
 }
@@ -92,15 +92,14 @@ func (m *Rotate) Code(c *wire.Coder) {
 	c.String(&m.Reason, MaxReasonBytes)
 }
 
-// RotationBytes is what the parties to a rotation sign: the 32 bytes of
-// H("rotate" ‖ cluster ‖ account ‖ old key ‖ new key), keys as their AccountID.
+// RotationBytes returns the 32 bytes that all parties to a key rotation sign: H("rotate" ‖ cluster ‖ account ‖
+// old key ‖ new key). Each key is given by its AccountID.
 func RotationBytes(cluster, account, oldKey, newKey ID) []byte {
 	h := wire.NewHasher("rotate").Fixed(cluster).Fixed(account).Fixed(oldKey).Fixed(newKey).Sum()
 	return h[:]
 }
 
-// Handover starts the making of a new group key by the coordinators. Sender is the
-// admin.
+// Handover is the admin's command that makes the coordinators generate a new group key.
 type Handover struct {
 	GiveUp bool // gives up the one in progress instead
 	Reason string
@@ -112,9 +111,9 @@ func (m *Handover) Code(c *wire.Coder) {
 	c.String(&m.Reason, MaxReasonBytes)
 }
 
-// PurposeHandover is the purpose for which the old group signs a new group key.
+// PurposeHandover is the beacon purpose of the signature with which the old coordinator group approves a new group key.
 const PurposeHandover = "handover"
 
-// ClusterKeyID names the cluster's own key, also after it was replaced:
-// H("cluster-key" ‖ cluster).
+// ClusterKeyID returns the id by which commands refer to the cluster's own key: H("cluster-key" ‖ cluster). The id
+// stays the same when the key is replaced.
 func ClusterKeyID(cluster ID) ID { return wire.NewHasher("cluster-key").Fixed(cluster).Sum() }

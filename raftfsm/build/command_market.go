@@ -11,8 +11,8 @@ type MakePool struct{ Pool Pool }
 // Code is the canonical encoding.
 func (m *MakePool) Code(c *wire.Coder) { m.Pool.Code(c) }
 
-// PlaceAsk is a sealed ask for one epoch of a batch pool. A second one for the same
-// epoch replaces it until the epoch opens.
+// PlaceAsk is a worker's sealed ask (its price offer) for one epoch of a batch pool. Until the epoch opens, a second
+// ask for the same epoch replaces the first.
 type PlaceAsk struct {
 	Pool       string
 	Epoch      uint64
@@ -26,7 +26,7 @@ func (m *PlaceAsk) Code(c *wire.Coder) {
 	c.Bytes32(&m.Commitment)
 }
 
-// OpenAsk opens a sealed ask.
+// OpenAsk is the command with which a worker reveals its sealed ask (its price offer).
 type OpenAsk struct {
 	Pool     string
 	Epoch    uint64
@@ -44,12 +44,13 @@ func (m *OpenAsk) Code(c *wire.Coder) {
 	c.Bytes32(&m.Nonce)
 }
 
-// AskCommitment is H("ask" ‖ cluster ‖ market ‖ epoch ‖ worker ‖ price ‖ capacity ‖ nonce).
+// AskCommitment returns the commitment that seals an ask: H("ask" ‖ cluster ‖ market ‖ epoch ‖ worker ‖ price
+// ‖ capacity ‖ nonce).
 func AskCommitment(cluster, market ID, epoch uint64, worker ID, price escrow.Credits, capacity uint64, nonce ID) ID {
 	return wire.NewHasher("ask").Fixed(cluster).Fixed(market).U64(epoch).Fixed(worker).I64(int64(price)).U64(capacity).Fixed(nonce).Sum()
 }
 
-// LeaseBid bids for a slot of a lease pool over periods First to Last (from 1).
+// LeaseBid is a bid to rent a slot of a lease pool for the periods First to Last. Periods are numbered from 1.
 type LeaseBid struct {
 	Pool      string
 	Auction   uint64 // number of the auction; 0 means the one that runs, or a new one
@@ -76,7 +77,8 @@ type BuyTickets struct {
 // Code is the canonical encoding.
 func (m *BuyTickets) Code(c *wire.Coder) { c.String(&m.Pool, MaxNameBytes); c.U64(&m.Count) }
 
-// Lend gives a community slot of a lease pool to a holder, free of charge.
+// Lend is the admin's command that gives a free lease to an account. The lease uses one of the slots that a lease pool
+// keeps for community projects.
 type Lend struct {
 	Pool    string
 	Holder  ID

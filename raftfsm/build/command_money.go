@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The commands of RuleTreasurer. All are signed.
+// These are the commands that RuleTreasurer adds. All are signed by their sender.
 const (
 	TypeTreasurer  Type = 64 // admin: names the treasurer, or another one
 	TypeDeposit    Type = 65 // treasurer: the bank has received money for an account
@@ -17,7 +17,8 @@ const (
 	TypePayoutStep Type = 68 // its owner or the treasurer: a payout goes on, or ends
 )
 
-// SetTreasurer is the payload of TypeTreasurer. A key without an account gets one of that Name.
+// SetTreasurer is the payload of TypeTreasurer, which makes the owner of Key the treasurer. If the key has no account,
+// an account called Name is opened for it.
 type SetTreasurer struct {
 	Key  []byte // PKIX DER
 	Name string
@@ -29,7 +30,8 @@ func (m *SetTreasurer) Code(c *wire.Coder) {
 	c.String(&m.Name, MaxNameBytes)
 }
 
-// maxReferenceBytes has room for the ids of banks and payment services.
+// maxReferenceBytes is the maximum length of a payment's reference. It is enough for the ids that banks and payment
+// services use.
 const maxReferenceBytes = 128
 
 // Deposit is the payload of TypeDeposit: the treasurer's receipt for a payment.
@@ -46,16 +48,16 @@ func (m *Deposit) Code(c *wire.Coder) {
 	m.Amount.Code(c)
 }
 
-// ID is H("deposit" ‖ reference).
+// ID returns the deposit's id: H("deposit" ‖ reference).
 func (m *Deposit) ID() ID { return wire.NewHasher("deposit").Text(m.Reference).Sum() }
 
-// Movement names the deposit's movement, whose kind is escrow.PaidIn.
+// Movement returns the transfer id of the deposit's movement in the ledger. That movement has the kind escrow.PaidIn.
 func (m *Deposit) Movement(cluster ID) escrow.TransferID {
 	return escrow.TransferIDOf(cluster, m.ID(), 0, "deposit", ID{}, m.Account)
 }
 
-// CheckReference returns an error for a text that is no reference of a deposit. References are ASCII, so
-// that no other encoding of a file makes two of one.
+// CheckReference returns an error if text is not a valid payment reference for a deposit. References must be ASCII, so
+// that the same reference cannot appear as two different ones in files with different encodings.
 func CheckReference(text string) error {
 	ok := len(text) > 0 && len(text) <= maxReferenceBytes && text[0] != ' ' && text[len(text)-1] != ' '
 	for i := range len(text) {
@@ -69,8 +71,8 @@ func CheckReference(text string) error {
 
 // Spend is the payload of TypeTransfer and TypePayout.
 type Spend struct {
-	// Number counts the sender's transfers and payouts together, from 1. The farm carries out each
-	// number once.
+	// Number is the sender's sequence number, which counts its transfers and payouts together, from 1. The farm applies
+	// each number only once.
 	Number uint64
 	To     ID // zero in a payout
 	Amount escrow.Credits
@@ -83,8 +85,8 @@ func (m *Spend) Code(c *wire.Coder) {
 	m.Amount.Code(c)
 }
 
-// Movement names the movements of a sender's transfer or payout. A transfer has one, of the kind escrow.Moved.
-// A payout has escrow.HeldBack, and later escrow.PaidOut or escrow.Returned.
+// Movement returns the transfer id of the ledger movements of a sender's transfer or payout. A transfer has one
+// movement, of the kind escrow.Moved. A payout first has escrow.HeldBack, and later escrow.PaidOut or escrow.Returned.
 func (m *Spend) Movement(cluster, sender ID) escrow.TransferID {
 	purpose := "transfer"
 	if m.To == (ID{}) {
@@ -93,16 +95,17 @@ func (m *Spend) Movement(cluster, sender ID) escrow.TransferID {
 	return escrow.TransferIDOf(cluster, sender, m.Number, purpose, sender, m.To)
 }
 
-// PayoutReference is what people and the bank call a payout, by the id of its movements. Its 34 characters
-// fit into the reference of a bank transfer, and no spreadsheet takes them for a number.
+// PayoutReference returns the reference by which people and the bank identify a payout. It is derived from the payout's
+// transfer id. Its 34 characters fit into the reference field of a bank transfer, and no spreadsheet mistakes them for
+// a number.
 func PayoutReference(movement escrow.TransferID) string {
 	return "gv" + hex.EncodeToString(movement[:16])
 }
 
-// PayoutState says how far a payout is. Values are append-only: they are encoded.
+// PayoutState is the stage that a payout has reached. The values are encoded, so they must never change.
 type PayoutState uint8
 
-// The states of a payout. The last three end it.
+// These are the states of a payout. The last three are final.
 const (
 	PayoutHeld      PayoutState = 1 // the bank cannot have it
 	PayoutSent      PayoutState = 2 // the bank may have it
@@ -118,10 +121,10 @@ func (s PayoutState) String() string {
 	return [...]string{"", "held", "sent", "paid", "returned", "cancelled"}[s]
 }
 
-// Open says that the payout's amount is still held.
+// Open reports whether the payout has not ended, so that its amount is still on hold.
 func (s PayoutState) Open() bool { return s == PayoutHeld || s == PayoutSent }
 
-// PayoutStep is the payload of TypePayoutStep: it brings a payout into a state.
+// PayoutStep is the payload of TypePayoutStep, which moves a payout to a new state.
 type PayoutStep struct {
 	Account ID
 	Number  uint64

@@ -11,23 +11,25 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The commands that change the platform settings, since RulePlatforms.
+// These are the commands that change the platform settings. They exist since RulePlatforms.
 const (
 	TypePlatformRow    Type = 56 // signed, admin: sets or removes a row of the table of platform properties
 	TypePlatformLimits Type = 57 // signed, admin: the default and the largest time and memory of an action
 )
 
 const (
-	// MaxPlatformRows bounds the admin's rows. Every description of the farm has them all.
+	// MaxPlatformRows is the maximum number of rows that the admin can put into the platform table. The limit is needed
+	// because every description of the farm includes all rows.
 	MaxPlatformRows = 256
-	// MaxPlatformText bounds each text of a row, in bytes.
+	// MaxPlatformText is the maximum length of each text field of a PlatformRow, in bytes.
 	MaxPlatformText = 256
 )
 
-// Meaning is what a row makes of a platform property.
+// Meaning is the way in which a row of the platform table interprets a platform property of an action.
 type Meaning string
 
-// The meanings. A limit is a ceiling. A minimum only raises the default limit.
+// These are the meanings that a platform property can have. A limit, such as "memory", sets an upper bound. A minimum,
+// such as "min-memory", only raises the default limit.
 const (
 	MeansIgnore    Meaning = "ignore"
 	MeansWarn      Meaning = "warn"
@@ -47,7 +49,8 @@ const (
 
 // PlatformRow says what a platform property means. docs/reference/PLATFORMS.md has the rules.
 type PlatformRow struct {
-	// Name and Value match in any case. A * at the end stands for any text.
+	// Name and Value are the patterns for a property's name and value. They are not case-sensitive. A * at the end matches
+	// any text.
 	Name, Value string
 	Means       Meaning
 	To          string // the pool, kind, image or amount; empty takes the property's value
@@ -71,7 +74,7 @@ func (r *PlatformRow) Same(other *PlatformRow) bool {
 	return strings.EqualFold(r.Name, other.Name) && strings.EqualFold(r.Value, other.Value)
 }
 
-// Validate checks the form of a row. The front end reads amounts and images.
+// Validate checks the form of a row. It does not parse amounts and image names; the Bazel front end does that.
 func (r *PlatformRow) Validate() error {
 	for _, text := range r.texts() {
 		if len(*text) > MaxPlatformText || !utf8.ValidString(*text) || strings.ContainsFunc(*text, unicode.IsControl) {
@@ -99,7 +102,8 @@ func (r *PlatformRow) Validate() error {
 	return nil
 }
 
-// PlatformLimits are the time and the memory of a client's action. Zero stands for gavel's own value.
+// PlatformLimits are the default and the maximum time and memory for a client's action. A zero field means gavel's
+// built-in value.
 type PlatformLimits struct {
 	TimeoutMillis, MaxTimeoutMillis int64
 	MemoryBytes, MaxMemoryBytes     int64
@@ -113,7 +117,7 @@ func (l *PlatformLimits) Code(c *wire.Coder) {
 	c.I64(&l.MaxMemoryBytes)
 }
 
-// Validate checks the ranges, and that no default is above its largest value.
+// Validate checks that each limit is in range, and that no default exceeds its maximum.
 func (l *PlatformLimits) Validate() error {
 	const leastMemory, mostMemory = 16 << 20, 1 << 44 // as the sandbox has them
 	odd := func(memory int64) bool { return memory != 0 && (memory < leastMemory || memory > mostMemory) }
@@ -130,7 +134,8 @@ func (l *PlatformLimits) Validate() error {
 	return nil
 }
 
-// Platforms are the admin's platform settings. The zero value leaves everything to the front end's defaults.
+// Platforms are the admin's settings for the platform properties of actions. With the zero value, the Bazel front end
+// uses its defaults.
 type Platforms struct {
 	Rows   []PlatformRow // in the order in which they were first set
 	Limits PlatformLimits
@@ -142,8 +147,8 @@ func (p *Platforms) Code(c *wire.Coder) {
 	p.Limits.Code(c)
 }
 
-// RoutesTo reports whether some property sends actions to a pool. The property Pool names any pool, unless a row
-// replaces that default.
+// RoutesTo reports whether some platform property can send actions to the given pool. By default the property "Pool"
+// can name any pool, unless a row replaces that default.
 func (p *Platforms) RoutesTo(pool string) bool {
 	byName := true
 	for i := range p.Rows {
@@ -156,7 +161,8 @@ func (p *Platforms) RoutesTo(pool string) bool {
 	return byName
 }
 
-// ChangePlatformRow sets a row, or removes the one that has Row's name and value.
+// ChangePlatformRow is the admin's command that sets a row of the platform table. If Remove is set, it removes the row
+// with the same name and value instead.
 type ChangePlatformRow struct {
 	Remove bool
 	Row    PlatformRow

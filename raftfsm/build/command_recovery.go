@@ -9,16 +9,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The commands of RuleRecovery.
+// These are the commands that RuleRecovery adds.
 const (
 	TypeRecover   Type = 95 // has the admin's signature in its roster: one coordinator takes the place of all
 	TypeReconcile Type = 96 // signed, treasurer: books the payouts that a recovery has lost
-	// TypeReconcileAll is TypeReconcile with payouts to accounts that the recovery has lost too. Only under RuleOverpaid.
+	// TypeReconcileAll is like TypeReconcile, but also records payouts to accounts that were themselves lost in the
+	// recovery. It exists only under RuleOverpaid.
 	TypeReconcileAll Type = 99
 )
 
-// Recovery is the part of a roster that the admin has signed in place of the roster before it. It says
-// which history is kept. Whatever the farm did after that may be lost.
+// Recovery describes how a farm was continued from one coordinator or from a backup. It is part of a roster that the
+// admin signed, in place of the previous coordinators. It identifies the last Raft entry that is kept. Anything that
+// the farm did after that entry may be lost.
 type Recovery struct {
 	Entry      uint64 // the Raft index of the last entry that is kept
 	State      ID     // the state hash after it
@@ -42,11 +44,12 @@ func (v *Recovery) Code(c *wire.Coder) {
 	c.String(&v.Reason, MaxReasonBytes)
 }
 
-// ID is the digest of a roster. That of a recovery is what its readers must be given.
+// ID returns the digest of a roster. If the roster is a recovery, clients must be given this id before they accept it.
 func (r *Roster) ID(cluster ID) ID { return ID(r.SigningBytes(cluster)) }
 
-// CheckRecovery checks the form of a recovery's roster, and the signature of the key that it names.
-// Anybody can make one that passes: the caller must know that key as the admin's, or the roster's id.
+// CheckRecovery checks the form of a recovery's roster, and that it is signed by the key in Recovery.AdminKey. Anybody
+// can make a roster that passes this check. The caller must therefore also know that the key is the admin's, or know
+// the roster's id.
 func (r *Roster) CheckRecovery(cluster ID) error {
 	v := r.Recovery
 	if v == nil || len(r.Members) != 1 || len(r.Endorsements) != 1 || r.Endorsements[0].Coordinator != AccountID(v.AdminKey) || !ValidReason(v.Reason) {
@@ -68,7 +71,8 @@ func (rs Rosters) LastRecovery() *Roster {
 	return nil
 }
 
-// RecoveryID is the id of LastRecovery, or zero. It covers all earlier recoveries of the chain.
+// RecoveryID returns the id of the newest recovery in the chain, or zero if there is none. That id also commits to all
+// earlier recoveries.
 func (rs Rosters) RecoveryID(cluster ID) ID {
 	if r := rs.LastRecovery(); r != nil {
 		return r.ID(cluster)
@@ -76,7 +80,7 @@ func (rs Rosters) RecoveryID(cluster ID) ID {
 	return ID{}
 }
 
-// CheckNext checks that a roster may follow the chain. If it is a recovery, the caller must also ask Accepted.
+// CheckNext checks that r is a valid next roster for the chain. If r is a recovery, the caller must also call Accepted.
 func (rs Rosters) CheckNext(r *Roster, cluster ID, founders []Coordinator) error {
 	switch {
 	case r.Recovery == nil:
@@ -95,7 +99,8 @@ func (rs Rosters) Accepted(cluster ID, ids []ID) error {
 	return nil
 }
 
-// UnacceptedError says that a farm was recovered, and that the reader was not given the recovery's id.
+// UnacceptedError reports that a farm was recovered, and that the client has not been given the recovery's id to accept
+// it.
 type UnacceptedError struct {
 	ID       ID
 	Recovery Recovery
@@ -120,7 +125,7 @@ func (m *Recover) Code(c *wire.Coder) {
 	c.Blob(&m.Deal, MaxPayloadBytes/2)
 }
 
-// MaxLostPayouts is how many payouts one Reconcile books.
+// MaxLostPayouts is the maximum number of payouts in one Reconcile command.
 const MaxLostPayouts = 1024
 
 // Reconcile is the payload of TypeReconcile.
@@ -137,7 +142,7 @@ func (m *Reconcile) Code(c *wire.Coder) {
 	c.Bool(&m.Done)
 }
 
-// LostPayout is a payout that the bank has paid, and that the recovered farm does not know as paid.
+// LostPayout is a payout that the bank has paid, but that the farm does not record as paid after a recovery.
 type LostPayout struct {
 	Account ID
 	Number  uint64
@@ -163,8 +168,8 @@ func (m *ReconcileAll) Code(c *wire.Coder) {
 	wire.Records(c, &m.Strangers, MaxLostPayouts)
 }
 
-// StrangerPayout is a payout that the bank has paid to an account that the recovered farm does not have. The bank
-// knows only the account's name.
+// StrangerPayout is a payout that the bank has paid to an account which no longer exists after a recovery of the farm.
+// The bank knows only the account's name.
 type StrangerPayout struct {
 	Name      string
 	Reference string

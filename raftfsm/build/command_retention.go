@@ -9,11 +9,12 @@ import (
 
 // The coordinators agree on how long the farm keeps what it stores (RuleRetention).
 
-// TypeRetain is signed by a coordinator, and states its keys. Only under RuleRetention.
+// TypeRetain is the command in which a coordinator reports its retention settings. The coordinator signs it. It exists
+// only under RuleRetention.
 const TypeRetain Type = 97
 
-// Periods are four times in milliseconds: for unused blobs, for evidence, for logs, and the lease of a blob.
-// 0 is not set, and math.MaxInt64 is for ever.
+// Periods holds four retention times in milliseconds: for unused blobs, for evidence, for logs, and for the lease of a
+// blob. 0 means not set, and math.MaxInt64 means for ever.
 type Periods [4]int64
 
 // Code is the canonical encoding.
@@ -37,21 +38,22 @@ func (p Periods) Longer(q Periods) Periods {
 // Retain is the payload of TypeRetain.
 type Retain struct {
 	Keys Periods // of the sender's configuration
-	// Kept is what the sender has applied so far. It counts only in the sender's first statement.
+	// Kept are the retention periods that the sender has applied so far. They count only in the sender's first report.
 	Kept Periods
 }
 
 // Code is the canonical encoding.
 func (m *Retain) Code(c *wire.Coder) { m.Keys.Code(c); m.Kept.Code(c) }
 
-// Retention is how long a farm keeps what it stores. A copy is not changed by later statements.
+// Retention holds the periods for which a farm keeps stored data, and each coordinator's settings for them. Later
+// reports do not change a copy of the value.
 type Retention struct {
 	Changes uint64 // counts the statements that have changed it
 	InForce Periods
 	stated  []statedKeys // by coordinator
 }
 
-// statedKeys is a coordinator's last statement.
+// statedKeys holds the retention settings that one coordinator has last reported.
 type statedKeys struct {
 	member ID
 	keys   Periods
@@ -64,7 +66,7 @@ func (r *Retention) Code(c *wire.Coder) {
 	wire.List(c, &r.stated, math.MaxUint8, func(c *wire.Coder, s *statedKeys) { c.Bytes32(&s.member); s.keys.Code(c) })
 }
 
-// KeysOf returns the keys that a coordinator has last stated.
+// KeysOf returns the retention settings that a coordinator has last reported.
 func (r *Retention) KeysOf(member ID) (keys Periods, stated bool) {
 	for _, s := range r.stated {
 		if s.member == member {
@@ -74,9 +76,9 @@ func (r *Retention) KeysOf(member ID) (keys Periods, stated bool) {
 	return keys, false
 }
 
-// State takes a coordinator's statement. A longer key counts at once. A period gets shorter only when a coordinator
-// changes its key to another value, and then only to the longest key of the coordinators that stay. So no join and no
-// removal shortens anything.
+// State records the retention settings that a coordinator has reported. A longer period takes effect at once. A period
+// gets shorter only when a coordinator changes its own setting, and then only to the longest setting among the
+// coordinators that stay. So adding or removing a coordinator never shortens a period.
 func (r *Retention) State(member ID, m *Retain, stays func(ID) bool) {
 	had, again := r.KeysOf(member)
 	if again && had == m.Keys {

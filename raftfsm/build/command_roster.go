@@ -8,18 +8,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Bounds of rosters.
+// These constants limit rosters, the signed lists of a farm's coordinators.
 const (
-	// MaxRosterMembers is the most coordinators that count at one time.
+	// MaxRosterMembers is the maximum number of coordinators in one roster.
 	MaxRosterMembers = 9
-	// MaxRosters bounds the changes of members in a farm's life, because every client reads
-	// all of them. It allows one a week for twenty years.
+	// MaxRosters is the maximum number of changes to the set of coordinators in a farm's lifetime. The limit is needed
+	// because every client reads all rosters. It allows one change a week for twenty years.
 	MaxRosters = 1024
 	// MaxAddressBytes is enough for the longest host name and a port.
 	MaxAddressBytes = 264
 )
 
-// Addresses say where a coordinator listens. Each is HOST:PORT, or empty if it is not known.
+// Addresses are the network addresses on which a coordinator listens. Each is HOST:PORT, or empty if it is not known.
 type Addresses struct {
 	API  string // gRPC, for clients, workers and other coordinators
 	Raft string
@@ -33,27 +33,29 @@ func (a *Addresses) Code(c *wire.Coder) {
 	c.String(&a.Log, MaxAddressBytes)
 }
 
-// Printable says that the addresses consist of visible ASCII characters.
+// Printable reports whether the addresses consist of visible ASCII characters.
 func (a *Addresses) Printable() bool {
 	return !slices.ContainsFunc([]byte(a.API+a.Raft+a.Log), func(b byte) bool { return b <= ' ' || b > '~' })
 }
 
-// Roster names the coordinators that count after a change of members. Roster 0 is the
-// coordinators of the genesis, and has no record.
+// Roster is the signed list of a farm's coordinators after a membership change. Version 0 means the coordinators of the
+// genesis, and has no Roster record.
 type Roster struct {
 	Version   uint64        // from 1, without gaps
 	Members   []Coordinator // sorted by id
 	Addresses []Addresses   // of Members[i], when the change began
-	// OldKey is the last group key of the roster before, and GroupKey the first of this one.
+	// OldKey is the last group key of the previous roster. GroupKey is the first group key of this roster.
 	OldKey, GroupKey [96]byte
-	// Endorsements are the signatures over SigningBytes of a majority of the roster before,
-	// sorted by id. Identity keys make them, because the genesis names no group key.
+	// Endorsements are signatures over SigningBytes by a majority of the previous roster, sorted by id. The coordinators
+	// sign with their own identity keys, because the genesis contains no group key.
 	Endorsements []Vouch
-	// Recovery is set if the admin has signed in their place. That signature is then the only endorsement.
+	// Recovery is set if the admin has signed this roster in place of the previous coordinators. The admin's signature is
+	// then the only endorsement.
 	Recovery *Recovery
 }
 
-// recoveryBit is set in the encoded version of a recovery, so that other rosters keep their encoding.
+// recoveryBit is set in the encoded Version of a roster that is a recovery. Using a bit leaves the encoding of other
+// rosters unchanged.
 const recoveryBit = 1 << 63
 
 // Code is the canonical encoding.
@@ -62,7 +64,7 @@ func (r *Roster) Code(c *wire.Coder) {
 	wire.Records(c, &r.Endorsements, MaxRosterMembers)
 }
 
-// unendorsed is a roster without its endorsements, as a record.
+// unendorsed is a wire.Record that encodes a roster without its signatures (Endorsements).
 type unendorsed struct{ *Roster }
 
 func (r unendorsed) Code(c *wire.Coder) {
@@ -91,8 +93,8 @@ func (r unendorsed) Code(c *wire.Coder) {
 	}
 }
 
-// SigningBytes is what the roster before signs: the 32 bytes of
-// H("roster" ‖ cluster ‖ the encoding without endorsements).
+// SigningBytes returns the 32 bytes that the members of the previous roster sign: H("roster" ‖ cluster ‖ the
+// encoding without endorsements).
 func (r *Roster) SigningBytes(cluster ID) []byte {
 	h := wire.NewHasher("roster").Fixed(cluster).Var(wire.Encode(unendorsed{r})).Sum()
 	return h[:]
@@ -114,8 +116,8 @@ func (r *Roster) wellFormed() error {
 	return nil
 }
 
-// Follows checks that the roster is well formed and that a majority of before, the members of
-// the roster before it, has signed it. The caller checks Version.
+// Follows checks that the roster is well formed, and signed by a majority of the previous roster's members, which are
+// given in before. The caller must check Version.
 func (r *Roster) Follows(cluster ID, before []Coordinator) error {
 	if r.Recovery != nil {
 		return &UnacceptedError{r.ID(cluster), *r.Recovery}
@@ -140,7 +142,7 @@ func (r *Roster) Follows(cluster ID, before []Coordinator) error {
 	return nil
 }
 
-// MemberIndex is a coordinator's position among members, from 0, or −1.
+// MemberIndex returns the index of the coordinator with the given id in members, or −1.
 func MemberIndex(members []Coordinator, id ID) int {
 	return slices.IndexFunc(members, func(m Coordinator) bool { return m.ID == id })
 }
@@ -151,18 +153,19 @@ type Rosters []Roster
 // Code is the canonical encoding.
 func (rs *Rosters) Code(c *wire.Coder) { wire.Records(c, (*[]Roster)(rs), MaxRosters) }
 
-// Check checks that each roster follows from the one before it, and the first from founders,
-// the coordinators of the genesis. It cannot tell whether newer rosters exist. It refuses a recovery.
+// Check verifies the chain: each roster must be signed by the previous one, and the first by founders, the coordinators
+// of the genesis. It refuses a chain that contains a recovery. It cannot detect that newer rosters exist.
 func (rs Rosters) Check(cluster ID, founders []Coordinator) error {
 	return rs.CheckAfter(0, cluster, founders)
 }
 
-// CheckAfter is Check for a chain whose first known rosters were checked before.
+// CheckAfter verifies the chain like Check, but skips the first `known` rosters, which the caller has verified before.
 func (rs Rosters) CheckAfter(known int, cluster ID, founders []Coordinator) error {
 	return rs.CheckAccepting(known, cluster, founders, rs[:min(known, len(rs))].RecoveryID(cluster))
 }
 
-// CheckAccepting is CheckAfter for a reader that was given the ids of recoveries.
+// CheckAccepting verifies the chain after its first `known` rosters, like CheckAfter. It accepts a recovered farm if
+// the id of the newest recovery is among recoveries.
 func (rs Rosters) CheckAccepting(known int, cluster ID, founders []Coordinator, recoveries ...ID) error {
 	for i := known; i < len(rs); i++ {
 		if rs[i].Version != uint64(i)+1 {
@@ -175,7 +178,8 @@ func (rs Rosters) CheckAccepting(known int, cluster ID, founders []Coordinator, 
 	return rs.Accepted(cluster, recoveries)
 }
 
-// At returns the members of a version: founders for 0, nil for one beyond the chain.
+// At returns the members of the roster with the given version. It returns founders for version 0, and nil for a version
+// beyond the chain.
 func (rs Rosters) At(version uint64, founders []Coordinator) []Coordinator {
 	switch {
 	case version == 0:
@@ -196,7 +200,7 @@ func (rs Rosters) Names(id ID, founders []Coordinator) bool {
 	return MemberIndex(founders, id) >= 0 || slices.ContainsFunc(rs, func(r Roster) bool { return MemberIndex(r.Members, id) >= 0 })
 }
 
-// Join makes a new coordinator a candidate. Sender is the hash of Key.
+// Join is the command with which a new coordinator becomes a candidate. The command's Sender must be the hash of Key.
 type Join struct {
 	Key        []byte // PKIX DER
 	SealKey    []byte // X25519, 32 bytes
@@ -214,8 +218,8 @@ func (m *Join) Code(c *wire.Coder) {
 	m.Invitation.Code(c)
 }
 
-// Ready says where a coordinator listens; an empty address changes nothing. From a candidate it
-// also says that the candidate has both logs and all blobs.
+// Ready is the command in which a coordinator reports its addresses. An empty address keeps the old value. A candidate
+// also declares with it that it has copied both logs and all blobs.
 type Ready struct{ Addresses Addresses }
 
 // Code is the canonical encoding.

@@ -2,16 +2,18 @@ package build
 
 import "gavel/raftfsm/wire"
 
-// The admin's commands about teams, since RuleTeams.
+// These are the admin's commands for teams. They exist since RuleTeams.
 const (
 	TypeTeam        Type = 58 // signed, admin: sets the members of a team, or removes it
 	TypeTeamUploads Type = 59 // signed, admin: whether uploaded results answer the whole team
 )
 
-// TypeTeamLogs is signed by the admin, and says whether a team shares its logs. Only under RuleTeamLogs.
+// TypeTeamLogs is the admin's command that sets whether a team's members may read each other's build logs. It exists
+// only under RuleTeamLogs.
 const TypeTeamLogs Type = 60
 
-// A team lists at most so many accounts and rules for CI jobs. Both lists fit into one command.
+// MaxTeamAccounts and MaxTeamRules are the maximum numbers of accounts and of CI rules in one team. With these limits,
+// both lists fit into one command.
 const MaxTeamAccounts, MaxTeamRules = 1024, 256
 
 // TeamMembers are the accounts that share cached results as one team.
@@ -28,7 +30,8 @@ func (m *TeamMembers) Code(c *wire.Coder) {
 	c.Strings(&m.Rules, MaxTeamRules, MaxNameBytes)
 }
 
-// SetTeam replaces the members of a team, or removes all that the admin has said about it.
+// SetTeam is the admin's command that replaces the members of a team. If Remove is set, it deletes the admin's whole
+// definition of the team instead.
 type SetTeam struct {
 	Name    string
 	Remove  bool
@@ -42,7 +45,8 @@ func (m *SetTeam) Code(c *wire.Coder) {
 	m.Members.Code(c)
 }
 
-// SetTeamUploads says whether a result that a member uploads answers the whole team, or only that member.
+// SetTeamUploads is the admin's command that sets whether a result that a member uploads to the cache is shared with
+// the whole team, or used only by that member.
 type SetTeamUploads struct {
 	Name   string
 	Shared bool

@@ -25,7 +25,7 @@ type Register struct {
 	beforeProfiles bool // decode as older rules do, which refuse a Sandbox
 }
 
-// DecodeRegister decodes a registration as a farm with these rules does.
+// DecodeRegister decodes a worker's registration in the format of the given rules.
 func DecodeRegister(raw []byte, r Rules) (*Register, error) {
 	m := &Register{beforeProfiles: !r.Has(RuleOneProfile)}
 	return m, wire.Decode(raw, m)
@@ -48,7 +48,8 @@ func (m *Register) Code(c *wire.Coder) {
 	}
 }
 
-// Update changes what a worker offers, and ends its absence.
+// Update is the command that changes a worker's platforms, minimum fee and draining state. It also marks an absent
+// worker as present again.
 type Update struct {
 	Platforms []string
 	MinFee    escrow.Credits
@@ -62,7 +63,7 @@ func (m *Update) Code(c *wire.Coder) {
 	c.Bool(&m.Draining)
 }
 
-// Limit says how much stake a worker puts at risk for one build at most. 0 is no limit.
+// Limit is the command that sets the largest stake that a worker puts at risk for one build. 0 means no limit.
 type Limit struct{ Most escrow.Credits }
 
 // Code is the canonical encoding.
@@ -75,8 +76,9 @@ type Stake struct{ Amount escrow.Credits }
 // Code is the canonical encoding.
 func (m *Stake) Code(c *wire.Coder) { c.I64((*int64)(&m.Amount)) }
 
-// Host stands for the running kernel below a worker, so workers on one machine have the same, whatever
-// their names. It is the worker's own claim, and 0 if it has made none. No draw or verdict depends on it.
+// Host identifies the running kernel of a worker's machine, so all workers on one machine have the same Host, whatever
+// their names. The worker reports the value itself, and 0 means that it has reported none. No draw or verdict depends
+// on it.
 type Host uint64
 
 // HostOf derives a host from the kernel's boot id: the first 8 bytes of H("host" ‖ cluster ‖ boot id).
@@ -86,7 +88,7 @@ func HostOf(cluster ID, bootID string) Host {
 	return Host(binary.BigEndian.Uint64(sum[:]))
 }
 
-// String returns 16 hex digits, or "" for no claim.
+// String returns 16 hex digits, or "" if the worker has reported no host.
 func (h Host) String() string {
 	if h == 0 {
 		return ""
@@ -100,15 +102,15 @@ func (h *Host) Code(c *wire.Coder) { c.U64((*uint64)(h)) }
 // NameHost is the payload of TypeHost.
 type NameHost struct {
 	Host Host
-	// MemoryBytes is what the worker's builds can have together, or 0 if it does not know. Only the admin's
-	// tools read it.
+	// MemoryBytes is the total memory available to the worker's builds, or 0 if the worker does not know it. Only the
+	// admin's tools read it.
 	MemoryBytes uint64
 }
 
 // Code is the canonical encoding.
 func (m *NameHost) Code(c *wire.Coder) { m.Host.Code(c); c.U64(&m.MemoryBytes) }
 
-// The commands of RuleAttendance.
+// These are the commands that RuleAttendance adds.
 const (
 	TypeReusable Type = 85 // signed, admin: an invitation admits many workers, or none any more
 	TypeArrive   Type = 86 // signed, worker: a process has started
@@ -117,13 +119,15 @@ const (
 	TypeManage   Type = 89 // signed, admin: drains or removes a worker
 )
 
-// MaxAtOnce bounds the workers of a reusable invitation. They are members of one operator.
+// MaxAtOnce is the maximum number of simultaneous workers under one reusable invitation. It equals the limit on an
+// operator's members, because these workers all belong to one operator.
 const MaxAtOnce = maxMembers
 
 // Reusable lets an invitation admit any number of workers until it expires.
 type Reusable struct {
 	Invitation JoinInvitation
-	// AtOnce bounds its workers that are not gone. 0 revokes the invitation, also one that is good once.
+	// AtOnce is the maximum number of the invitation's workers that may be present at the same time. 0 revokes the
+	// invitation, even a single-use one.
 	AtOnce       uint32
 	WaitMillis   int64 // how long a build waits for its workers to come
 	ForgetMillis int64 // after how long the record of a gone worker expires
@@ -139,23 +143,24 @@ func (m *Reusable) Code(c *wire.Coder) {
 	c.Bytes32(&m.Payee)
 }
 
-// Arrive names the process that works with the sender's key from now on.
+// Arrive is the command with which a worker announces a new process. From then on, only that process works with the
+// worker's key.
 type Arrive struct{ Process [16]byte }
 
 // Code is the canonical encoding.
 func (m *Arrive) Code(c *wire.Coder) { c.Bytes16(&m.Process) }
 
-// LeaveStep is how far a process is with its end. Numbers are append-only.
+// LeaveStep is a stage in the shutdown of a worker's process. Numbers are append-only.
 type LeaveStep uint8
 
-// The steps.
+// These are the stages in the shutdown of a worker's process.
 const (
 	LeaveDraining  LeaveStep = 1 // it takes no new work, and ends what it has
 	LeaveGoodbye   LeaveStep = 2 // it does nothing any more
 	LeaveDisplaced LeaveStep = 3 // it ends because another process has arrived with its key
 )
 
-// Leave says that a process ends.
+// Leave is the command with which a worker's process reports a stage of its shutdown.
 type Leave struct {
 	Process [16]byte
 	Step    LeaveStep
@@ -167,14 +172,16 @@ func (m *Leave) Code(c *wire.Coder) {
 	c.U8((*uint8)(&m.Step))
 }
 
-// MaxCalled keeps a RollCall within MaxPayloadBytes.
+// MaxCalled is the maximum number of workers in one RollCall. It keeps the command within MaxPayloadBytes.
 const MaxCalled = 1024
 
-// RollCall asks workers for any command. Those that send none in time are gone. So no coordinator can
-// keep a worker from work by its own word.
+// RollCall is a coordinator's command that asks workers to prove that they are alive by sending any command. Workers
+// that send none in time are marked gone. So a coordinator cannot exclude a worker from work just by claiming that it
+// is gone.
 type RollCall struct {
 	Workers []ID
-	// Closed says that the workers themselves have ended their connections, so they need no time to notice it.
+	// Closed is true if the workers closed their connections themselves. They then get less time to answer, because they
+	// need none to notice the lost connection.
 	Closed bool
 }
 
@@ -184,17 +191,17 @@ func (m *RollCall) Code(c *wire.Coder) {
 	c.Bool(&m.Closed)
 }
 
-// ManageAct is what the admin does to a worker. Numbers are append-only.
+// ManageAct is an operation that the admin performs on a worker: drain, undrain or remove. Numbers are append-only.
 type ManageAct uint8
 
-// The acts.
+// These are the operations that the admin can perform on a worker.
 const (
 	ManageDrain   ManageAct = 1
 	ManageUndrain ManageAct = 2
 	ManageRemove  ManageAct = 3
 )
 
-// Manage is the admin's act on a worker.
+// Manage is the admin's command that drains, undrains or removes a worker.
 type Manage struct {
 	Worker ID
 	Act    ManageAct

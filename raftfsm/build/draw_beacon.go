@@ -8,14 +8,14 @@ import (
 // The beacon is a threshold signature of the coordinators, which nobody can predict or choose. Each draw of a build takes its
 // seed from such a signature.
 
-// Demand names a beacon signature that a state waits for, on
-// H("draw" ‖ cluster ‖ purpose ‖ build ‖ round).
+// Demand identifies a beacon signature that a build or a market waits for. The signed message is H("draw" ‖ cluster
+// ‖ purpose ‖ build ‖ round).
 type Demand struct {
 	Purpose string
 	Round   uint64
 }
 
-// The purposes of the beacon.
+// These are the purposes for which a build requests a beacon signature.
 const (
 	PurposeAuctioneer = "auctioneer"
 	PurposeAward      = "award"
@@ -24,9 +24,8 @@ const (
 	PurposeSeats      = "seats"
 )
 
-// Demand returns the signature that the build waits for, if any. Builds of a batch pool
-// have none of their own for sampling and validators; their market's signature serves
-// them all.
+// Demand returns the beacon signature that the build waits for, if any. A build of a batch pool requests no signature
+// of its own for sampling and for drawing validators. It shares its market's signature with other builds.
 func (b *Build) Demand(lane Lane) (Demand, bool) {
 	number := uint64(b.AuctionNumber) << 32
 	switch {
@@ -52,8 +51,8 @@ func (b *Build) wantsAuctioneer() bool {
 	return b.State == Queued && b.Dispatched || b.State == Bidding || b.State == Revealing
 }
 
-// Drawn applies the signature that Demand asked for; the caller has verified
-// it. Seed is its SHA-256.
+// Drawn makes the draw for which Demand requested a signature. The caller must have verified the signature. seed is the
+// SHA-256 of the signature.
 func (b *Build) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	b.proven(b.ID, d, signature)
 	switch d.Purpose {
@@ -77,7 +76,8 @@ func (b *Build) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	b.arm(e)
 }
 
-// Seal fixes which committed builds share the next signature for their draws.
+// Seal selects the committed builds of a batch pool whose validators will be drawn from the next shared beacon
+// signature. It does nothing while an earlier signature is still pending.
 func (m *Market) Seal(e *Env, committed []*Build) {
 	if m.Sealing {
 		return
@@ -96,7 +96,8 @@ func (m *Market) Seal(e *Env, committed []*Build) {
 	}
 }
 
-// unseal makes the draws of the builds that share the last signature.
+// unseal samples the builds that Seal has selected and draws their validators, using the beacon signature that these
+// builds share.
 func (m *Market) unseal(e *Env, d Demand, signature [48]byte, randomness [32]byte) {
 	m.Sealing = false
 	for _, b := range e.Committed() {
@@ -114,8 +115,8 @@ func (m *Market) unseal(e *Env, d Demand, signature [48]byte, randomness [32]byt
 	}
 }
 
-// SealSeed is the seed of a draw of a batch build:
-// H("seal" ‖ randomness ‖ build ‖ purpose).
+// SealSeed returns the seed for one draw of a build in a batch pool, derived from the shared signature: H("seal" ‖
+// randomness ‖ build ‖ purpose).
 func SealSeed(randomness [32]byte, build ID, purpose string) [32]byte {
 	return wire.NewHasher("seal").Fixed(randomness).Fixed(build).Text(purpose).Sum()
 }

@@ -10,19 +10,23 @@ import (
 // Nobody may choose a build's validators by claiming tools, kinds or sizes (RuleOddsKept). The build records how far such
 // claims have narrowed its draw, and gets more validators in return. docs/spec/PROTOCOL.md, 8.9, has the reasons.
 
-// seatsPerPass is how many validators a private pool adds for each drawn party that it passes over. With one, the odds
-// would still grow in a class of which almost half collude.
+// seatsPerPass is how many validators a private pool adds for each drawn party that it has to skip. With only one, the
+// odds of an undetected forgery would still grow in a tool class in which almost half of the parties collude.
 const seatsPerPass = 2
 
-// Odds is what a build records so that readers can compute the odds of its draw. A challenge has the zero Odds.
+// Odds holds the numbers that a build records about its draw of validators, so that readers can compute the probability
+// that all validators collude. It is zero for a challenge.
 type Odds struct {
-	// Parties counts the present domains before any narrowing, when Eligible was fixed. Accomplices and AllowedPPM follow
-	// from it and from the farm's parameters, which a build does not have.
+	// Parties is the number of independent parties (domains) that were present when Eligible was fixed, before any were
+	// excluded. Accomplices and AllowedPPM are derived from Parties and the farm's parameters. They are recorded because a
+	// build does not contain those parameters.
 	Parties, Accomplices, AllowedPPM uint32
-	// Unlisted counts the domains that only the shortlist has left out, without suspended workers.
+	// Unlisted is the number of parties (domains) that were excluded only because they are not on the build's shortlist.
+	// Suspended workers do not count.
 	Unlisted uint32
-	// Others counts the domains from which the validators were drawn, with Unlisted and without those drawn last. Seats is
-	// the number of validators' seats. Asked counts the names up to the last that took a seat. All are 0 before that draw.
+	// Others is the number of parties (domains) from which the validators were drawn. It includes Unlisted, and excludes
+	// the workers that were moved to the end of the drawn order. Seats is the number of validators. Asked is the number of
+	// drawn workers up to the last one that became a validator. All three are 0 until the validators are drawn.
 	Others, Seats, Asked uint32
 }
 
@@ -36,7 +40,8 @@ func (o *Odds) Code(c *wire.Coder) {
 	}
 }
 
-// presentParties counts the domains of the workers that have not gone, whatever they claim. It leaves out the requester's operator.
+// presentParties counts the independent parties (domains) of the workers that are not gone, whatever tools or resources
+// these workers claim. It leaves out the given operator, which is the requester's.
 func (e *Env) presentParties(workers []*Worker, operator string) int {
 	domains := make([]string, 0, len(workers))
 	for _, w := range workers {
@@ -49,23 +54,25 @@ func (e *Env) presentParties(workers []*Worker, operator string) int {
 	return len(slices.Compact(domains))
 }
 
-// wholePool returns the draw of a build among so many parties, if nothing narrows it.
+// wholePool describes the draw of validators for a build among the given number of parties, if none of them is
+// excluded.
 func (e *Env) wholePool(t *Terms, parties int) assurance.Draw {
 	return assurance.NewDraw(parties, int(t.Validators), e.Params.GammaPPM, e.Params.PMaxPPM)
 }
 
-// oddsOf returns what a build records when its eligible workers are fixed.
+// oddsOf returns the Odds that a build records when its eligible workers are fixed.
 func (e *Env) oddsOf(t *Terms, parties int) Odds {
 	d := e.wholePool(t, parties)
 	return Odds{Parties: uint32(d.Parties), Accomplices: uint32(d.Accomplices), AllowedPPM: uint32(d.AllowedPPM)}
 }
 
-// draw returns the recorded numbers as a draw in which nobody has been asked.
+// draw converts the recorded numbers to an assurance.Draw in which no validator has been asked yet.
 func (o *Odds) draw(t *Terms) assurance.Draw {
 	return assurance.Draw{Parties: int(o.Parties), Accomplices: int(o.Accomplices), AllowedPPM: int(o.AllowedPPM), Ordered: int(t.Validators), Others: int(o.Others)}
 }
 
-// classTooSmall says that a private pool gives no builds to a class of n domains: the class misses the odds, and a larger one exists.
+// classTooSmall reports whether a private pool gives no builds to a tool class of n parties (domains). That is so if
+// the class is too small for the required odds against collusion, and a larger class exists.
 func (e *Env) classTooSmall(rules Rules, t *Terms, f *Field, n, largest int) bool {
 	if !rules.Has(RuleOddsKept) || !e.house() || n == largest {
 		return false
@@ -75,7 +82,8 @@ func (e *Env) classTooSmall(rules Rules, t *Terms, f *Field, n, largest int) boo
 	return !d.Enough(d.Ordered)
 }
 
-// trustedDomains counts the domains that have a worker which is not suspended. The candidates are sorted by domain.
+// trustedDomains counts the independent parties (domains) that have at least one worker which is not suspended. The
+// candidates must be sorted by domain.
 func (e *Env) trustedDomains(workers []Candidate) (n int) {
 	last := ""
 	for _, c := range workers {
@@ -87,13 +95,15 @@ func (e *Env) trustedDomains(workers []Candidate) (n int) {
 	return n
 }
 
-// seats is the number of validators' seats in the first round. The seat that makes up for a builder comes after them.
+// seats returns the number of validators in the first round. An extra validator that makes up for the builder's run is
+// not counted; its seat comes after theirs.
 func (b *Build) seats() uint32 { return max(b.Terms.Validators, b.Odds.Seats) }
 
-// spareSeats is how many seats may stay empty. The result then has the ordered validators, and perhaps worse odds.
+// spareSeats returns how many validator seats may stay empty. The result then still has as many validators as the
+// requester ordered, but perhaps worse odds against collusion.
 func (b *Build) spareSeats() int { return int(b.seats() - b.Terms.Validators) }
 
-// countSeats records the numbers of the permutation that was just drawn.
+// countSeats sets b.Odds.Others and b.Odds.Seats for the order of validators that was just drawn.
 func (b *Build) countSeats(e *Env) {
 	if !b.Rules.Has(RuleOddsKept) {
 		return
@@ -107,7 +117,8 @@ func (b *Build) countSeats(e *Env) {
 	b.Odds.Seats = uint32(b.firstSeats(e))
 }
 
-// firstSeats returns how many validators the draw seats. A pool with prices seats only those that the requester pays for.
+// firstSeats returns how many validators the first draw chooses. A pool with prices chooses only as many as the
+// requester pays for. A private pool may choose more, to reach the required odds against collusion.
 func (b *Build) firstSeats(e *Env) int {
 	if !e.house() {
 		return int(b.Terms.Validators)
@@ -116,15 +127,16 @@ func (b *Build) firstSeats(e *Env) int {
 	return n
 }
 
-// noteAsked records that the last used name has taken a seat.
+// noteAsked records in b.Odds.Asked how many drawn workers were used up, after one of them has become a validator.
 func (b *Build) noteAsked() {
 	if b.Odds.Seats > 0 {
 		b.Odds.Asked = b.NextName
 	}
 }
 
-// addSeats gives a build of a private pool more validators for the names that were passed over. Otherwise colluders could
-// validate each other wherever honest workers cannot run a build. One validator more than there are accomplices is always enough.
+// addSeats adds validators to a build of a private pool, to make up for drawn workers that were skipped. Otherwise
+// colluders could validate each other wherever honest workers cannot run a build. It never goes beyond the assumed
+// number of accomplices plus one, which is always enough.
 func (b *Build) addSeats(e *Env) {
 	if !b.Rules.Has(RuleOddsKept) || !e.house() {
 		return
@@ -150,7 +162,8 @@ func (b *Build) addSeats(e *Env) {
 	}
 }
 
-// drawn returns from whom the validators were drawn. It is zero before RuleOddsKept, and for a build without validators.
+// drawn describes the draw of the build's validators: among how many parties they were drawn, and how many were asked
+// and answered. The result is zero before RuleOddsKept, and for a build without validators.
 func (b *Build) drawn() assurance.Draw {
 	if b.Odds.Seats == 0 {
 		return assurance.Draw{}
@@ -180,8 +193,8 @@ func (b *Build) drawn() assurance.Draw {
 	return d
 }
 
-// olderDraw is drawn for a build from before RuleOddsKept. If the build has lost its lists at the settlement, its class
-// counts only the workers that took part.
+// olderDraw reconstructs the draw of validators for a build from before RuleOddsKept, which recorded no Odds. If the
+// build's worker lists were dropped when it settled, the size of its tool class counts only the workers that took part.
 func (b *Build) olderDraw(p *Params) assurance.Draw {
 	if b.Sampling == SampledOut || b.Builder() == nil {
 		return assurance.Draw{}
@@ -204,7 +217,8 @@ func (b *Build) olderDraw(p *Params) assurance.Draw {
 	return d
 }
 
-// AssuranceIn is RowAssurance in a farm with these parameters. Only with them can it judge the draw of a build from before rules 12.
+// AssuranceIn returns how well a row of the build was checked, like RowAssurance. It also uses the farm's parameters p
+// to judge the draw of a build from before rules 12, which RowAssurance cannot do.
 func (b *Build) AssuranceIn(p *Params, row int) assurance.Assurance {
 	a := b.RowAssurance(row)
 	if !b.Rules.Has(RuleOddsKept) && b.Delivers && b.Contest == nil {
@@ -213,7 +227,8 @@ func (b *Build) AssuranceIn(p *Params, row int) assurance.Assurance {
 	return a
 }
 
-// NarrowedAgain reports whether the pool would take the same build now, but could not keep the odds.
+// NarrowedAgain reports whether the pool would accept the same build now, but again could draw its validators from too
+// few parties for the required odds against collusion.
 func (b *Build) NarrowedAgain(e *Env) bool {
 	f, out := e.Field(&b.Terms, b.Requester, b.Operator, e.wholeStake)
 	if out.Code != Done {
@@ -233,7 +248,8 @@ func (b *Build) NarrowedAgain(e *Env) bool {
 	return !ok
 }
 
-// largestClass counts the domains of a field's largest class, without suspended workers.
+// largestClass returns the number of independent parties (domains) in the largest tool class among the eligible workers
+// f. Suspended workers do not count.
 func (e *Env) largestClass(f *Field) (largest int) {
 	names, sizes := f.classSizes(func(i int) bool { return !e.suspended(f.Eligible[i].Worker) })
 	for _, class := range names {

@@ -11,8 +11,8 @@ import (
 // which gives a list of names. The functions here fill the build's seats from that list.
 
 // sample decides whether the build gets validators. The seed comes from a beacon signature made after the builder's
-// commitment. A build that mixes workers of several classes (installed tools) always gets validators, unless its
-// terms ask for one run only. Without this rule a builder could avoid any fine by claiming to have different tools.
+// commitment. A build that mixes workers of several classes (installed tools) always gets validators, unless its terms
+// ask for one run only. Otherwise a builder could avoid any fine by claiming to have different tools.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
@@ -22,7 +22,8 @@ func (b *Build) sample(seed [32]byte) {
 	b.State = Unsealing
 }
 
-// drawSeats draws the validators. It shuffles the domains, except the builder's, and fills the seats in that order.
+// drawSeats draws the validators. It shuffles the independent parties (domains), except the builder's, and fills the
+// validator seats in that order.
 func (b *Build) drawSeats(e *Env, seed [32]byte) {
 	winner, peers := b.Builder(), b.peers()
 	others := make([]Candidate, 0, len(peers))
@@ -59,8 +60,9 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	return false
 }
 
-// seat gives a seat to a worker. It returns false if the worker is absent, has changed its tools, or lacks the stake. A
-// suspended worker joins a panel only to break a tie for which no other worker is left.
+// seat makes a drawn worker a validator or panel member in the given seat. It returns false if the worker is absent,
+// has changed its tools, or lacks the stake. A suspended worker joins a panel only to break a tie for which no other
+// worker is left.
 func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
 	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // since RuleLeasedValidateForAll, a leased worker validates for any requester
@@ -77,8 +79,9 @@ func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// seatHold locks b.Stake of a worker's stake for a seat. Seats must leave half of the worker's stake free, because it needs
-// free stake to win builds. Otherwise a rival could order cheap builds until their seats have locked all of that stake.
+// seatHold locks b.Stake of a worker's stake for its work as a validator or panel member. It fails if less than half of
+// the worker's stake would stay free, because the worker needs free stake to win builds. Otherwise a rival could order
+// cheap builds until their validation has locked all of that stake.
 func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
 	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
 		return noHold, false
@@ -86,9 +89,9 @@ func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, boo
 	return b.hold(e, w.ID, seatRound(b.Attempts, w.ID, round), "seat")
 }
 
-// seatUnstaked seats a drawn worker that has enough stake, although other builds hold it. Otherwise a forger could lock the
-// honest workers' stake with builds of its own, and their seats would pass to its accomplices. If the worker loses stake
-// here, it owes that amount.
+// seatUnstaked lets a drawn worker validate without locking stake, if it has enough stake but other builds have locked
+// it. Otherwise a forger could lock the honest workers' stake with builds of its own, and their seats would pass to its
+// accomplices. If the worker is fined in this build, the fine becomes a debt.
 func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
 	if !b.Rules.Has(RuleHeldStakeCounts) || e.wholeStake(w) < b.Stake {
 		return false
@@ -97,18 +100,19 @@ func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
 	return true
 }
 
-// gaveUpBuilding says that a worker has had the build as its builder, and gave it up.
+// gaveUpBuilding reports whether a worker was an earlier builder of this build, and gave the build up.
 func (b *Build) gaveUpBuilding(c Candidate) bool {
 	return b.Rules.Has(RuleGaveUpLast) && slices.ContainsFunc(b.Attempts, func(a Attempt) bool {
 		return a.Worker == c.Worker && a.Round == RoundFirst && a.Seat == 0 && a.GaveUp
 	})
 }
 
-// drawnLast says that a worker validates only if the others do not suffice.
+// drawnLast reports whether a worker validates only if there are too few other workers, because it is suspended or has
+// given up this build.
 func (b *Build) drawnLast(c Candidate) bool { return b.standsBy(c) || b.gaveUpBuilding(c) }
 
-// doubtfulLast moves the workers that gave the build up to the end of a permutation, and the suspended workers behind them.
-// To leave them out would stop a farm of three after one fault.
+// doubtfulLast reorders the drawn names: the workers that gave up the build move to the end, and suspended workers come
+// after them. They are not left out, because that would stop a farm of three workers after one fault.
 func (b *Build) doubtfulLast(names []Candidate) []Candidate {
 	rank := func(c Candidate) int {
 		switch {

@@ -17,28 +17,28 @@ type Field struct {
 	Eligible []Candidate // sorted by domain, then worker
 	Domains  int
 	Stake    escrow.Credits
-	// Present, Kinds, Classes and Odds are as in Build.
+	// Present, Kinds, Classes and Odds have the same meaning as the fields of Build with these names.
 	Present uint32
 	Kinds   Kinds
 	Classes Classes
 	Odds    Odds
 }
 
-// takesWork says that a worker is present, takes work, offers a platform and accepts
-// the validator's fee, and that its kind has enough domains.
+// takesWork reports whether a worker can get work: it is present, is not draining, offers a platform and accepts the
+// validator's fee. Its machine kind must also have enough independent parties.
 func (e *Env) takesWork(w *Worker) bool {
 	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && !e.declines(w) && !e.tooSmall(w)
 }
 
-// kindField is the field of a kind of build. ok is false if no such build can be
-// served.
+// kindField holds the eligible workers (the Field) that similar builds share. ok is false if the pool cannot serve such
+// builds.
 type kindField struct {
 	Field
 	ok bool
 }
 
-// kindField computes the field of a build's kind once. It counts a worker's whole
-// stake, which stays the same when builds begin and lock some of it.
+// kindField returns the eligible workers for b. The result is cached for all similar builds (see the type kind). It
+// counts each worker's whole stake, which does not change when builds begin and lock a part of it.
 func (e *Env) kindField(b *Build) kindField {
 	k := kindOf(b)
 	f, known := e.fields[k]
@@ -53,23 +53,26 @@ func (e *Env) kindField(b *Build) kindField {
 	return f
 }
 
-// fix records the workers that are eligible for the build, and what is fixed with them.
+// fix copies the eligible workers from f to the build, together with the required stake, machine kinds, tool classes
+// and odds.
 func (b *Build) fix(f *Field) {
 	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds, b.Classes = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds, f.Classes
 	b.Odds = f.Odds
 }
 
-// Field computes which workers are eligible for terms. They are present, offer the
-// platform, give the profile, accept the validator's fee and have the stake S. The requester's own
-// operator and workers leased to others are left out. S depends on the number of
-// domains, and that number on who has S. So workers without S are removed and S is
-// computed again until all that are left have it.
+// Field computes which workers are eligible for a build with terms t. An eligible worker is present, offers the
+// platform, supports the sandbox profile, accepts the validator's fee and has the required stake. The requester's own
+// operator is left out, and under older rules so are workers that are leased to other accounts.
+//
+// The required stake depends on the number of parties (domains), which in turn depends on who has that stake. So Field
+// repeatedly removes the workers that lack the stake and computes it again, until all remaining workers have it.
 func (e *Env) Field(t *Terms, requester ID, operator string, stake stakeOf) (Field, Outcome) {
 	return e.forTerms(t).fieldUnder(e.Rules, e.Profile, t, requester, operator, stake, fullMargin)
 }
 
-// fieldUnder is Field for a build under given rules. Since RulesSecured leased workers are
-// eligible for all, because they validate for all, and a worker may limit what it puts at risk.
+// fieldUnder computes the eligible workers like Field, but under the given rules, sandbox profile and stake margin.
+// Since RulesSecured, leased workers are eligible for every requester, because they validate for everybody. Since then
+// a worker may also limit the stake that it puts at risk.
 func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, operator string, stake stakeOf, m margin) (Field, Outcome) {
 	free := stake
 	if rules.Has(RuleStakeLimit) && e.Accepts != nil {
@@ -135,7 +138,7 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	return f, out
 }
 
-// stakedField narrows the workers that could serve a build to those that may put up its stake.
+// stakedField computes the stake that a build requires, and returns the workers among members that have this stake.
 func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeOf, m margin) (Field, Outcome) {
 	f := e.fieldOf(members)
 	able := f.Domains
@@ -179,10 +182,10 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	}
 }
 
-// percent writes parts per million as a percentage.
+// percent formats parts per million as a percentage.
 func percent(ppm uint32) string { return (escrow.Credits(ppm) * 100).String() }
 
-// platformHint suggests to a person what to change.
+// platformHint returns advice to append to the error that no worker offers a platform.
 func (e *Env) platformHint(platform string) string {
 	host := false
 	for _, w := range e.Workers() {

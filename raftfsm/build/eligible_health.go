@@ -9,13 +9,14 @@ import (
 
 // A worker reports when it is sick, and then gets no new work (RuleHealth). docs/spec/PROTOCOL.md, 5.9, has the reasons.
 
-// TypeHealth is signed by a worker, and says whether it can work. Only under RuleHealth.
+// TypeHealth is the command in which a worker reports whether it is able to work. The worker signs it. It exists only
+// under RuleHealth.
 const TypeHealth Type = 105
 
-// Sickness says why a worker cannot work now. It is the worker's own word. Numbers are append-only.
+// Sickness is the reason why a worker cannot work now, as the worker itself reports it. Numbers are append-only.
 type Sickness uint8
 
-// The sicknesses.
+// These are the health states that a worker can report.
 const (
 	Healthy     Sickness = 0
 	SickDisk    Sickness = 1 // its disk is full, cannot be written, or does not answer
@@ -31,7 +32,7 @@ func (s Sickness) String() string {
 	return [...]string{"", "disk", "engine", "sandbox"}[s]
 }
 
-// Health reports a worker's sickness, or its end.
+// Health is the command in which a worker reports that it cannot work, or that it has recovered.
 type Health struct{ Sickness Sickness }
 
 // Code is the canonical encoding.
@@ -42,7 +43,8 @@ func (m *Health) Code(c *wire.Coder) {
 	}
 }
 
-// sickHint names the sick workers that have a platform, for a refusal that has found too few. It is "" if there are none.
+// sickHint returns text to append to a refusal for too few workers. The text mentions the sick workers that offer the
+// platform, and is "" if there are none.
 func (e *Env) sickHint(workers []*Worker, platform string) string {
 	if e.Sickness == nil {
 		return ""

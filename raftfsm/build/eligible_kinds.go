@@ -15,13 +15,14 @@ import (
 // This file says which kinds of machines take staked work, and fixes them in a build's record
 // before anybody is drawn. docs/spec/PROTOCOL.md, 8.3, has the reasons.
 
-// MaxKindWorkers bounds the workers of one SetKind, which must fit into a command.
+// MaxKindWorkers is the maximum number of workers in one SetKind, so that it fits into a command.
 const MaxKindWorkers = 1024
 
-// maxLeftOut bounds the names in Kinds.LeftOut, which only people read.
+// maxLeftOut is the maximum number of names in Kinds.LeftOut. The list is only information for people, so it may be cut
+// short.
 const maxLeftOut = 8
 
-// SetKind says what kind of machine workers are. Sender is the admin.
+// SetKind is the admin's command that assigns a machine kind to workers.
 type SetKind struct {
 	Workers []ID
 	Kind    string // empty takes their kind away
@@ -33,7 +34,7 @@ func (m *SetKind) Code(c *wire.Coder) {
 	c.String(&m.Kind, MaxNameBytes)
 }
 
-// codeKind codes the kind that terms name.
+// codeKind encodes or decodes the machine kind that a build's terms ask for. The kind must not be empty.
 func codeKind(c *wire.Coder, kind *string) {
 	c.String(kind, MaxNameBytes)
 	if c.Err() == nil && *kind == "" {
@@ -41,19 +42,21 @@ func codeKind(c *wire.Coder, kind *string) {
 	}
 }
 
-// ofKind reports whether a worker is of the kind that terms ask for. Every worker is if they name none.
+// ofKind reports whether a worker has the given machine kind. An empty kind matches every worker.
 func (e *Env) ofKind(w *Worker, kind string) bool {
 	return kind == "" || e.Kind != nil && e.Kind(w.ID) == kind
 }
 
-// Kinds is what a build knows of kinds of machines. It is fixed with the eligible workers, and
-// its lists never change.
+// Kinds records the machine kinds of a build's eligible workers. It is set together with the eligible workers, and its
+// lists are never modified.
 type Kinds struct {
-	// Of is the kind of each eligible worker, in their order. It is empty if none has a kind.
+	// Of lists the machine kind of each eligible worker, in the order of Eligible. It is empty if no eligible worker has a
+	// kind.
 	Of []string
-	// Colluders is how many of all the pool's domains are assumed to collude; 0 if Of is empty.
+	// Colluders is how many of the whole pool's independent parties (domains) are assumed to collude. It is 0 if Of is
+	// empty.
 	Colluders uint32
-	// LeftOut are kinds that could have served the build but have too few domains, sorted.
+	// LeftOut lists the machine kinds that could have served the build, but have too few independent parties. It is sorted.
 	LeftOut []string
 }
 
@@ -64,14 +67,15 @@ func (k *Kinds) Code(c *wire.Coder) {
 	c.Strings(&k.LeftOut, maxLeftOut, MaxNameBytes)
 }
 
-// Census counts the domains of each kind in a pool. Workers that are away or draining count too,
-// because a colluder could otherwise put its whole kind out of work by leaving.
+// Census counts the independent parties (domains) of each machine kind in a pool. Workers that are away or draining
+// count too. Otherwise a colluder could make its whole kind too small to get work, just by leaving.
 type Census struct {
 	Domains   map[string]int // by kind
 	Colluders int            // assumed among all domains of the pool
 }
 
-// TakeCensus counts the registered workers of a pool. A removed one counts while it has a kind.
+// TakeCensus counts the independent parties of each machine kind among a pool's registered workers. A removed worker
+// counts as long as it still has a kind.
 func TakeCensus(p *Params, pool *Pool, workers []*Worker, kindOf func(worker ID) string) *Census {
 	c := &Census{Domains: map[string]int{}}
 	all, counted := map[string]bool{}, map[[2]string]bool{}
@@ -90,11 +94,11 @@ func TakeCensus(p *Params, pool *Pool, workers []*Worker, kindOf func(worker ID)
 	return c
 }
 
-// Needed is how many domains a kind needs for staked work: its honest ones must outnumber all
-// colluders.
+// Needed returns how many independent parties a machine kind needs before it may run builds that require stake. The
+// kind's honest parties must outnumber all colluders of the pool.
 func (c *Census) Needed() int { return 2*c.Colluders + 1 }
 
-// tooSmall says that a worker's kind has too few domains for staked work.
+// tooSmall reports whether a worker's machine kind has too few independent parties to run builds that require stake.
 func (e *Env) tooSmall(w *Worker) bool {
 	if e.Kind == nil || e.house() {
 		return false
@@ -110,7 +114,8 @@ func (e *Env) counted() *Census {
 	return e.census
 }
 
-// withoutSmallKinds removes the workers whose kinds have too few domains, and names these kinds.
+// withoutSmallKinds removes the workers whose machine kinds have too few independent parties. leftOut names these
+// kinds.
 func (e *Env) withoutSmallKinds(members []*Worker) (rest []*Worker, leftOut []string) {
 	small := map[string]bool{}
 	for _, w := range members {
@@ -123,7 +128,8 @@ func (e *Env) withoutSmallKinds(members []*Worker) (rest []*Worker, leftOut []st
 	return rest, wire.SortedKeys(small, cmp.Compare[string])[:min(len(small), maxLeftOut)]
 }
 
-// smallKindsRefusal refuses a build for which too few domains are left without some kinds.
+// smallKindsRefusal returns the refusal for a build that has too few independent parties left after the small machine
+// kinds were excluded.
 func (e *Env) smallKindsRefusal(leftOut []string, left, able int) Outcome {
 	var sizes []string
 	for _, kind := range leftOut {
@@ -145,7 +151,8 @@ func (e *Env) kindsOf(eligible []Candidate) (k Kinds) {
 	return k
 }
 
-// stake is what S grows by, so that a guilty worker can pay for the panel of its kind.
+// stake returns the amount that is added to a build's required stake if its workers have machine kinds. With it, a
+// guilty worker can pay for a further panel of its own kind.
 func (k *Kinds) stake(p *Params, t *Terms) escrow.Credits {
 	if len(k.Of) == 0 {
 		return 0
@@ -153,7 +160,7 @@ func (k *Kinds) stake(p *Params, t *Terms) escrow.Credits {
 	return t.panelFees(p)
 }
 
-// KindOf is the kind that an attempt's worker has in this build, or "".
+// KindOf returns the machine kind that this build has recorded for an attempt's worker, or "".
 func (b *Build) KindOf(a *Attempt) string {
 	i, ok := slices.BinarySearchFunc(b.Eligible, Candidate{Domain: a.Domain, Worker: a.Worker}, draw.Compare)
 	if !ok || i >= len(b.Kinds.Of) {
@@ -162,7 +169,8 @@ func (b *Build) KindOf(a *Attempt) string {
 	return b.Kinds.Of[i]
 }
 
-// eligibleWithKinds codes the eligible workers, their kinds and their classes as one part.
+// eligibleWithKinds is a wire.Record that encodes a build's eligible workers together with their machine kinds and tool
+// classes.
 type eligibleWithKinds struct{ b *Build }
 
 // Code is the canonical encoding.

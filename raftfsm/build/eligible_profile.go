@@ -12,7 +12,8 @@ import (
 
 // All runs of a build have the same sandbox profile (RuleOneProfile). docs/spec/PROTOCOL.md, 8.7, has the reasons.
 
-// Profile is what a build can see of its sandbox. Builds under older rules have the zero Profile, which every worker gives.
+// Profile identifies the behaviour of a sandbox, as far as a build can observe it. Builds under older rules have the
+// zero Profile, which every worker supports.
 type Profile struct {
 	Number  uint32 // of the sandbox's behaviour, from 1
 	OneUser bool   // all files of an image belong to the command's user
@@ -31,7 +32,7 @@ func (p Profile) String() string {
 	return fmt.Sprint(p.Number)
 }
 
-// ParseProfile reads what String writes.
+// ParseProfile parses the output of Profile.String.
 func ParseProfile(text string) (Profile, error) {
 	digits, oneUser := strings.CutSuffix(text, oneUserSuffix)
 	n, _ := strconv.ParseUint(digits, 10, 32) // the comparison below finds every error
@@ -43,7 +44,7 @@ func ParseProfile(text string) (Profile, error) {
 
 func (p *Profile) codeFields(c *wire.Coder) { c.U32(&p.Number); c.Bool(&p.OneUser) }
 
-// Code is the canonical encoding. The zero Profile has none.
+// Code encodes or decodes a profile in its canonical form. It refuses the zero Profile.
 func (p *Profile) Code(c *wire.Coder) {
 	p.codeFields(c)
 	if c.Err() == nil && p.Number == 0 {
@@ -51,18 +52,20 @@ func (p *Profile) Code(c *wire.Coder) {
 	}
 }
 
-// Like reports whether two profiles give ordinary builds on a platform the same results. Owners count only in an image.
+// Like reports whether ordinary builds on a platform get the same results under both profiles. The difference in file
+// owners (OneUser) matters only for a build in an image.
 func (p Profile) Like(other Profile, platform string) bool {
 	return p.Number == other.Number && (platform == PlatformHost || p.OneUser == other.OneUser)
 }
 
-// Limits of a Sandbox. Each worker's is in the farm state.
+// These constants limit the size of a Sandbox, because the farm state stores one for each worker.
 const (
 	maxProfiles     = 16
 	maxReleaseBytes = 128
 )
 
-// Sandbox is what a worker states about its program. It is part of the registration, so each process replaces it.
+// Sandbox is a worker's description of its own sandbox: the supported profiles, the release and the available
+// resources. It is part of the registration, so each new worker process replaces it.
 type Sandbox struct {
 	Profiles []Profile // that the worker gives; empty for a release that states none
 	Release  string    // only for people
@@ -79,9 +82,10 @@ func (s *Sandbox) Code(c *wire.Coder) {
 	s.Room.Code(c)
 }
 
-// Gives reports whether the worker may run builds of a profile on a platform, in a pool of the lane. A worker that
-// states nothing gives number 1 in a private pool, and nothing where it could lose stake. There it needs the very
-// profile also without an image, because a build sees the owner of /tmp and the order of its inputs.
+// Gives reports whether the worker may run builds with sandbox profile p on a platform, in a pool of the given lane. A
+// worker that reports no profiles counts as supporting number 1 in a private pool, and no numbered profile in a pool
+// where it could lose stake. In a pool with stake the profile must match exactly, even for a build without an image,
+// because a build can see the owner of /tmp and the order of its inputs.
 func (s Sandbox) Gives(p Profile, platform string, lane Lane) bool {
 	if len(s.Profiles) == 0 && lane == LaneHouse {
 		return p.Number <= 1
@@ -89,7 +93,7 @@ func (s Sandbox) Gives(p Profile, platform string, lane Lane) bool {
 	return p.Number == 0 || slices.ContainsFunc(s.Profiles, func(own Profile) bool { return own == p || lane == LaneHouse && own.Like(p, platform) })
 }
 
-// GivesAll is Gives for each of the platforms.
+// GivesAll reports whether the worker may run builds with sandbox profile p on all of the given platforms (see Gives).
 func (s Sandbox) GivesAll(p Profile, platforms []string, lane Lane) bool {
 	return !slices.ContainsFunc(platforms, func(platform string) bool { return !s.Gives(p, platform, lane) })
 }
@@ -100,9 +104,10 @@ type Offering struct {
 	Platforms []string
 }
 
-// CommonProfile returns the stated profile under which the fewest workers of a pool lose work, or number 1 if they
-// state none. A tie goes to the higher number, and then to the profile with owners. A private pool also gives work to workers
-// without a statement, so it then takes what they most likely do.
+// CommonProfile returns the sandbox profile under which the fewest workers of a pool lose work. It chooses among the
+// profiles that the workers report, and returns number 1 if they report none. A tie goes to the higher number, and then
+// to the profile that keeps file owners. A private pool also uses workers that report no profile. If it has any,
+// OneUser is set to their most likely behaviour.
 func CommonProfile(workers []Offering, lane Lane) Profile {
 	best, most, seen := Profile{Number: 1}, -1, map[Profile]bool{}
 	for _, w := range workers {
@@ -123,8 +128,9 @@ func CommonProfile(workers []Offering, lane Lane) Profile {
 	return best
 }
 
-// mostlyOneUser reports whether at least half of the workers with a statement prefer one user. That is the best guess of
-// what the pool's machines did under older rules, and of what those without a statement still do.
+// mostlyOneUser reports whether at least half of the workers that report profiles prefer one with OneUser. That is the
+// best guess of how the pool's machines behaved under older rules, and of how workers that report no profile still
+// behave.
 func mostlyOneUser[W any](workers []W, stated func(W) Sandbox) bool {
 	lead, some := 0, false
 	for _, w := range workers {
@@ -138,17 +144,19 @@ func mostlyOneUser[W any](workers []W, stated func(W) Sandbox) bool {
 	return some && lead >= 0
 }
 
-// gives says that a worker gives a profile on a platform.
+// gives reports whether a worker supports sandbox profile p on a platform.
 func (e *Env) gives(w *Worker, p Profile, platform string) bool {
 	return p.Number == 0 || e.Sandbox(w.ID).Gives(p, platform, e.Pool.Lane)
 }
 
-// mayBeLeased says that a worker takes work, and gives the pool's profile on all that it offers.
+// mayBeLeased reports whether a worker accepts work, and supports the pool's sandbox profile on all platforms that it
+// offers.
 func (e *Env) mayBeLeased(w *Worker) bool {
 	return e.takesWork(w) && (e.Profile.Number == 0 || e.Sandbox(w.ID).GivesAll(e.Profile, w.Platforms, e.Pool.Lane))
 }
 
-// profileHint ends a refusal for too few workers, if some were left out for their sandbox.
+// profileHint returns text to append to a refusal for too few workers, if some workers were left out because they lack
+// the sandbox profile. Otherwise it returns "".
 func (e *Env) profileHint(p Profile, platform string, leftOut []*Worker) string {
 	if len(leftOut) == 0 {
 		return ""
@@ -160,8 +168,9 @@ func (e *Env) profileHint(p Profile, platform string, leftOut []*Worker) string 
 	return fmt.Sprintf(". Workers that do not give the pool's sandbox profile %v do not count: there are %d, such as %s. %s", p, len(leftOut), leftOut[0].Name, remedy)
 }
 
-// contestProfile is the profile of a challenge's panel. A build under older rules had number 1, with or without
-// owners. Its panel must still agree on one, so it takes the one that most workers give by themselves.
+// contestProfile returns the sandbox profile for the panel of a challenge, which is normally that of the challenged
+// build. A build under older rules ran with number 1, with or without OneUser. Its panel must still agree on one
+// variant, so it uses the variant that most workers prefer.
 func (e *Env) contestProfile(m *Claim) Profile {
 	if m.Profile.Number == 0 && e.Rules.Has(RuleOneProfile) {
 		return Profile{1, mostlyOneUser(e.Workers(), func(w *Worker) Sandbox { return e.Sandbox(w.ID) })}

@@ -11,7 +11,8 @@ import (
 // A worker states its room, so that builds which it cannot hold go to others (RuleRoom). In a pool with prices the worker
 // would be fined for such a build, and it cannot decline a seat or an award by rate. docs/spec/PROTOCOL.md, 8.8, has the reasons.
 
-// Room is what a worker's machine has for one build. The zero Room is enough for every build.
+// Room is the space for inputs, image and memory that a worker's machine has for one build. The zero Room is enough for
+// every build.
 type Room struct {
 	InputBytes, ImageBytes, MemoryBytes uint64
 }
@@ -27,23 +28,26 @@ func (r *Room) Code(c *wire.Coder) {
 }
 
 const (
-	// MaxRoomBytes is the limit of Terms.InputBytes.
+	// MaxRoomBytes is the largest value for each field of a Room. It equals the limit of Terms.InputBytes.
 	MaxRoomBytes = 1 << 50
-	// leastBulkBytes is the smallest cache that a worker can have.
+	// leastBulkBytes is the size of the smallest cache that a worker can have.
 	leastBulkBytes = 1 << 20
-	// unpackedTimes is about how much larger an image is on a disk than in the store.
+	// unpackedTimes is the approximate factor by which an unpacked image on a worker's disk is larger than the image in the
+	// store.
 	unpackedTimes = 3
-	// doubtfulShare bounds the domains that are left out although a build may fit. Colluders can state any room, so
-	// leaving out many would raise their share.
+	// doubtfulShare limits how many parties (domains) are left out because a build only might not fit on their machines: at
+	// most one in doubtfulShare. Colluders can claim any amount of space, so leaving out many parties would raise the
+	// colluders' share.
 	doubtfulShare = 4
 )
 
-// Below reports whether r is less than other in some respect.
+// Below reports whether r has less space than other for inputs, for the image or for memory. The zero Room counts as
+// unlimited.
 func (r Room) Below(other Room) bool {
 	return r != Room{} && (other == Room{} || r.InputBytes < other.InputBytes || r.ImageBytes < other.ImageBytes || r.MemoryBytes < other.MemoryBytes)
 }
 
-// TooSmall reports whether a build's inputs cannot fit. They include its image.
+// TooSmall reports whether a build's inputs certainly do not fit into r. inputBytes includes the build's image.
 func (r Room) TooSmall(platform string, inputBytes uint64) bool {
 	if platform == PlatformHost {
 		return r != Room{} && inputBytes > r.InputBytes
@@ -51,8 +55,8 @@ func (r Room) TooSmall(platform string, inputBytes uint64) bool {
 	return r != Room{} && inputBytes > r.InputBytes+r.ImageBytes
 }
 
-// bulk is what a build needs, rounded up to powers of two so that builds of like size have the same field.
-// The zero bulk fits everywhere.
+// bulk is the space and memory that a build needs, rounded up to powers of two, so that builds of similar size have the
+// same eligible workers. The zero value fits on every machine.
 type bulk struct{ inputBytes, memoryBytes uint64 }
 
 func bulkOf(rules Rules, t *Terms) bulk {
@@ -65,18 +69,20 @@ func bulkOf(rules Rules, t *Terms) bulk {
 	return bulk{up(t.InputBytes), up(t.Size.MemoryBytes)}
 }
 
-// cannotHold reports whether no build of a bulk fits.
+// cannotHold reports whether even the smallest build of size class b does not fit into r.
 func (r Room) cannotHold(platform string, b bulk) bool {
 	return b.inputBytes > 0 && r.TooSmall(platform, b.inputBytes/2+1)
 }
 
-// surelyHolds reports whether every build of a bulk fits. Terms do not say how much of their inputs is the image.
+// surelyHolds reports whether every build of size class b fits into r. It assumes the worst case, because a build's
+// terms do not say how much of the inputs is the image.
 func (r Room) surelyHolds(platform string, b bulk) bool {
 	return r == Room{} || b.inputBytes <= r.InputBytes && b.memoryBytes <= r.MemoryBytes && (platform == PlatformHost || b.inputBytes*unpackedTimes <= r.ImageBytes)
 }
 
-// withRoom returns a stakeOf in which workers without room have no stake, as if they had limited it. So the rules for
-// workers that step back apply. It also counts those workers.
+// withRoom wraps stake so that it returns 0 for the workers whose machines are too small for the build. These workers
+// are then treated like workers that have limited their stake, and the same safeguards apply. The second result is
+// their number.
 func (e *Env) withRoom(rules Rules, t *Terms, members []*Worker, stake stakeOf) (stakeOf, int) {
 	b := bulkOf(rules, t)
 	doubtful := func(w *Worker) bool { return !e.Sandbox(w.ID).Room.surelyHolds(t.Platform, b) }

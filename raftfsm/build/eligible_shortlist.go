@@ -9,13 +9,15 @@ import (
 
 // This file keeps the cost of a build in a private pool from growing with the pool.
 
-// leastListed is how many domains a shortlist has at least. It leaves many spare names after a builder, its
-// validators and a panel, and adds some 5 kB to a transcript.
+// leastListed is the minimum number of parties (domains) on a shortlist, the random part of a large pool that a build
+// records. It leaves many spare workers after a builder, its validators and a panel, and adds about 5 kB to a
+// transcript.
 const leastListed = 64
 
-// shortlist narrows the field of a build's first builder to some domains that the seed picks, under RuleShortlist.
-// A field with several classes stays whole, because each class must stay large enough. So does that of a build with one
-// validator: if the listed workers leave, no panel sits, and only two newcomers can outvote the builder.
+// shortlist reduces the eligible workers f to a random subset of parties (domains), chosen by seed, before a build's
+// first builder is drawn. It applies only under RuleShortlist. It leaves f unchanged if f has several tool classes,
+// because each class must stay large enough. It also does so for a build with one validator: if the listed workers
+// left, no panel could be formed, and only two newcomers could outvote the builder.
 func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	size := b.listSize()
 	if !b.Rules.Has(RuleShortlist) || !e.house() || b.Terms.Validators < 2 || len(b.Attempts) > 0 || f.Domains <= size || len(f.Classes.Of) > 1 || len(f.Kinds.Of) > 0 {
@@ -48,15 +50,18 @@ func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	f.Eligible, f.Domains = listed, size
 }
 
-// listSize is the number of domains on the build's shortlist, if it has one.
+// listSize returns the number of parties (domains) on the build's shortlist, if the build has one. A shortlist is a
+// random part of a large pool.
 func (b *Build) listSize() int { return max(leastListed, 4*int(b.Terms.Validators+1)) }
 
-// mayBeShortlisted says that the pool may have suitable workers which the build's eligible set lacks.
+// mayBeShortlisted reports whether the build's eligible workers may be only a random part of the pool, so that the pool
+// may have other suitable workers.
 func (b *Build) mayBeShortlisted(e *Env) bool {
 	return b.Rules.Has(RuleShortlist) && e.house() && b.Domains >= leastListed
 }
 
-// hasUnlistedBuilder says that another draw would find a worker that has not had the build.
+// hasUnlistedBuilder reports whether a new draw from the whole pool, not only from the build's shortlist, would find a
+// worker that has not tried the build yet.
 func (b *Build) hasUnlistedBuilder(e *Env) bool {
 	if !b.mayBeShortlisted(e) {
 		return false
@@ -65,8 +70,9 @@ func (b *Build) hasUnlistedBuilder(e *Env) bool {
 	return out.Code == Done && slices.ContainsFunc(f.Eligible, func(c Candidate) bool { return !b.tried(c.Worker) })
 }
 
-// servable returns the outcome of Field. A private pool without kinds asks only for a number of domains, so its
-// first workers usually prove that it has enough.
+// servable returns a refusal if the pool has too few eligible workers for terms t, as Field does. A private pool
+// without machine kinds needs only a certain number of parties, so servable first tries the pool's first workers, which
+// are usually enough.
 func (e *Env) servable(t *Terms, requester ID, operator string) Outcome {
 	if e.Rules.Has(RuleShortlist) && e.house() && e.ByDomain != nil && e.Kind == nil {
 		if all := e.ByDomain(); len(all) > leastListed {

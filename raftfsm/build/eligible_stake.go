@@ -8,8 +8,9 @@ import (
 // A worker needs enough stake to be eligible. A coalition must not be able to choose a build's validators by locking up the
 // stake of all others. docs/spec/PROTOCOL.md, 7.1, has the reasons.
 
-// stakeAt is what counts as a worker's stake when the build's eligible workers are fixed. What is
-// locked elsewhere counts since RulesSecured: others could lock it for that reason alone.
+// stakeAt returns the function that measures a worker's stake when the build's eligible workers are fixed. Since
+// RulesSecured it includes stake that is locked for other builds. Otherwise rivals could lock a worker's stake just to
+// exclude that worker.
 func (b *Build) stakeAt(e *Env) stakeOf {
 	if b.Rules.Has(RuleHeldStakeCounts) {
 		return e.wholeStake
@@ -17,7 +18,7 @@ func (b *Build) stakeAt(e *Env) stakeOf {
 	return e.FreeStake
 }
 
-// margin says by how much a forger's expected loss exceeds its expected gain.
+// margin selects by how much a build's required stake makes a forger's expected loss exceed its expected gain.
 type margin bool
 
 const (
@@ -25,8 +26,9 @@ const (
 	noMargin   margin = false // just above it
 )
 
-// field is the field of a build that the farm has taken. Operators that step back raise S, perhaps above
-// what the others have. Since RulesGuarded the build then goes on with the least S at which forging is a loss.
+// field returns the eligible workers for a build that the farm has already accepted. If operators have left since then,
+// the required stake rises, perhaps above the stake of the remaining workers. Since RulesGuarded the build then
+// continues with the lowest stake at which forging is still a loss.
 func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
 	f, out := e.fieldUnder(b.Rules, b.Profile, &b.Terms, b.Requester, b.Operator, stake, fullMargin)
 	if out.Code == CodeTooFew && b.Rules.Has(RuleHalfStake) {
@@ -35,13 +37,14 @@ func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
 	return f, out
 }
 
-// fewHave says that more than the share γ of the domains lack the stake for a build with a value at
-// risk. Those who have it could then be the colluders alone. If only they lack it, the build goes on.
+// fewHave reports whether a build with a value at risk must be refused because too many parties (domains) lack its
+// stake. That is so if their share exceeds γ, the share that is assumed to collude. The parties that have the stake
+// could then all be colluders. Up to γ the build goes on, so that colluders cannot block it.
 func (e *Env) fewHave(t *Terms, domains, able int) bool {
 	return t.ValueAtRisk > 0 && int64(able-domains)*auction.PPM > int64(e.Params.GammaPPM)*int64(able)
 }
 
-// stakeOf returns the stake that a worker could put up for a build.
+// stakeOf is a function that returns the stake that a worker could lock for a build.
 type stakeOf func(w *Worker) escrow.Credits
 
 // FreeStake is the stake that a worker can lock now.
@@ -50,7 +53,7 @@ func (e *Env) FreeStake(w *Worker) escrow.Credits {
 	return a.Stake
 }
 
-// wholeStake is the stake that a worker could lock after its other work is done.
+// wholeStake returns the stake that a worker could lock once its other work is done.
 func (e *Env) wholeStake(w *Worker) escrow.Credits {
 	a, _ := e.Ledger.Account(w.ID)
 	whole := a.Stake + a.Held - e.Unbonding(w.ID)
@@ -63,7 +66,7 @@ func (e *Env) wholeStake(w *Worker) escrow.Credits {
 	return whole
 }
 
-// accepts is the largest stake that a worker puts at risk for one build.
+// accepts returns the largest stake that a worker is willing to put at risk for one build.
 func (e *Env) accepts(worker ID) escrow.Credits {
 	if !e.Rules.Has(RuleStakeLimit) || e.Accepts == nil {
 		return escrow.MaxCredits
@@ -71,13 +74,15 @@ func (e *Env) accepts(worker ID) escrow.Credits {
 	return e.Accepts(worker)
 }
 
-// requiredStake checks that n domains suffice and returns S. It computes the odds for
-// n−1 domains, because the winner's own validates nothing.
+// requiredStake checks that n independent parties (domains) are enough for a build, and returns the stake that the
+// build requires. It computes the odds of collusion for n−1 parties, because the builder's own party does not
+// validate.
 func (e *Env) requiredStake(rules Rules, t *Terms, n int, by margin) (escrow.Credits, Outcome) {
 	return e.stakeAmong(rules, t, n, auction.Colluders(uint64(e.Params.GammaPPM), n-1), by)
 }
 
-// stakeAmong is requiredStake if c of the n−1 domains collude.
+// stakeAmong checks that n independent parties are enough for a build, and returns the stake that the build requires.
+// It assumes that c of the n−1 parties other than the builder's collude.
 func (e *Env) stakeAmong(rules Rules, t *Terms, n, c int, by margin) (escrow.Credits, Outcome) {
 	k := int(t.Validators)
 	if e.house() {
@@ -103,8 +108,8 @@ func (e *Env) stakeAmong(rules Rules, t *Terms, n, c int, by margin) (escrow.Cre
 	return max(s, t.leastStake(e.Params, rules)), Outcome{}
 }
 
-// leastStake is what rechecks and a full panel cost. Every fine is at most S, so with a smaller
-// stake the requester would pay for a forger's dispute.
+// leastStake returns the minimum stake for a build, which is the cost of the rechecks and a full panel. No fine exceeds
+// the stake, so with a smaller stake the requester would pay for a dispute that a forger caused.
 func (t *Terms) leastStake(p *Params, rules Rules) escrow.Credits {
 	if !rules.Has(RuleLeastStake) {
 		return 0
@@ -112,7 +117,7 @@ func (t *Terms) leastStake(p *Params, rules Rules) escrow.Credits {
 	return escrow.Credits(t.Validators+1)*p.ValidatorFee + t.panelFees(p)
 }
 
-// panelFees is what a panel of 2k+1 seats earns.
+// panelFees returns the total fees of a full panel, which has 2k+1 members for a build with k validators.
 func (t *Terms) panelFees(p *Params) escrow.Credits {
 	b := Build{Terms: *t}
 	return escrow.Credits(b.fullPanel()) * b.seatRuns(RoundPanel, 1) * p.ValidatorFee

@@ -13,19 +13,20 @@ import (
 // Builder, validators and panel of a build without an image have the same tools (RuleOneClass).
 // docs/spec/PROTOCOL.md, 8.6, has the reasons.
 
-// stampPrefix begins the last component of a class that has a stamp.
+// stampPrefix introduces the stamp at the end of a worker's class. The stamp identifies the exact state of the
+// machine's tools (see Stamped).
 const stampPrefix = "/tools-"
 
 // ReasonToolsDiffer is the Reason of a build whose results differ between classes of tools.
 const ReasonToolsDiffer = "machines with different tools gave different results, and too few machines of this pool have the same tools. " +
 	"Nobody is paid or fined. Build in an image (--image), which gives every machine the same tools"
 
-// Stamped returns a class with the stamp of the machine's own tools, which changes whenever they
-// do. Workers declare it under RuleToolsStamped.
+// Stamped appends a stamp to a worker's class. The stamp identifies the machine's installed tools, and changes whenever
+// they do. Workers report a stamped class under RuleToolsStamped.
 func Stamped(class, stamp string) string { return class + stampPrefix + stamp }
 
-// ToolClass returns the class of tools of a worker's class: system, architecture and the digest of the tools'
-// versions. Processor, kernel, sandbox and stamp are left out.
+// ToolClass returns the part of a worker's class that describes its tools: the system, the architecture and the digest
+// of the tools' versions. It leaves out the processor, kernel, sandbox and stamp.
 func ToolClass(class string) string {
 	class, _, _ = strings.Cut(class, stampPrefix)
 	machine, tools, ok := strings.Cut(class, "/host-")
@@ -35,8 +36,8 @@ func ToolClass(class string) string {
 	return class
 }
 
-// alike reports whether a machine of one class may judge a result of the other. Stamps differ
-// between machines that installed the same tools at different times, so they do not count.
+// alike reports whether a machine of class a may validate a result from class b. It ignores the stamps, which differ
+// between machines that installed the same tools at different times.
 func (r Rules) alike(a, b string) bool {
 	if r.Has(RuleOneClass) {
 		return ToolClass(a) == ToolClass(b)
@@ -48,12 +49,14 @@ func (r Rules) alike(a, b string) bool {
 	return a == b
 }
 
-// Classes are the classes of tools in a build without an image. They are fixed with the eligible workers.
+// Classes records the tool classes of the eligible workers in a build without an image. It is set together with the
+// eligible workers.
 type Classes struct {
-	// Of has the class of each eligible worker, in their order, or one class if all have it. The list never changes.
+	// Of lists the tool class of each eligible worker, in the order of Eligible. If all workers have the same class, it has
+	// only that one element. The list is never modified.
 	Of []string
-	// Domains counts the domains that would be eligible without regard to classes. Their colluders may all claim
-	// one class. It is 0 if all workers have one class, or if no class is large enough.
+	// Domains is the number of parties that would be eligible if tool classes were ignored. It matters because all
+	// colluders among them may claim the same class. It is 0 if all workers have one class, or if no class is large enough.
 	Domains uint32
 }
 
@@ -63,10 +66,10 @@ func (k *Classes) Code(c *wire.Coder) {
 	c.U32(&k.Domains)
 }
 
-// across says that no class was large enough, so that workers of all classes are drawn together.
+// across reports whether workers of all tool classes are drawn together, because no single class was large enough.
 func (k *Classes) across() bool { return len(k.Of) > 1 && k.Domains == 0 }
 
-// shortened returns a list of classes, or its first one if all are equal.
+// shortened returns the list unchanged, or only its first element if all elements are equal.
 func shortened(of []string) []string {
 	if len(of) > 0 && !slices.ContainsFunc(of, func(class string) bool { return class != of[0] }) {
 		return []string{of[0]}
@@ -74,7 +77,8 @@ func shortened(of []string) []string {
 	return of
 }
 
-// classesOf looks up the classes of the workers that are eligible for a platform.
+// classesOf returns the tool classes of the eligible workers. The result is empty for a build in an image, and before
+// RuleOneClass.
 func (e *Env) classesOf(rules Rules, platform string, eligible []Candidate) Classes {
 	if !rules.Has(RuleOneClass) || platform != PlatformHost {
 		return Classes{}
@@ -90,8 +94,9 @@ func (e *Env) classesOf(rules Rules, platform string, eligible []Candidate) Clas
 	return Classes{Of: shortened(of)}
 }
 
-// withinClasses narrows a field to the classes that are large enough, if there are any. All of them compete for the
-// build. Each needs another stake, so the field has the lowest stake at which such classes have the most domains.
+// withinClasses reduces the eligible workers f to the tool classes that are large enough to validate a build, if there
+// are any. All such classes compete for the build. Each class requires a different stake, so the result uses the lowest
+// stake at which these classes have the most parties (domains).
 func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by margin) Field {
 	if f.Classes = e.classesOf(rules, t.Platform, f.Eligible); len(f.Classes.Of) < 2 {
 		return f
@@ -150,15 +155,16 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 	return g
 }
 
-// LargeEnough says that a class of n domains among all domains of the pool gets builds without an image, if it has the stake.
-// Since RuleOddsKept a class of a private pool must also meet the odds, or be the largest.
+// LargeEnough reports whether a tool class with n of the pool's `all` parties is large enough to get builds without an
+// image, provided that its workers have the stake. It does not check a further condition of RuleOddsKept: in a private
+// pool, the class must also meet the odds against collusion or be the largest.
 func (p *Pool) LargeEnough(farm *Params, validators uint32, n, all int) bool {
 	e, t := Env{Params: farm, Pool: p}, Terms{Validators: validators, SamplePPM: draw.PPM, Reserve: 1}
 	_, out := e.stakeAmong(NewestRules, &t, n, min(n-1, auction.Colluders(uint64(farm.GammaPPM), all-1)), fullMargin)
 	return out.Code == Done
 }
 
-// classSizes counts the domains of each class, of the eligible workers for whose index counts is true.
+// classSizes counts the parties (domains) in each tool class. It considers f.Eligible[i] only if counts(i) is true.
 func (f *Field) classSizes(counts func(i int) bool) (names []string, sizes map[string]int) {
 	sizes, last := map[string]int{}, map[string]string{}
 	for i, c := range f.Eligible { // sorted by domain
@@ -172,8 +178,9 @@ func (f *Field) classSizes(counts func(i int) bool) (names []string, sizes map[s
 	return names, sizes
 }
 
-// classOf returns the class that was fixed for a worker. A newcomer has the builder's. ok is false if the build has an
-// image, and for a newcomer to a build across classes.
+// classOf returns the tool class that the build has recorded for a worker. A worker that joined the build later gets
+// the builder's class. ok is false if the build has an image, and for such a later worker in a build that mixes
+// classes.
 func (b *Build) classOf(c Candidate) (class string, ok bool) {
 	switch of := b.Classes.Of; len(of) {
 	case 0:
@@ -191,13 +198,15 @@ func (b *Build) classOf(c Candidate) (class string, ok bool) {
 	return b.Classes.Of[i], true
 }
 
-// changedMachine says that a worker no longer has the class that was fixed for it, or does not give the build's profile.
+// changedMachine reports whether a worker no longer has the tool class that the build recorded for it, or does not
+// support the build's sandbox profile.
 func (b *Build) changedMachine(e *Env, w *Worker) bool {
 	class, ok := b.classOf(Candidate{Domain: w.DomainIn(e.Pool), Worker: w.ID})
 	return ok && class != ToolClass(w.Class) || !e.gives(w, b.Profile, b.Terms.Platform)
 }
 
-// peers returns the eligible workers that may check the builder: those of its class, unless the build runs across classes.
+// peers returns the eligible workers that may validate the builder's result. These are the workers of the builder's
+// tool class, or all eligible workers if the build mixes classes.
 func (b *Build) peers() []Candidate {
 	if len(b.Classes.Of) < 2 || b.Classes.across() {
 		return b.Eligible
@@ -213,12 +222,12 @@ func (b *Build) peers() []Candidate {
 	return out
 }
 
-// colluders is how many domains beside the builder's are assumed to collude.
+// colluders returns how many parties (domains) other than the builder's are assumed to collude.
 func (b *Build) colluders(e *Env) int {
 	return auction.Colluders(uint64(e.Params.GammaPPM), int(max(b.Domains, b.Classes.Domains))-1)
 }
 
-// others is how many domains may check the builder.
+// others returns how many independent parties (domains) may validate the builder's result.
 func (b *Build) others() int {
 	if len(b.Classes.Of) < 2 {
 		return int(b.Domains) - 1
@@ -226,7 +235,8 @@ func (b *Build) others() int {
 	return len(slices.CompactFunc(slices.Clone(b.peers()), func(x, y Candidate) bool { return x.Domain == y.Domain })) - 1
 }
 
-// onlyToolsDiffer says that the first results of a build across classes differ, but never within a class.
+// onlyToolsDiffer reports whether the first results of a build that mixes tool classes differ between classes, but
+// agree within each class.
 func (b *Build) onlyToolsDiffer() bool {
 	if !b.Classes.across() {
 		return false
@@ -245,8 +255,9 @@ func (b *Build) onlyToolsDiffer() bool {
 	return differ
 }
 
-// toolsMayExplain says that a build across classes has a vote against the judged result that its own class does not
-// refute. That takes more domains than can collude, because colluders could claim the class of an honest worker.
+// toolsMayExplain reports whether different tools may explain a vote against the judged result, in a build that mixes
+// tool classes. That is ruled out only if the voter's own class refutes the vote. This takes more parties than can
+// collude, because colluders could claim the class of an honest worker.
 func (b *Build) toolsMayExplain(e *Env, judged ID) bool {
 	if !b.Classes.across() || b.limits(judged) {
 		return false
@@ -263,17 +274,18 @@ func (b *Build) toolsMayExplain(e *Env, judged ID) bool {
 	})
 }
 
-// votedAcross says that a build with prices has votes of several classes. Its panel then seldom agrees. If it were paid
-// all the same, made-up results would earn their authors the fees of a dispute.
+// votedAcross reports whether a build in a pool with prices has results from several tool classes. The panel of such a
+// build seldom agrees. If that panel were paid anyway, workers could earn the fees of a dispute by making up results.
 func (b *Build) votedAcross(e *Env) bool {
 	votes := b.votes()
 	return b.Classes.across() && !e.house() && slices.ContainsFunc(votes, func(a *Attempt) bool { return !b.Rules.alike(a.Class, votes[0].Class) })
 }
 
-// toolsDiffer says that the build has ended because results differ between classes.
+// toolsDiffer reports whether the build has ended because machines with different tools gave different results.
 func (b *Build) toolsDiffer() bool { return b.Reason == ReasonToolsDiffer }
 
-// OtherTools says that no worker with the tools of a class has confirmed the result of a build without an image.
+// OtherTools reports whether a build without an image was confirmed only by workers whose tools differ from the given
+// class.
 func (b *Build) OtherTools(class string) bool {
 	return len(b.Classes.Of) > 0 && !slices.ContainsFunc(b.Agreeing(), func(i int) bool { return b.Rules.alike(b.Attempts[i].Class, class) })
 }

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Env is what a transition may use beside its build. While one command is applied, only
-// the ledger and the workers change.
+// Env is the part of the farm state that a state transition may use besides its own build. While one command is
+// applied, only the ledger and the workers change.
 type Env struct {
 	Cluster      ID
 	Rules        Rules // for builds that begin now; a build keeps the rules under which it began
@@ -18,24 +18,25 @@ type Env struct {
 	Ledger       *escrow.Ledger
 	Treasury     ID
 	Coordinators []Coordinator // the build's roster, sorted by id
-	// Prices are those of Pool, Farm are the constants of the genesis, and PoolOf returns a build's pool with the build's prices.
+	// Prices are the prices of Pool. Farm holds the parameters from the genesis. PoolOf returns a build's pool, with the
+	// prices under which that build was submitted.
 	Prices Prices
 	Farm   *Params
 	PoolOf func(*Build) *Pool
-	// Profile is the sandbox profile of builds that begin now, and Sandbox returns what a worker has stated.
+	// Profile is the sandbox profile for builds that begin now. Sandbox returns a worker's description of its own sandbox.
 	Profile Profile
 	Sandbox func(worker ID) Sandbox
-	// Worker returns a worker for changing it, or nil if there is none.
+	// Worker returns a worker that the caller may modify, or nil if there is none.
 	Worker func(ID) *Worker
 	// Peek returns a worker for reading only, or nil if there is none.
 	Peek func(ID) *Worker
 	// Workers returns the workers that serve the pool, sorted by id.
 	Workers func() []*Worker
-	// ByDomain returns them sorted by their domain in the pool, then by id. Without it Workers
-	// is used, which is slower.
+	// ByDomain returns the pool's workers, sorted by their independent party (domain) and then by id. If ByDomain is nil,
+	// Workers is used instead, which is slower.
 	ByDomain func() []*Worker
-	// Market is the pool's market. Code that changes it must call Touch for its head, and
-	// TouchPart for parts that have a record of their own.
+	// Market is the pool's market. Code that changes the market's main record must call Touch. Code that changes a part
+	// with a record of its own must call TouchPart.
 	Market    *Market
 	Touch     func()
 	TouchPart func(part Part, name ID)
@@ -43,59 +44,61 @@ type Env struct {
 	Operator func(account ID) string
 	// Unbonding is how much of a worker's held stake is being withdrawn.
 	Unbonding func(worker ID) escrow.Credits
-	// PayingOut is how much of a worker's held credits is for its open payouts, and so is no stake. Nil stands for nothing.
+	// PayingOut returns how much of a worker's held credits belongs to its open payouts, and so is not stake. A nil
+	// function means 0.
 	PayingOut func(worker ID) escrow.Credits
 	// Reserved returns the workers that have a lease in any pool, running or to come.
 	Reserved func() map[ID]bool
-	// Owe notes that a worker owes an amount to the treasury, and Owed is what it owes. Nil
-	// stands for nothing.
+	// Owe records that a worker owes an amount to the treasury. Owed returns the worker's total debt. Nil functions mean
+	// that there are no debts.
 	Owe  func(worker ID, amount escrow.Credits)
 	Owed func(worker ID) escrow.Credits
-	// Accepts is the largest stake that a worker puts at risk for one build. Nil stands for
-	// no limits.
+	// Accepts returns the largest stake that a worker is willing to put at risk for one build. A nil function means that no
+	// worker has a limit.
 	Accepts func(worker ID) escrow.Credits
-	// Kind is what kind of machine a worker is, or "". Nil stands for a farm without kinds.
+	// Kind returns a worker's machine kind, or "". A nil function means that the farm has no machine kinds.
 	Kind func(worker ID) string
-	// Suspended says that a worker is suspended from the work of private pools. Nil stands for nobody.
+	// Suspended reports whether a worker is suspended from work in private pools. A nil function means that no worker is
+	// suspended.
 	Suspended func(worker ID) bool
-	// Gone says that a worker has said goodbye or missed a roll call, or that its record has expired. Nil stands for nobody.
+	// Gone reports whether a worker has announced its shutdown or missed a roll call, or its record has expired. A nil
+	// function means that no worker is gone.
 	Gone func(worker ID) bool
-	// Sickness is what a worker has last said of its health. Nil stands for healthy workers.
+	// Sickness returns the health that a worker has last reported. A nil function means that all workers are healthy.
 	Sickness func(worker ID) Sickness
-	// Defer returns until when one more rebuild of a worker may wait for idle time, or false if the backlog
-	// is full. Nil stands for no backlog.
+	// Defer returns the deadline until which a worker's next rebuild may wait for idle time, or false if the backlog is
+	// full. A nil function means that no rebuild may wait.
 	Defer func(worker ID) (until int64, ok bool)
-	// Outlook returns which workers the pool may get. Nil stands for none.
+	// Outlook returns the workers that may still join the pool or return to it. A nil function means that there are none.
 	Outlook func() Outlook
-	// census caches the result of counted for the life of the Env.
+	// census caches the count of parties for each machine kind, for the lifetime of the Env.
 	census *Census
-	// Sold notes what a build was paid, and Sales returns what builds of the pool's workers
-	// were paid of late. Nil stands for nothing.
+	// Sold records the price that was paid for a build. Sales returns the prices that were recently paid for builds on the
+	// pool's workers. Nil functions mean that no sales are recorded.
 	Sold  func(Sale)
 	Sales func() []Sale
-	// Waiting returns the builds in the pool's queue, in its order. Committed returns
-	// those whose validators are not drawn yet, oldest first. Callers must not change
-	// these builds.
+	// Waiting returns the builds in the pool's queue, in queue order. Committed returns the builds whose validators are not
+	// drawn yet, oldest first. Callers must not change these builds.
 	Waiting   func() []*Build
 	Committed func() []*Build
 	// fields caches the results of kindField for the life of the Env.
 	fields map[kind]kindField
-	// Build returns a live build of the pool for changing it, or nil if there is none. The
-	// state machine updates its indexes for builds that were returned here.
+	// Build returns a live build of the pool that the caller may modify, or nil if there is none. After the transition, the
+	// state machine updates its indexes for every build that Build has returned.
 	Build func(ID) *Build
 }
 
 func (e *Env) house() bool { return e.Pool.Lane == LaneHouse }
 
-// must panics on an error of the ledger that the caller's own checks should have ruled
-// out.
+// must panics if err is not nil. It is used for errors, such as the ledger's, that the caller's own checks should have
+// ruled out.
 func must(err error) {
 	if err != nil {
 		panic(fmt.Sprintf("build: broken invariant: %v", err))
 	}
 }
 
-// engage and release count the assignments that a worker has.
+// engage increments a worker's count of assignments. release decrements it.
 func (e *Env) engage(id ID) {
 	if w := e.Worker(id); w != nil {
 		w.Engaged++
@@ -108,8 +111,8 @@ func (e *Env) release(id ID) {
 	}
 }
 
-// forBuild returns the Env with the prices under which a build was submitted. A transition of the market needs it
-// for each build that it prices or settles.
+// forBuild returns an Env with the prices under which b was submitted. A market transition must use it for each build
+// that it prices or settles.
 func (e *Env) forBuild(b *Build) *Env {
 	if b.Prices == e.Prices {
 		return e

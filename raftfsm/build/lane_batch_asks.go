@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Ask is a worker's standing offer for one epoch. Until it is opened, only Commitment
-// says what it offers.
+// Ask is a worker's price offer for one epoch of a pool. Until the worker reveals the ask, its price and capacity are
+// hidden in Commitment.
 type Ask struct {
 	Worker     ID
 	Commitment ID
@@ -44,9 +44,9 @@ func findAsk(asks []Ask, worker ID) (int, bool) {
 	return slices.BinarySearchFunc(asks, worker, func(a Ask, id ID) int { return wire.Compare32(a.Worker, id) })
 }
 
-// bond holds the pool's reserve of a worker's stake until its ask is opened, or since
-// RulesSecured until the epoch ends. No bond depends on the price, so that none shows
-// it. A worker that does not open its ask loses its bond.
+// bond locks a part of a worker's stake, normally the pool's reserve, as the bond for its ask. The bond is held until
+// the ask is revealed, or since RulesSecured until the epoch ends. The bond does not depend on the ask's price, so that
+// it does not leak the price. A worker that does not reveal its ask loses its bond.
 func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	id, bond := m.transferID(e, m.Epoch.Bonds+1, "ask bond", w.ID, e.Treasury), e.AskBond(w)
 	if free := e.FreeStake(w); free < bond {
@@ -57,7 +57,7 @@ func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	return id, Outcome{}
 }
 
-// Ask takes a sealed ask for the next epoch.
+// Ask accepts a worker's sealed ask (its price offer) for the next epoch.
 func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	switch {
 	case !e.Pool.Lane.Asks():
@@ -88,8 +88,8 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// OpenAsk opens a sealed ask. An opening that does not match is refused, and the bond
-// is lost unless a matching one comes before the deadline.
+// OpenAsk reveals a worker's sealed ask (its price offer). It refuses values that do not match the commitment. The
+// worker loses its bond unless it reveals matching values before the deadline.
 func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	if at := m.Epoch.late(worker.ID); at >= 0 && m.Epoch.Late[at].Epoch == p.Epoch {
 		return m.openLate(e, at, p)
@@ -123,7 +123,7 @@ func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// unbind ends an ask's bond, if it still has one. Of it the worker pays a fine.
+// unbind releases an ask's bond, if the ask still has one. If fine is above 0, the worker pays that fine from the bond.
 func (a *Ask) unbind(e *Env, fine escrow.Credits) {
 	if a.Bond == (escrow.TransferID{}) {
 		return
@@ -137,8 +137,7 @@ func (a *Ask) unbind(e *Env, fine escrow.Credits) {
 	a.Bond = escrow.TransferID{}
 }
 
-// opened ends the time for opening asks. Workers whose asks are still sealed forfeit
-// their bonds.
+// opened ends the period in which workers reveal their asks. Workers whose asks are still sealed forfeit their bonds.
 func (p *Epoch) opened(e *Env) {
 	p.Deadline = 0
 	var open []Ask
@@ -172,9 +171,9 @@ func (m *Market) Withdraw(e *Env, worker ID) {
 	}
 }
 
-// dropGone returns the bonds of workers that went away before asks could be opened. No
-// ask is open yet, so these workers cannot have left because of what others ask. A worker
-// that has not opened a late ask counts as away.
+// dropGone removes the asks of workers that went away before the reveal phase, and returns their bonds. No ask is
+// revealed yet, so these workers cannot have left because of other workers' prices. A worker that has not revealed a
+// late ask from an earlier epoch also counts as away.
 func (p *Epoch) dropGone(e *Env) {
 	p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool {
 		if !e.cannotAsk(e.Peek(a.Worker)) && p.late(a.Worker) < 0 {
@@ -186,13 +185,13 @@ func (p *Epoch) dropGone(e *Env) {
 	})
 }
 
-// SealedBy says whether a worker has sealed an ask for the next epoch.
+// SealedBy reports whether a worker has sent a sealed ask for the next epoch.
 func (p *Epoch) SealedBy(worker ID) bool {
 	_, found := findAsk(p.Next, worker)
 	return found
 }
 
-// MustOpen says whether a worker still has to open its sealed ask.
+// MustOpen reports whether a worker still has to reveal its sealed ask for the current epoch.
 func (p *Epoch) MustOpen(worker ID) bool {
 	i, found := findAsk(p.Asks, worker)
 	return found && p.State == EpochOpening && !p.Asks[i].Opened
@@ -201,11 +200,12 @@ func (p *Epoch) MustOpen(worker ID) bool {
 // Since RulesOperated a few asks that stay shut do not hold up an epoch. It goes on without them,
 // and their workers have the usual time to open them and keep their bonds. docs/spec/PROTOCOL.md, 10.3.
 
-// patienceMillis is how long an epoch waits for asks before it looks whether it can go on. Since
-// RulesGuarded it is also the time in which a bid is opened without a fine.
+// patienceMillis is how long an epoch waits for asks to be revealed before it checks whether it can continue without
+// them. Since RulesGuarded it is also the time within which a bid can be revealed without a fine.
 const patienceMillis = 2_000
 
-// LateAsk is a sealed ask whose epoch went on without it. A worker has at most one in a pool.
+// LateAsk is a sealed ask that was not revealed in time, so that its epoch continued without it. A worker has at most
+// one late ask in a pool.
 type LateAsk struct {
 	Ask
 	Epoch uint64
@@ -219,11 +219,11 @@ func (l *LateAsk) Code(c *wire.Coder) {
 	c.I64(&l.Until)
 }
 
-// flagLate is the bit of an epoch's state byte that says that late asks follow. An epoch without
-// them is encoded as under earlier rules.
+// flagLate is a bit in the encoded state of an epoch. If it is set, a list of late asks follows. An epoch without late
+// asks is encoded as under earlier rules.
 const flagLate = 0x80
 
-// codeState codes the state and the late asks.
+// codeState encodes or decodes the epoch's state and its late asks.
 func (p *Epoch) codeState(c *wire.Coder) {
 	state := uint8(p.State)
 	if len(p.Late) > 0 {
@@ -242,12 +242,13 @@ func (p *Epoch) codeState(c *wire.Coder) {
 	}
 }
 
-// late is the index of a worker's late ask, or −1.
+// late returns the index of a worker's ask in p.Late, or −1.
 func (p *Epoch) late(worker ID) int {
 	return slices.IndexFunc(p.Late, func(l LateAsk) bool { return l.Worker == worker })
 }
 
-// Opens is the epoch whose ask a worker must open now to keep its bond, or 0.
+// Opens returns the number of the epoch for which a worker must reveal its ask now to keep its bond, or 0 if there is
+// none.
 func (p *Epoch) Opens(worker ID) uint64 {
 	if i := p.late(worker); i >= 0 {
 		return p.Late[i].Epoch
@@ -258,7 +259,7 @@ func (p *Epoch) Opens(worker ID) uint64 {
 	return 0
 }
 
-// beginOpening starts the time for opening asks.
+// beginOpening starts the period in which workers reveal their sealed asks.
 func (p *Epoch) beginOpening(e *Env) {
 	p.State, p.Deadline = EpochOpening, e.Now+e.Params.RevealMillis
 	if e.Rules.Has(RuleLateAsks) {
@@ -266,7 +267,8 @@ func (p *Epoch) beginOpening(e *Env) {
 	}
 }
 
-// expireOpening waits on for the asks that are shut, or goes on without them.
+// expireOpening handles the deadline for revealing asks. It either waits longer for the asks that are still sealed, or
+// continues without them.
 func (p *Epoch) expireOpening(e *Env) {
 	if until := p.OpenedAt + e.Params.RevealMillis; e.Rules.Has(RuleLateAsks) && e.Now < until {
 		if !p.canGoOn(e) {
@@ -283,8 +285,9 @@ func (p *Epoch) expireOpening(e *Env) {
 	p.opened(e)
 }
 
-// canGoOn says that the shut asks may all be colluders', and that another worker offers to build.
-// If more are shut, the farm is slow, and its fastest workers must not set the price alone.
+// canGoOn reports whether the epoch may continue without the asks that are still sealed. It may if these are few enough
+// to all belong to colluders, and another worker offers to build. If more asks are sealed, the farm is just slow, and
+// its fastest workers must not set the price alone.
 func (p *Epoch) canGoOn(e *Env) bool {
 	all, shut := map[string]bool{}, map[string]bool{}
 	offered := false
@@ -299,7 +302,8 @@ func (p *Epoch) canGoOn(e *Env) bool {
 	return offered && len(shut) <= auction.Colluders(uint64(e.Params.GammaPPM), len(all))
 }
 
-// openLate returns the bond of a late ask. The ask gets no work and sets no price.
+// openLate accepts the reveal of an ask whose epoch has already continued without it, and returns the bond. The ask
+// gets no work and sets no price.
 func (m *Market) openLate(e *Env, at int, p *OpenAsk) Outcome {
 	l := &m.Epoch.Late[at]
 	if AskCommitment(e.Cluster, m.ID, p.Epoch, l.Worker, p.Price, p.Capacity, p.Nonce) != l.Commitment {
@@ -310,7 +314,7 @@ func (m *Market) openLate(e *Env, at int, p *OpenAsk) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// lateDeadline is when the oldest late ask forfeits its bond, or 0.
+// lateDeadline returns the farm time at which the oldest late ask forfeits its bond, or 0 if there is no late ask.
 func (p *Epoch) lateDeadline() int64 {
 	if len(p.Late) == 0 {
 		return 0
@@ -318,14 +322,14 @@ func (p *Epoch) lateDeadline() int64 {
 	return p.Late[0].Until
 }
 
-// expireLate takes the bond of the oldest late ask.
+// expireLate removes the oldest late ask, and fines its worker from the bond for not revealing it.
 func (p *Epoch) expireLate(e *Env) {
 	e.Touch()
 	p.Late[0].forfeit(e)
 	p.Late = slices.Delete(p.Late, 0, 1)
 }
 
-// forfeit fines a worker whose ask was never opened.
+// forfeit fines a worker that never revealed its ask.
 func (a *Ask) forfeit(e *Env) {
 	a.charge(e, e.askForfeit(), "forfeit")
 	must(e.Ledger.Retire(a.Bond))

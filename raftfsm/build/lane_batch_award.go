@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// kind is all that decides which workers may serve a build. Builds of one kind have the
-// same field.
+// kind holds all properties of a build that decide which workers may serve it. Builds with equal values have the same
+// eligible workers.
 type kind struct {
 	platform, operator string
 	machine            string // the kind of machine that the terms name
@@ -19,9 +19,9 @@ type kind struct {
 	prices             Prices
 	profile            Profile
 	bulk               bulk
-	// The rules that change who may serve a build.
+	// These fields record which of the rules that affect eligibility apply to the build.
 	heldStake, kinds, halfStake, oneClass bool
-	// varied says that the stake includes the higher fees of a varied build.
+	// varied is true if the required stake includes the higher fees of a build that also runs in a varied environment.
 	varied bool
 }
 
@@ -34,18 +34,17 @@ func kindOf(b *Build) kind {
 	}
 }
 
-// maxKinds bounds the kinds of builds that one Raft entry looks at, because each kind
-// costs O(workers). Builds that no ask can take are put off for a while, so that the
-// next entry gets to the kinds behind them.
+// maxKinds limits how many kinds of builds (see the type kind) one Raft entry examines, because each kind costs
+// O(workers). Builds that no ask can take are postponed for a while, so that the next entry reaches the kinds later in
+// the queue.
 const (
 	maxKinds     = 16
 	retriesApart = 10 // in units of RetryMillis; before the next epoch only a worker that comes or goes can change the result
 )
 
-// Allot gives waiting builds, in queue order, to the cheapest asks that have capacity
-// left, and under RuleFreeWorkerFirst a free worker. Their prices are fixed at the end of the epoch. If no epoch runs, the builds
-// begin one. Within an entry each build costs O(log asks) and each kind of build
-// O(workers).
+// Allot assigns waiting builds, in queue order, to the cheapest asks that have capacity left. Under RuleFreeWorkerFirst
+// the ask's worker must also be free. The builds' prices are fixed at the end of the epoch. If no epoch is running,
+// Allot starts one. Within an entry, each build costs O(log asks) and each kind of build O(workers).
 func (m *Market) Allot(e *Env, waiting []*Build) {
 	p := &m.Epoch
 	waiting = slices.DeleteFunc(waiting, func(b *Build) bool { return b.NotBefore > e.Now })
@@ -98,7 +97,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 	}
 }
 
-// capacityLeft is how many units all open asks can still take.
+// capacityLeft returns how many more units of work the asks that are not closed can take in total.
 func (p *Epoch) capacityLeft() (units uint64) {
 	for i := range p.Asks {
 		if a := &p.Asks[i]; !a.Closed {
@@ -108,7 +107,7 @@ func (p *Epoch) capacityLeft() (units uint64) {
 	return units
 }
 
-// closeGone closes the asks of workers that went away or are leased.
+// closeGone closes the asks of workers that went away or are leased, so that they get no more builds in this epoch.
 func (p *Epoch) closeGone(e *Env) {
 	for i := range p.Asks {
 		if a := &p.Asks[i]; !a.Closed && e.gone(e.Peek(a.Worker), ID{}) {
@@ -117,13 +116,13 @@ func (p *Epoch) closeGone(e *Env) {
 	}
 }
 
-// gone says that a worker cannot serve a requester's builds, although its ask promised
-// it. The zero requester stands for everybody.
+// gone reports whether a worker cannot serve a requester's builds, although its ask promised to. The zero requester
+// means any requester.
 func (e *Env) gone(w *Worker, requester ID) bool {
 	return w == nil || !w.In(e.Pool) || w.Absent || w.Draining || !w.Serves(requester)
 }
 
-// close closes an ask: it gets no more units.
+// close marks the ask with the given index as closed, so that it gets no more builds in this epoch.
 func (p *Epoch) close(e *Env, ask int) {
 	a := &p.Asks[ask]
 	e.TouchPart(PartAsk, a.Worker)
@@ -133,7 +132,7 @@ func (p *Epoch) close(e *Env, ask int) {
 	}
 }
 
-// lotOf is the lot of the asks that may serve a build, or −1 if there is none.
+// lotOf returns the index of the Lot (the set of asks) that may serve a build, or −1 if there is none.
 func (p *Epoch) lotOf(e *Env, b *Build) int {
 	f := e.kindField(b)
 	if !f.ok {
@@ -145,8 +144,8 @@ func (p *Epoch) lotOf(e *Env, b *Build) int {
 	return -1
 }
 
-// lot finds or makes the lot of the asks among eligible workers. Closed asks belong to
-// every lot, because they may have got units of it before.
+// lot returns the index of the Lot that consists of the eligible workers' asks, and creates that Lot if needed. Closed
+// asks belong to every Lot, because they may have been given builds from it before they were closed.
 func (p *Epoch) lot(e *Env, eligible []Candidate) (int, bool) {
 	able := map[ID]bool{}
 	for _, c := range eligible {
@@ -175,7 +174,7 @@ func (p *Epoch) lot(e *Env, eligible []Candidate) (int, bool) {
 	return len(p.Lots) - 1, true
 }
 
-// ladder holds the asks of a lot that have capacity left, cheapest first.
+// ladder returns an order book of a Lot's asks that have capacity left, cheapest first.
 func (p *Epoch) ladder(e *Env, lot int) *auction.Standing {
 	for at := len(p.ladders); at <= lot; at++ {
 		var entries []auction.Entry
@@ -191,7 +190,8 @@ func (p *Epoch) ladder(e *Env, lot int) *auction.Standing {
 	return p.ladders[lot]
 }
 
-// allotToCheapest allots a build to the cheapest ask for its lot. It returns false if the lot has no ask left.
+// allotToCheapest allots a build to the cheapest ask in the given Lot. It returns false if no ask in the Lot has
+// capacity left.
 func (p *Epoch) allotToCheapest(e *Env, b *Build, lot int) bool {
 	best, ok := p.ladder(e, lot).First()
 	if !ok {
@@ -205,7 +205,7 @@ func (p *Epoch) allotToCheapest(e *Env, b *Build, lot int) bool {
 	return true
 }
 
-// place makes a build a unit of ask i in a lot.
+// place allots a build to ask i, and records it as a unit of the given Lot.
 func (p *Epoch) place(e *Env, b *Build, lot, i int) {
 	a := &p.Asks[i]
 	e.TouchPart(PartAsk, a.Worker)
@@ -225,14 +225,16 @@ func (p *Epoch) place(e *Env, b *Build, lot, i int) {
 	e.Build(b.ID)
 }
 
-// giveToOthers allots a build that builders have given up to an ask of another domain, since
-// RulesOperated. Otherwise the cheapest worker could take it in every epoch, until it expires.
+// giveToOthers allots a build that earlier builders have given up to an ask from a different party (domain). It applies
+// since RulesOperated. Otherwise the cheapest worker could take the build and give it up in every epoch, until the
+// build expires.
 func (p *Epoch) giveToOthers(e *Env, b *Build) bool {
 	lot, ok := p.othersLot(e, b)
 	return ok && p.allotToCheapest(e, b, lot)
 }
 
-// othersLot is the lot of the domains that have not given a build up, if some have.
+// othersLot returns the Lot of the asks from parties (domains) that have not given up this build. It returns false if
+// no party has given it up, or if there is no such Lot.
 func (p *Epoch) othersLot(e *Env, b *Build) (int, bool) {
 	if !b.Rules.Has(RuleDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return 0, false
@@ -245,11 +247,10 @@ func (p *Epoch) othersLot(e *Env, b *Build) (int, bool) {
 	return p.lot(e, others)
 }
 
-// Begin starts allotted builds whose worker has a slot and S free. They are given by
-// worker, in queue order. A build goes back to the queue, for the next cheapest ask, if
-// its worker went away or may no longer serve it. It also goes back if its epoch is
-// over and its worker cannot begin it although it has no other work, because stake or
-// validators are missing.
+// Begin starts the allotted builds whose worker has a free slot and the required free stake. allotted lists each
+// worker's builds in queue order. A build goes back to the queue, for the next cheapest ask, if its worker went away or
+// may no longer serve it. It also goes back if its epoch is over and its otherwise idle worker cannot begin it, because
+// stake or validators are missing.
 func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 	for _, id := range wire.SortedKeys(allotted, wire.Compare32) {
 		w, refused := e.Peek(id), map[kind]bool{}
@@ -283,8 +284,8 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 	}
 }
 
-// leave fines a worker that cannot begin what its ask promised, because it has left, or no longer
-// offers what it takes. It pays what a builder pays that falls silent, once in an epoch.
+// leave fines a worker that cannot begin a build that its ask promised, because it has left or has reduced its offer.
+// The fine equals that of a builder that falls silent, and is charged at most once per epoch.
 func (m *Market) leave(e *Env, b *Build, w *Worker) {
 	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.gives(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) &&
 		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {
@@ -296,21 +297,21 @@ func (m *Market) leave(e *Env, b *Build, w *Worker) {
 	}
 }
 
-// runs says that the epoch in which a build was allotted still runs.
+// runs reports whether the epoch in which a build was allotted is still running.
 func (m *Market) runs(b *Build) bool {
 	return m.Epoch.State == EpochRunning && m.Epoch.Number == b.Epoch
 }
 
-// withdraw takes a build that has not begun from its ask.
+// withdraw removes the allotment of a build that has not begun, so that the build waits in the queue again.
 func (b *Build) withdraw(e *Env) {
 	b.Allotted, b.Epoch, b.Price, b.Priced, b.Share, b.PriorityCharge = ID{}, 0, 0, false, 0, 0
 	b.Deadline = b.Terms.DeadlineMillis
 	e.Build(b.ID)
 }
 
-// unplace takes a build back from a worker that failed it. The worker gets no more
-// units in this epoch, and the build goes to the next cheapest ask. After the epoch the
-// prices stay as they are, and the build waits for another epoch.
+// unplace takes a build back from a worker that failed to run it. The worker gets no more builds in this epoch, and the
+// build goes to the next cheapest ask. If the epoch is already over, its prices stay unchanged, and the build waits for
+// another epoch.
 func (m *Market) unplace(e *Env, b *Build) {
 	p := &m.Epoch
 	if !m.runs(b) {
@@ -329,7 +330,7 @@ func (m *Market) unplace(e *Env, b *Build) {
 	p.Units = slices.Delete(p.Units, i, i+1)
 }
 
-// cheaper orders asks: by price, then by tie, then by worker.
+// cheaper reports whether a sorts before o. Asks are ordered by price, then by tie-breaker, then by worker id.
 func (a *Ask) cheaper(o *Ask) bool {
 	if a.Price != o.Price {
 		return a.Price < o.Price

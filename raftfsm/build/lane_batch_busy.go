@@ -9,7 +9,7 @@ import (
 
 // Under RuleFreeWorkerFirst no build waits for a busy worker while another one could take it.
 
-// anyFree says that the worker of an ask with capacity left has a free slot.
+// anyFree reports whether any ask with capacity left belongs to a worker with a free slot.
 func (p *Epoch) anyFree(e *Env) bool {
 	for i := range p.Asks {
 		if a := &p.Asks[i]; !a.Closed && a.Given < a.Capacity && e.Peek(a.Worker).Idle() {
@@ -19,8 +19,8 @@ func (p *Epoch) anyFree(e *Env) bool {
 	return false
 }
 
-// busyAsks counts, for a lot and a kind of build, the cheapest asks whose workers are not free. No worker becomes free
-// while builds are allotted, so each is looked at once.
+// busyAsks counts, for each Lot and kind of build, how many of the cheapest asks belong to busy workers. No worker
+// becomes free while builds are being allotted, so each ask needs to be examined only once.
 type busyAsks map[lotAndKind]*busyCount
 
 type lotAndKind struct {
@@ -34,8 +34,8 @@ type busyCount struct {
 	order  []int
 }
 
-// beginFree gives a build to the cheapest ask of its lot whose worker can begin it now, and begins it. The
-// cheaper asks are marked as passed over, so the clearing finds the allocation that was made.
+// beginFree gives a build to the cheapest ask in its Lot whose worker can begin it now, and starts the build. It marks
+// the cheaper asks as passed over, so that the pricing at the end of the epoch arrives at the same allocation.
 func (p *Epoch) beginFree(e *Env, b *Build, lot int, busy busyAsks) bool {
 	if others, ok := p.othersLot(e, b); ok && p.ladder(e, others).Len() > 0 {
 		lot = others
@@ -63,7 +63,7 @@ func (p *Epoch) beginFree(e *Env, b *Build, lot int, busy busyAsks) bool {
 	return false
 }
 
-// saleOrder lists the asks of a lot that have capacity left, cheapest first, as indices in Asks.
+// saleOrder returns the indexes in p.Asks of a Lot's asks that have capacity left, cheapest first.
 func (p *Epoch) saleOrder(e *Env, lot int) []int {
 	ladder := p.ladder(e, lot)
 	order := make([]int, ladder.Len())
@@ -74,7 +74,7 @@ func (p *Epoch) saleOrder(e *Env, lot int) []int {
 	return order
 }
 
-// The bits of an ask's last byte. Releases know only the first.
+// These are the flag bits in the last byte of an encoded ask. Earlier releases know only the first.
 const (
 	askClosed = 1 << iota
 	askPassed
@@ -96,8 +96,8 @@ func (a *Ask) codeFlags(c *wire.Coder) {
 	}
 }
 
-// spills says that a holder's build goes to the auction, because its leased workers are busy and
-// another worker is free. With a maximum price of 0 it waits for its own.
+// spills reports whether a lease holder's build goes to the auction, because the holder's leased workers are busy and
+// another worker is free. A build with a maximum price of 0 waits for a leased worker instead.
 func (b *Build) spills(e *Env) bool {
 	if !b.Rules.Has(RuleFreeWorkerFirst) || b.State != Queued || b.Terms.Reserve == 0 {
 		return false
@@ -109,20 +109,22 @@ func (b *Build) spills(e *Env) bool {
 // Since RulesGuarded a build does not wait for ever for a cheap builder. Otherwise one decoy on the cheapest
 // worker of a batch pool would stop all builds that are allotted to it. docs/spec/PROTOCOL.md, 10.3.
 
-// overdueAt is when a build has waited for half of its time, or for ten minutes.
+// overdueAt returns the farm time at which a waiting build counts as overdue: after half of the time until its
+// deadline, or after ten minutes if that is sooner.
 func (b *Build) overdueAt() int64 {
 	return b.SubmittedAt + min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, longMillis)
 }
 
-// free says that a worker can begin a build with this stake now.
+// free reports whether a worker can begin the build now: it has a free slot, may serve the requester, and has the given
+// free stake.
 func (b *Build) free(e *Env, worker ID, stake escrow.Credits) bool {
 	w := e.Peek(worker)
 	return w != nil && w.Idle() && w.Serves(b.Requester) && e.FreeStake(w) >= stake
 }
 
-// allottedUntil is how long a build waits for the worker to which it is allotted now. Being allotted
-// counts as the award, so its own deadline no longer applies. It is taken back at most once, and only if
-// an epoch is left in which to allot it again.
+// allottedUntil returns the farm time until which a build waits for the worker to which it is being allotted. An
+// allotment counts as the award, so the build's own deadline no longer applies. The build is taken back from a worker
+// at most once, and only if there is time for another epoch in which to allot it.
 func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 	epoch := e.Pool.Batch.EpochMillis
 	if until := max(b.overdueAt(), p.Deadline+epoch); b.Rules.Has(RuleOverdueMoves) && e.Now < b.overdueAt() && until+epoch < b.Terms.DeadlineMillis {
@@ -131,8 +133,8 @@ func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 	return p.Deadline + e.Params.MaxDeadlineMillis
 }
 
-// takeBack lets an allotted build wait again after its worker has not begun it in time. It returns false
-// for a build that has expired.
+// takeBack returns an allotted build to the queue, because its worker has not begun it in time. It returns false, and
+// changes nothing, if the build's deadline has passed.
 func (b *Build) takeBack(e *Env) bool {
 	if !b.Rules.Has(RuleOverdueMoves) || b.Allotted == (ID{}) || e.Now >= b.Terms.DeadlineMillis {
 		return false
@@ -142,8 +144,8 @@ func (b *Build) takeBack(e *Env) bool {
 	return true
 }
 
-// giveToFree allots an overdue build to the cheapest ask whose worker can begin it now. lots caches the
-// lot of these asks for each kind of build, −1 for none.
+// giveToFree allots a build that has waited too long to the cheapest ask whose worker can begin it now. lots caches the
+// Lot of these asks for each kind of build, with −1 for none.
 func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
 	if !b.Rules.Has(RuleOverdueMoves) || e.Now < b.overdueAt() {
 		return false

@@ -11,7 +11,7 @@ import (
 // EpochState is the state of a batch pool's epoch. Numbers are append-only.
 type EpochState uint8
 
-// The states of an epoch.
+// These are the states of an epoch, which is one auction round of a batch pool.
 const (
 	EpochIdle      EpochState = 0 // no build waits; asks for the next epoch are taken
 	EpochGathering EpochState = 1 // builds wait; asks are taken for a short time more
@@ -24,7 +24,7 @@ func (s EpochState) String() string {
 	return [...]string{"idle", "gathering", "opening", "tied", "running"}[min(s, EpochRunning)]
 }
 
-// Unit is a build that an epoch allotted.
+// Unit records that a batch pool's epoch has allotted a build to an ask.
 type Unit struct {
 	Build ID
 	Ask   uint32 // index in Asks
@@ -41,9 +41,8 @@ func codeUnit(c *wire.Coder, u *Unit) {
 	c.U32(&u.Lot)
 }
 
-// Lot is a set of asks that can serve the same builds: their workers offer the platform
-// and do not belong to the requester's operator. The units of one lot are priced
-// together.
+// Lot is a set of asks (workers' price offers) that can serve the same builds: their workers offer the platform and do
+// not belong to the requester's operator. The builds of one Lot are priced together.
 type Lot struct {
 	Asks  []uint32         // indices in Asks, ascending
 	Paid  []escrow.Credits // what the clearing pays each of Asks in all, in the same order
@@ -57,8 +56,7 @@ func (l *Lot) Code(c *wire.Coder) {
 	c.U64(&l.Units)
 }
 
-// Epoch is the state of a batch pool's epochs: the one that runs, and the asks for the
-// next.
+// Epoch is the state of a batch pool's auction rounds: the current round, and the sealed asks for the next one.
 type Epoch struct {
 	Number   uint64 // of the epoch that began last, from 1
 	Bonds    uint64 // bonds held so far; the count makes their transfer ids unique
@@ -70,17 +68,18 @@ type Epoch struct {
 	Asks     []Ask    // of epoch Number, sorted by worker
 	Lots     []Lot
 	Units    []Unit // sorted by build
-	// ladders hold the asks of each lot with capacity left. They are not encoded, and are
-	// rebuilt when needed.
+	// ladders has one order book for each Lot, with the asks that have capacity left. It is not encoded, and is rebuilt
+	// when needed.
 	ladders []*auction.Standing
 	// Last is the epoch that was cleared last, kept so that anyone can recompute its
 	// prices.
 	Last *Clearing
-	// Late are sealed asks whose epochs went on without them, oldest first.
+	// Late lists the sealed asks that were not revealed in time, so that their epochs continued without them. The oldest
+	// comes first.
 	Late []LateAsk
 }
 
-// Clearing is a cleared epoch.
+// Clearing is the record of a finished epoch of a batch pool: its asks, the builds allotted to them, and the payments.
 type Clearing struct {
 	Number   uint64
 	ClosedAt int64
@@ -91,8 +90,8 @@ type Clearing struct {
 	Units    []Unit
 }
 
-// AsksOpen says that the coordinators can read asks of the running epoch before its
-// prices are fixed. Until then nobody else may read them.
+// AsksOpen reports whether the current epoch has revealed asks while its prices are not fixed yet. During that time
+// only the coordinators may read the asks.
 func (m *Market) AsksOpen() bool {
 	l := &m.Epoch
 	if l.Last != nil && l.Last.Number >= l.Number {
@@ -158,7 +157,7 @@ func coherent(asks []Ask, lots []Lot, units []Unit, paid bool) bool {
 	return true
 }
 
-// inOrder checks that asks are sorted by worker, each once.
+// inOrder reports whether asks are sorted by worker, with at most one ask per worker.
 func inOrder(asks []Ask) bool {
 	for i := range asks {
 		if i > 0 && wire.Compare32(asks[i-1].Worker, asks[i].Worker) >= 0 {
@@ -168,14 +167,14 @@ func inOrder(asks []Ask) bool {
 	return true
 }
 
-// Bounds of an epoch.
+// These constants limit the size of a batch pool's epoch.
 const (
 	maxUnits    = 8192    // further builds wait for the next epoch
 	maxLots     = 64      // sets of asks; builds that would need more wait too
 	MaxCapacity = 1 << 32 // units of one ask
 )
 
-// codeHead codes the fields that have no parts of their own.
+// codeHead encodes or decodes the epoch's fields that are not stored as separate records in the state hash.
 func (p *Epoch) codeHead(c *wire.Coder) {
 	c.U64(&p.Number)
 	c.U64(&p.Bonds)
@@ -209,13 +208,14 @@ func (p *Epoch) Code(c *wire.Coder) {
 	}
 }
 
-// TieOf breaks ties between equal prices, the lowest first: H("tie" ‖ σ ‖ operator).
+// TieOf returns the tie-breaker for an operator's asks: H("tie" ‖ σ ‖ operator). At equal prices, the ask with the
+// lowest tie-breaker is served first.
 func TieOf(sigma [48]byte, operator ID) ID {
 	return wire.NewHasher("tie").Var(sigma[:]).Fixed(operator).Sum()
 }
 
-// tied orders equal prices by a signature that nobody knew when asks were sealed, and
-// starts the epoch.
+// tied gives each ask its tie-breaker, and starts the epoch. The tie-breakers come from the beacon signature sigma,
+// which nobody knew when the asks were sealed.
 func (p *Epoch) tied(e *Env, sigma [48]byte) {
 	for i := range p.Asks {
 		a := &p.Asks[i]
@@ -230,7 +230,7 @@ func (p *Epoch) tied(e *Env, sigma [48]byte) {
 	p.State, p.OpenedAt, p.Deadline = EpochRunning, e.Now, e.Now+e.Pool.Batch.EpochMillis
 }
 
-// expire does what the epoch's deadline demands.
+// expire advances the epoch to its next state when its deadline has passed.
 func (p *Epoch) expire(e *Env) {
 	p.Deadline = 0
 	switch p.State {
@@ -257,8 +257,8 @@ func (p *Epoch) expire(e *Env) {
 	}
 }
 
-// clear fixes the epoch's prices. It clears each lot by the pool's pricing rule among
-// its asks, each with the capacity that other lots have not used.
+// clear fixes the prices at the end of an epoch. It prices each Lot separately by the pool's pricing rule. In each Lot,
+// an ask takes part with the capacity that other Lots have not used.
 func (p *Epoch) clear(e *Env) {
 	given := make([][]uint64, len(p.Lots)) // by lot and ask
 	for i := range given {
@@ -289,8 +289,8 @@ func (p *Epoch) clear(e *Env) {
 	}
 }
 
-// clearLot clears one lot and returns what each ask is paid per unit: a worker's
-// payment divided by its units, rounded down.
+// clearLot prices one Lot. It returns the payment per build for each ask, which is the worker's total payment divided
+// by its number of builds, rounded down.
 func (p *Epoch) clearLot(e *Env, lot *Lot, given []uint64) []escrow.Credits {
 	rates := make([]escrow.Credits, len(p.Asks))
 	lot.Paid = make([]escrow.Credits, len(lot.Asks))
@@ -326,8 +326,8 @@ func (p *Epoch) clearLot(e *Env, lot *Lot, given []uint64) []escrow.Credits {
 	return rates
 }
 
-// capacityLeft is how many units an ask can give to a lot that already has given of
-// them. An ask that was passed over has shown that it could take no more.
+// capacityLeft returns the capacity with which an ask takes part in pricing a Lot, in which it already has `given`
+// builds. For an ask that was closed or passed over this is just `given`, because it could take no more.
 func (a *Ask) capacityLeft(given uint64) uint64 {
 	if a.Closed || a.Passed {
 		return given

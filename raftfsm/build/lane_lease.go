@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Reservation is a lease of a worker: between From and Until it builds, and before RulesSecured validates,
-// only for its holder.
+// Reservation is a lease of a worker. Between From and Until, the worker builds only for the lease's holder. Before
+// RulesSecured it also validates only for the holder.
 type Reservation struct {
 	Auction     uint64 // the auction that sold it, 0 for a community lease
 	Holder      ID
@@ -19,12 +19,13 @@ type Reservation struct {
 	Holds       []escrow.TransferID // one per period, paid when the period ends; none for a community lease
 	Begun       uint32              // periods that have begun
 	Community   bool
-	// Deposit is the winning bid in a pool with deposits, where PerPeriod is the rent. It returns when the lease ends.
+	// Deposit is the winning bid, in a pool whose bids are refundable deposits. PerPeriod is then the rent. The holder gets
+	// the deposit back when the lease ends.
 	Deposit     escrow.Credits
 	DepositHold escrow.TransferID
 }
 
-// maxReservations bounds a pool's leases: four per slot.
+// maxReservations is the maximum number of leases in a pool, which is four per slot.
 const maxReservations = 4 * maxSlots
 
 // Code is the canonical encoding.
@@ -49,8 +50,8 @@ func (r *Reservation) Code(c *wire.Coder) {
 	}
 }
 
-// deadline is when the next period begins or the lease ends. A community lease has one
-// period.
+// deadline returns the farm time at which the lease's next period begins, or the lease ends. A community lease has only
+// one period.
 func (r *Reservation) deadline() int64 {
 	switch periods := uint32(max(1, len(r.Holds))); {
 	case r.Begun == 0:
@@ -61,8 +62,8 @@ func (r *Reservation) deadline() int64 {
 	return r.Until
 }
 
-// reserve inserts a lease in order of start. So, of two leases of one worker, the one
-// that ends is handled before the one that begins.
+// reserve inserts a lease into m.Leases, which is sorted by start time. So if one lease of a worker ends as another
+// begins, the ending lease is handled first.
 func (m *Market) reserve(r Reservation) {
 	at := len(m.Leases)
 	for at > 0 && m.Leases[at-1].From > r.From {
@@ -95,8 +96,8 @@ func (m *Market) expireLeases(e *Env) {
 	}
 }
 
-// pay ends the present period, if one has begun. The worker is paid if it served the
-// holder and still takes work. Otherwise the holder gets the amount back.
+// pay settles the lease's current period, if one has begun. The worker is paid if it served the holder and still takes
+// work. Otherwise the holder gets the amount back.
 func (r *Reservation) pay(e *Env, w *Worker) {
 	if r.Begun == 0 || len(r.Holds) == 0 {
 		return
@@ -111,8 +112,8 @@ func (r *Reservation) pay(e *Env, w *Worker) {
 	must(e.Ledger.Retire(hold))
 }
 
-// begin begins a period. From now on the worker serves only the holder, if it takes
-// work.
+// begin begins the next period of a lease. From now on the worker builds only for the lease's holder, provided that the
+// worker still takes work.
 func (m *Market) begin(e *Env, r *Reservation, w *Worker) {
 	r.Begun++
 	switch there := w != nil && e.mayBeLeased(w) && w.Serves(r.Holder); {
@@ -123,9 +124,9 @@ func (m *Market) begin(e *Env, r *Reservation, w *Worker) {
 	}
 }
 
-// Leased gives waiting builds to the workers that their requesters have leased. It
-// returns the builds that go on to the auction, in the same order: those of requesters
-// without leased workers, and those that no leased worker can serve.
+// Leased gives waiting builds to the workers that their requesters have leased. It returns the builds that go on to the
+// auction, in the same order. These are the builds whose requesters have no leased worker, and the builds that no
+// leased worker can serve.
 func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 	serving := m.serving(e)
 	if len(serving) == 0 {
@@ -167,9 +168,9 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 	return rest
 }
 
-// untried leaves out the workers that have given the build up, since RulesGuarded. Otherwise a leased
-// worker could take its holder's build again and again, until it expires. If none is left, it keeps those
-// that may be tried again.
+// untried returns workers without those that have already given up the build, since RulesGuarded. Otherwise a leased
+// worker could take its holder's build again and again, until the build expires. If no worker would be left, untried
+// returns the workers that may try again.
 func (b *Build) untried(workers []*Worker) []*Worker {
 	if !b.Rules.Has(RuleLeasedDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return workers
@@ -180,8 +181,9 @@ func (b *Build) untried(workers []*Worker) []*Worker {
 	return slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return !b.mayRetry(w.ID) })
 }
 
-// fineLeasedLimit has a leased builder owe one fee if its run hit a limit and others saw the build end, since
-// RulesGuarded. It has no price to lose, so it would gain the cost of the run by claiming a timeout.
+// fineLeasedLimit fines a leased builder one validator's fee if its run hit a limit although other workers finished the
+// build. It applies since RulesGuarded. A leased builder has no price to lose, so without the fine it could save the
+// cost of a run by claiming a timeout.
 func (b *Build) fineLeasedLimit(e *Env) {
 	a := b.Builder()
 	if !b.Rules.Has(RuleLeasedLimitFined) || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() || b.timesVary() {
@@ -204,8 +206,8 @@ func (m *Market) serving(e *Env) map[ID][]*Worker {
 	return out
 }
 
-// ableOf lists those of a holder's workers that can serve a build, now or after their
-// present work. The build waits for one of them.
+// ableOf returns the workers in mine that can serve b, now or after their current work. mine are the workers that b's
+// requester has leased. The build waits for one of the returned workers.
 func (e *Env) ableOf(b *Build, mine []*Worker) []*Worker {
 	f := e.kindField(b)
 	if !f.ok {
@@ -220,7 +222,8 @@ func (e *Env) ableOf(b *Build, mine []*Worker) []*Worker {
 	return able
 }
 
-// Lend gives a community slot to a holder, free of charge and from now on.
+// Lend gives an account a free lease that starts now. The lease uses one of the slots that the pool keeps for community
+// projects.
 func (m *Market) Lend(e *Env, p *Lend) Outcome {
 	if e.Pool.Lane != LaneLease {
 		return Refuse(CodeWrongState, "pool %q has no leases: its lane is %v", e.Pool.Name, e.Pool.Lane)

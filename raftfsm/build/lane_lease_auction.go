@@ -12,7 +12,7 @@ import (
 // CandleState is the state of a lease pool's auction. Numbers are append-only.
 type CandleState uint8
 
-// The states of a candle auction.
+// These are the states of a candle auction, which sells leases and whose end is drawn at random.
 const (
 	CandleIdle    CandleState = 0 // no auction; the next bid begins one
 	CandleOpening CandleState = 1 // every bid counts
@@ -24,7 +24,7 @@ func (s CandleState) String() string {
 	return [...]string{"idle", "opening", "ending", "closing"}[min(s, CandleClosing)]
 }
 
-// HeldBid is a bid of the auction with the amount reserved for it.
+// HeldBid is a bid in a candle auction, together with the ledger hold that reserves its amount.
 type HeldBid struct {
 	Bid  auction.CandleBid
 	Hold escrow.TransferID
@@ -38,7 +38,8 @@ func (b *HeldBid) Code(c *wire.Coder) {
 	c.I64(&b.At)
 }
 
-// Candle is a lease pool's auction: one slot for up to auction.MaxPeriods periods.
+// Candle is the state of a lease pool's candle auction. Each auction sells one slot for up to auction.MaxPeriods
+// periods.
 type Candle struct {
 	Number   uint64 // from 1, of the auction that runs or ran last
 	State    CandleState
@@ -46,13 +47,14 @@ type Candle struct {
 	EndingAt int64 // when the ending period began
 	Book     auction.CandleBook
 	Bids     []HeldBid // all bids, in order; the money of all stays reserved until the close
-	// Rent is what a winner pays for a period if bids are deposits. It is 0 in other pools and between auctions.
+	// Rent is the price of one period in a pool whose bids are refundable deposits. It is 0 in other pools and between
+	// auctions.
 	Rent escrow.Credits
 	// Last is the auction that closed last, kept so that anyone can recompute its result.
 	Last *CandleClose
 }
 
-// CandleClose is an auction that is over.
+// CandleClose is the record of a finished candle auction.
 type CandleClose struct {
 	Number   uint64
 	EndingAt int64
@@ -81,14 +83,14 @@ func (l *CandleClose) Code(c *wire.Coder) {
 	}
 }
 
-// byTime says that bids are in the order of time.
+// byTime reports whether bids are sorted by the time at which they were accepted.
 func byTime(bids []HeldBid) bool {
 	return slices.IsSortedFunc(bids, func(a, b HeldBid) int { return cmp.Compare(a.At, b.At) })
 }
 
-// Book is the state of the auction when the drawn sample began: it has the bids from
-// before the ending period and from its earlier samples. It returns an error if no
-// auction can have taken these bids in this order.
+// Book returns the best bids at the randomly drawn end of the auction, which is the start of sample l.Step. It includes
+// the bids from before the ending period, and from that period's earlier samples. It returns an error if no auction
+// could have accepted these bids in this order.
 func (l *CandleClose) Book(r *LeaseRules) (auction.CandleBook, error) {
 	book := auction.NewCandleBook(auction.MaxPeriods)
 	for _, b := range l.Bids {
@@ -102,18 +104,17 @@ func (l *CandleClose) Book(r *LeaseRules) (auction.CandleBook, error) {
 	return book, nil
 }
 
-// SampleAt is the sample of the ending period, from 0, at so many milliseconds after
-// the period began.
+// SampleAt returns the index of the sample that contains the time millis after the start of a candle auction's ending
+// period. That period is divided into r.Samples equal intervals (samples), numbered from 0.
 func (r *LeaseRules) SampleAt(millis int64) uint32 {
 	width := r.EndingMillis / int64(r.Samples) // Validate: at least 1
 	return uint32(min(max(0, millis)/width, int64(r.Samples)-1))
 }
 
-// Bounds of one auction. Each bid has money reserved and is kept, so their number is
-// limited. Bidders must not be able to use it up with small steps and so shut out those
-// who would pay more. Therefore a bid must raise the best one for its range by at least
-// a twentieth. After manyCandleBids bids it must double it, which is possible fewer
-// than 54 times per range.
+// These constants limit the bids in one candle auction. Each bid reserves money and is stored, so the number of bids is
+// limited. Bidders must not be able to exhaust that limit with small steps, which would shut out higher bidders.
+// Therefore a bid must exceed the best bid for its range by at least a twentieth. After manyCandleBids bids it must
+// double the best bid, which is possible fewer than 54 times per range.
 const (
 	raiseParts     = 20
 	manyCandleBids = 512
@@ -211,7 +212,7 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// raises checks that a bid is high enough above the best one for its range.
+// raises checks that a bid exceeds the best bid for the same range of periods by the minimum increment.
 func (a *Candle) raises(book *auction.CandleBook, bid auction.CandleBid) Outcome {
 	for _, best := range book.Best {
 		if best.First != bid.First || best.Last != bid.Last {
@@ -224,7 +225,8 @@ func (a *Candle) raises(book *auction.CandleBook, bid auction.CandleBid) Outcome
 	return Outcome{}
 }
 
-// LeastRaise is the lowest amount a period that the auction takes for a range whose best bid is best.
+// LeastRaise returns the lowest amount per period that the auction accepts for a range of periods whose current best
+// bid is best.
 func (a *Candle) LeastRaise(best escrow.Credits) escrow.Credits {
 	if len(a.Bids) >= manyCandleBids {
 		return 2 * best // in range: amounts are at most MaxCredits/MaxPeriods
@@ -232,7 +234,7 @@ func (a *Candle) LeastRaise(best escrow.Credits) escrow.Credits {
 	return best + max(1, best/raiseParts)
 }
 
-// MayBid says that the auction takes one more bid of a bidder.
+// MayBid reports whether a bidder is still below its limit of bids in this auction.
 func (a *Candle) MayBid(bidder ID) bool {
 	n := 0
 	for i := range a.Bids {
@@ -243,7 +245,8 @@ func (a *Candle) MayBid(bidder ID) bool {
 	return n < maxBidsEach
 }
 
-// slotFree refuses if all slots are taken that are not kept for community projects.
+// slotFree returns a refusal if all lease slots that can be auctioned are taken. The slots for community projects are
+// not auctioned.
 func (m *Market) slotFree(e *Env) Outcome {
 	_, slots := auction.CommunitySlots(uint64(e.Pool.Lease.Slots))
 	if used := m.slotsUsed(false); used >= slots {
@@ -252,7 +255,8 @@ func (m *Market) slotFree(e *Env) Outcome {
 	return Outcome{}
 }
 
-// slotsUsed counts the workers with a lease that runs or is to come.
+// slotsUsed counts the workers that have a current or future lease. It counts only community leases if community is
+// true, and otherwise only sold leases.
 func (m *Market) slotsUsed(community bool) uint64 {
 	workers := map[ID]bool{}
 	for i := range m.Leases {
@@ -263,7 +267,7 @@ func (m *Market) slotsUsed(community bool) uint64 {
 	return uint64(len(workers))
 }
 
-// expireCandle does what the auction's deadline demands.
+// expireCandle advances the candle auction to its next state when its deadline has passed.
 func (m *Market) expireCandle(e *Env) {
 	a := &m.Candle
 	switch a.State {
@@ -274,9 +278,9 @@ func (m *Market) expireCandle(e *Env) {
 	}
 }
 
-// closeCandle draws the moment at which the auction closed. Later bids do not count.
-// The winners get leases of one worker, which is drawn from the same seed. All others
-// get their reserved money back.
+// closeCandle ends a candle auction. It draws the moment at which the auction closed, and ignores later bids. All
+// winners get leases of the same worker, which is drawn from the same seed. The other bidders get their reserved money
+// back.
 func (m *Market) closeCandle(e *Env, sigma [48]byte, seed [32]byte) {
 	a := &m.Candle
 	l := &CandleClose{Number: a.Number, EndingAt: a.EndingAt, DrawnAt: e.Now, Sigma: sigma, Bids: a.Bids}
