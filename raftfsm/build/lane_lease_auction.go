@@ -320,18 +320,17 @@ func (m *Market) closeCandle(e *Env, sigma [48]byte, seed [32]byte) {
 	*a = Candle{Number: a.Number, Last: l}
 }
 
-// DrawnWorker draws the worker for a lease: of the free ones, of which there must be at
-// least one, the one with the lowest H("lease-worker" ‖ seed ‖ worker). An operator who
-// learns the signature early can withdraw its own worker from the draw, but that
-// changes nothing in the order of the others.
+// DrawnWorker draws the worker for a lease from free, which must not be empty. It returns the worker with the lowest
+// H("lease-worker" ‖ seed ‖ worker). An operator that learns the seed early can withdraw its own worker from the
+// draw, but cannot change the order of the other workers.
 func DrawnWorker(seed [32]byte, free []ID) ID {
 	rank := func(worker ID) ID { return wire.NewHasher("lease-worker").Fixed(seed).Fixed(worker).Sum() }
 	return slices.MinFunc(free, func(a, b ID) int { return wire.Compare32(rank(a), rank(b)) })
 }
 
-// leasable lists the workers that can be leased, sorted. They take work, have no lease
-// in any pool that runs or is to come, and do not belong to a winner's operator,
-// because a worker never builds for its own operator.
+// leasable returns the workers that can be leased, sorted by id. Such a worker takes work, and has no current or future
+// lease in any pool. It also must not belong to a winner's operator, because a worker never builds for its own
+// operator.
 func (m *Market) leasable(e *Env, winners []auction.CandleBid) []ID {
 	reserved, own := e.Reserved(), map[string]bool{}
 	for _, b := range winners {
@@ -353,19 +352,21 @@ func (m *Market) leasable(e *Env, winners []auction.CandleBid) []ID {
 	return free
 }
 
-// leastUnleased is how many domains must have a worker without a lease, since RulesSecured: 1 + k
-// + 3 with the usual two validators.
+// leastUnleased is how many independent parties must keep a worker without a lease, since RulesSecured. It is enough
+// for a builder, the usual two validators and a panel of three.
 const leastUnleased = 6
 
 // Under RuleLeaseDeposits a pool may rank bids that return. The holder still pays the worker a rent, which is
 // the least bid of the auction. If the treasury paid it, a worker's operator could lease it under another name and
 // live on the farm's money. If nobody paid it, whoever has credits could hold workers for ever at no cost.
 
-// flagDeposit is the bit of a pool's lane byte that says that bids for its leases are deposits.
+// flagDeposit is a bit in the encoded lane of a lease pool. It is set if bids for the pool's leases are refundable
+// deposits.
 const flagDeposit = 0x40
 
-// LeastBid is the least bid for a period in the auction that takes bids now. In a pool with deposits it is the
-// rent too. The first bid fixes it there, so that all bidders know what they will pay.
+// LeastBid returns the minimum bid per period in the current or next lease auction. In a pool whose bids are refundable
+// deposits, this amount is also the rent. In such a pool an auction's first bid fixes the amount, so that all bidders
+// know what they will pay.
 func (m *Market) LeastBid(e *Env) escrow.Credits {
 	if m.Candle.Rent > 0 {
 		return m.Candle.Rent
@@ -373,7 +374,8 @@ func (m *Market) LeastBid(e *Env) escrow.Credits {
 	return e.leastLease()
 }
 
-// reservedFor is what a valid bid reserves: its total, and the rent of a pool with deposits.
+// reservedFor returns the amount that is put on hold for a valid bid: the bid's total, plus the rent for its periods if
+// the pool's bids are refundable deposits.
 func reservedFor(bid auction.CandleBid, rent escrow.Credits) (escrow.Credits, error) {
 	total, err := bid.Total()
 	if err != nil {
@@ -382,7 +384,8 @@ func reservedFor(bid auction.CandleBid, rent escrow.Credits) (escrow.Credits, er
 	return total.Add(rent * escrow.Credits(bid.Last-bid.First+1)) // in range: the rent is at most the bid
 }
 
-// lockDeposit holds a lease's deposit, if it has one. The caller has checked that the holder has it.
+// lockDeposit puts a lease's deposit on hold, if the lease has one. The caller has checked that the holder has enough
+// credits.
 func (r *Reservation) lockDeposit(e *Env, id escrow.TransferID) {
 	if r.Deposit > 0 {
 		r.DepositHold = id
@@ -397,7 +400,8 @@ func (r *Reservation) returnDeposit(e *Env) {
 	}
 }
 
-// giveBack voids holds of a market and forgets them.
+// giveBack releases a market's ledger holds, so that their owners get the credits back, and removes the holds from the
+// ledger.
 func (e *Env) giveBack(holds ...escrow.TransferID) {
 	for _, id := range holds {
 		must(e.Ledger.Void(id))

@@ -8,12 +8,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// TicketHolder is how many tickets an account has that were not drawn yet.
+// TicketHolder records how many lottery tickets an account has that were not drawn yet.
 type TicketHolder struct {
 	Owner   ID
 	Tickets uint64
-	// Holds are the amounts reserved for the tickets, one per ticket, in pools where only
-	// drawn tickets are paid.
+	// Holds has one ledger hold for each ticket, which reserves the ticket's price. It is used only in pools where a ticket
+	// is paid when it is drawn.
 	Holds []escrow.TransferID
 }
 
@@ -43,7 +43,7 @@ func (s *Slot) Code(c *wire.Coder) {
 	c.Bytes32(&s.Build)
 }
 
-// TicketDraw is a draw with everything that is needed to repeat it.
+// TicketDraw is the record of a lottery draw, with all data needed to repeat it.
 type TicketDraw struct {
 	Number   uint64
 	Sigma    [48]byte          // the beacon's signature; its SHA-256 is the seed
@@ -93,7 +93,7 @@ type Lottery struct {
 	Drawn    []TicketDraw   // the last draws
 }
 
-// Bounds of a lottery.
+// These constants limit the size of a lottery's state.
 const (
 	maxHolders     = 1024 // accounts with tickets
 	maxPurchase    = 1000 // tickets at once
@@ -139,11 +139,10 @@ func (l *Lottery) Code(c *wire.Coder) {
 
 func (l *Lottery) demands() bool { return l.Awaiting }
 
-// Buy sells tickets at the pool's price. If all tickets are paid, the price goes to the
-// treasury at once. If only drawn tickets are paid, it is reserved and goes to the
-// treasury when the ticket is drawn. Tickets that are bought while a draw waits for its
-// signature take part in the next draw, because the buyer may know the signature
-// already.
+// Buy sells lottery tickets at the pool's price. If the pool charges for every ticket, the price goes to the treasury
+// at once. If it charges only for drawn tickets, the price is reserved, and goes to the treasury when the ticket is
+// drawn. Tickets that are bought while a draw waits for its signature take part only in the next draw, because the
+// buyer may already know the signature.
 func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 	l, rules := &m.Lottery, &e.Pool.Lottery
 	if e.Pool.Lane != LaneLottery {
@@ -188,7 +187,7 @@ func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// room checks that an owner may have so many tickets more.
+// room returns a refusal if count more tickets would exceed a limit of the pool or of the owner.
 func (l *Lottery) room(owner ID, count uint64, rule auction.TicketRule) Outcome {
 	tickets, held, own := count, count, count
 	for i := range l.Holders {
@@ -212,9 +211,9 @@ func (l *Lottery) room(owner ID, count uint64, rule auction.TicketRule) Outcome 
 	return Outcome{}
 }
 
-// Admitted returns the waiting builds that may go on now, in order and at most places
-// of them. First come builds that have a slot and still wait for a worker. Then, for
-// each next slot, comes the oldest build of its owner.
+// Admitted returns the waiting builds of a lottery pool that may start now, in order. It returns at most `places`
+// builds. First come the builds that already have a drawn slot and still wait for a worker. Then each further drawn
+// slot goes to the oldest build of the slot's owner.
 func (m *Market) Admitted(e *Env, waiting []*Build, places int) []*Build {
 	l := &m.Lottery
 	var out []*Build
@@ -240,7 +239,7 @@ func (m *Market) Admitted(e *Env, waiting []*Build, places int) []*Build {
 	return out
 }
 
-// take gives the first slot to a build.
+// take gives the first upcoming lottery slot to a build.
 func (m *Market) take(e *Env, b *Build) {
 	l := &m.Lottery
 	e.Touch()
@@ -264,9 +263,9 @@ func (l *Lottery) upcomingOf(owner ID) (n int) {
 	return n
 }
 
-// entrants are the holders with more waiting builds than slots, each for as many slots
-// as it lacks. So no ticket is drawn for an owner who has nothing to build, and such an
-// owner causes no draws.
+// entrants returns the ticket holders that take part in the next draw: those with more waiting builds than drawn slots.
+// Each can win only as many slots as it still needs. So an owner with nothing to build has no ticket drawn, and causes
+// no draws.
 func (l *Lottery) entrants(waiting map[ID][]*Build) []auction.Holding {
 	var out []auction.Holding
 	for i := range l.Holders {
@@ -278,7 +277,7 @@ func (l *Lottery) entrants(waiting map[ID][]*Build) []auction.Holding {
 	return out
 }
 
-// others says whether the first slot keeps anybody else waiting.
+// others reports whether the first upcoming slot keeps another account's builds waiting.
 func (l *Lottery) others(waiting map[ID][]*Build) bool {
 	for _, s := range l.Upcoming[1:] {
 		if s.Owner != l.Upcoming[0].Owner && len(waiting[s.Owner]) > 0 {
@@ -288,9 +287,8 @@ func (l *Lottery) others(waiting map[ID][]*Build) bool {
 	return len(l.entrants(waiting)) > 0
 }
 
-// await asks for a draw if slots are wanted, and fixes which tickets take part. If the
-// first slot's owner has nothing to build while others wait, it sets the deadline for
-// using the slot.
+// await requests a lottery draw if builds need slots, and fixes which tickets take part. If the first slot's owner has
+// nothing to build while other accounts wait, it also sets the deadline for using that slot.
 func (m *Market) await(e *Env, waiting map[ID][]*Build) {
 	l := &m.Lottery
 	if !l.Awaiting && len(l.Upcoming) <= int(e.Pool.Lottery.Lookahead) {
@@ -306,9 +304,9 @@ func (m *Market) await(e *Env, waiting map[ID][]*Build) {
 	}
 }
 
-// drawTickets fills the next slots. Each slot uses up a ticket. If only drawn tickets
-// are paid, they are paid now, even if the slot is not used later. Otherwise owners of
-// tickets could keep others waiting for free.
+// drawTickets draws the owners of the next slots. Each slot uses up a ticket. If the pool charges only for drawn
+// tickets, they are paid now, even if the slot is never used. Otherwise ticket owners could keep other accounts waiting
+// at no cost.
 func (m *Market) drawTickets(e *Env, sigma [48]byte, seed [32]byte) {
 	l := &m.Lottery
 	d := TicketDraw{Number: l.Draws, Sigma: sigma, Holdings: l.Pending, Wanted: l.Wanted}
@@ -338,7 +336,7 @@ func (m *Market) drawTickets(e *Env, sigma [48]byte, seed [32]byte) {
 	}
 }
 
-// holder finds an account's tickets.
+// holder returns the index of an account in l.Holders, and whether the account is listed there.
 func (l *Lottery) holder(owner ID) (int, bool) {
 	return slices.BinarySearchFunc(l.Holders, owner, func(h TicketHolder, id ID) int { return wire.Compare32(h.Owner, id) })
 }

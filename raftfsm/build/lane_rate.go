@@ -9,10 +9,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// RateRules are a rate pool's. A rate is in micro-credits for a core-second. Only under RuleRates.
+// RateRules are the settings of a rate pool, which charges for each build by its running time. Rates are in
+// micro-credits per core-second. Rate pools exist only under RuleRates.
 type RateRules struct {
 	EpochMillis int64 // how long after an epoch standing asks can be replaced
-	// ValidatorRate is what validators earn. A worker that asks more is not eligible, so no builder earns more.
+	// ValidatorRate is the rate at which validators are paid. A worker that asks for a higher rate is not eligible, so no
+	// builder earns more either.
 	ValidatorRate escrow.Credits
 	FixedMillis   int64  // paid for each run beside its time, for fetching and storing
 	Multiple      uint32 // a run is stopped after this multiple of the declared time
@@ -20,7 +22,7 @@ type RateRules struct {
 	CoreBytes     uint64 // declared memory counts as one core for each so many bytes, if that is more than the declared cores
 }
 
-// DefaultRateRules are the rules of a rate pool unless its maker chooses others.
+// DefaultRateRules returns the settings that a rate pool has unless its creator chooses others.
 func DefaultRateRules() RateRules {
 	return RateRules{EpochMillis: 10_000, ValidatorRate: 20_000, FixedMillis: 20, Multiple: 4, FloorMillis: 2_500, CoreBytes: 4 << 30}
 }
@@ -35,7 +37,7 @@ func (r *RateRules) Code(c *wire.Coder) {
 	c.U64(&r.CoreBytes)
 }
 
-// Bounds of a rate pool's rules.
+// These constants limit the fields of RateRules.
 const (
 	maxRate        = 1 << 36
 	maxFixedMillis = 60_000
@@ -62,19 +64,20 @@ func (r *RateRules) validate() error {
 	return nil
 }
 
-// LimitMillis is when a run with these terms is stopped, and the most time that it is paid for.
+// LimitMillis returns the time limit of a run with terms t. The run is stopped at that limit, and is paid for at most
+// that time.
 func (r *RateRules) LimitMillis(t *Terms) int64 {
 	return min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
 }
 
-// PaidCPUMillis is for how many thousandths of a core a run of this size is paid. It is at least one core,
-// because a run takes a worker's slot whatever it declares.
+// PaidCPUMillis returns the number of cores for which a run of size s is paid, in thousandths of a core. It is at least
+// one core, because a run occupies a worker's slot whatever size it declares.
 func (r *RateRules) PaidCPUMillis(s Size) int64 {
 	return int64(max(1000, uint64(s.CPUMillis), s.MemoryBytes*1000/r.CoreBytes))
 }
 
-// Cost is what one run earns at a rate: ⌊rate · cores · (fixed part + time)⌋. If that overflows, it is more than
-// anybody can pay.
+// Cost returns the pay for one run at a rate: ⌊rate · cores · (FixedMillis + millis)⌋. On overflow it returns an
+// amount that is larger than anybody can pay.
 func (r *RateRules) Cost(rate escrow.Credits, s Size, millis int64) escrow.Credits {
 	cost, err := rate.MulDivFloor(r.PaidCPUMillis(s)*(r.FixedMillis+millis), 1_000_000)
 	if err != nil {
@@ -83,12 +86,13 @@ func (r *RateRules) Cost(rate escrow.Credits, s Size, millis int64) escrow.Credi
 	return min(cost, maxAmount+1)
 }
 
-// Most is the most that one run with these terms can earn. It is the terms' maximum price R.
+// Most returns the highest pay for one run with terms t. In a rate pool, this amount is the build's maximum price.
 func (r *RateRules) Most(t *Terms) escrow.Credits {
 	return r.Cost(r.ValidatorRate, t.Size, r.LimitMillis(t))
 }
 
-// LimitMillis is when a run with these terms is stopped in the pool.
+// LimitMillis returns the time limit of a run with terms t in this pool. In a rate pool it may be shorter than the
+// action's timeout.
 func (p *Pool) LimitMillis(t *Terms) int64 {
 	if p.Lane == LaneRate {
 		return p.Rate.LimitMillis(t)
@@ -109,9 +113,9 @@ func (p *Pool) LeastBudget(farm *Params, t *Terms) escrow.Credits {
 	return min(runs, maxAmount) + t.Reserve
 }
 
-// Stopped says that a rate pool ended the build at its multiple of the declared time, before the action's own timeout.
-// That says nothing about the action, so such a build answers no later submission. It also counts if only some runs
-// were stopped and no result was verified.
+// Stopped reports whether a rate pool ended the build at the pool's own time limit, before the action's timeout. Such a
+// result tells nothing about the action, so it is not reused for later submissions. Stopped is also true if only some
+// runs hit the limit and no result was verified.
 func (b *Build) Stopped(pool *Pool) bool {
 	if b.Verdict == 0 || b.Verdict == Cancelled || b.Contest != nil || pool.LimitMillis(&b.Terms) == b.Terms.TimeoutMillis {
 		return false

@@ -10,13 +10,15 @@ import (
 // This file has the asks of a rate pool, under RuleRates. An open ask stands until its worker replaces it. Only a
 // sealed ask begins an epoch, so a pool whose workers keep their rates has none, and no build waits for one.
 
-// bondSeconds is the bond of an ask in a rate pool, in core-seconds at the validators' rate.
+// bondSeconds is the size of the bond for an ask in a rate pool. The bond is the price of this many core-seconds at the
+// validators' rate.
 const bondSeconds = 60
 
-// Asks says that workers of the lane seal standing asks.
+// Asks reports whether workers in this lane send sealed asks, which are price offers for many builds. That is so in
+// batch pools and rate pools.
 func (l Lane) Asks() bool { return l == LaneBatch || l == LaneRate }
 
-// askStake is the most that an ask's bond holds.
+// askStake returns the largest bond that an ask in this pool locks.
 func (p *Pool) askStake() escrow.Credits {
 	if p.Lane == LaneRate {
 		return bondSeconds * p.Rate.ValidatorRate
@@ -24,7 +26,8 @@ func (p *Pool) askStake() escrow.Credits {
 	return p.Batch.Reserve
 }
 
-// cannotAsk says that a worker's asks are not taken. A leased worker may ask in a rate pool, where it validates for all.
+// cannotAsk reports whether the pool refuses a worker's asks, because the worker is unavailable or leased. A leased
+// worker may still ask in a rate pool, because it validates for all requesters there.
 func (e *Env) cannotAsk(w *Worker) bool {
 	if w != nil && e.Pool.Lane == LaneRate {
 		return e.gone(w, w.LeasedTo)
@@ -32,7 +35,8 @@ func (e *Env) cannotAsk(w *Worker) bool {
 	return e.gone(w, ID{})
 }
 
-// Rates are the asks that stand in a rate pool, sorted by worker. Callers must not change them.
+// Rates returns the asks (workers' price offers) that are in force in a rate pool, sorted by worker. Callers must not
+// change them.
 func (m *Market) Rates() []Ask {
 	if m.Epoch.Last == nil {
 		return nil
@@ -40,7 +44,7 @@ func (m *Market) Rates() []Ask {
 	return m.Epoch.Last.Asks
 }
 
-// Rate is a worker's standing ask in a rate pool, if it has one.
+// Rate returns the rate that a worker currently asks in a rate pool. stands is false if the worker has no ask in force.
 func (m *Market) Rate(worker ID) (rate escrow.Credits, stands bool) {
 	if i, ok := findAsk(m.Rates(), worker); ok {
 		return m.Rates()[i].Price, true
@@ -48,13 +52,14 @@ func (m *Market) Rate(worker ID) (rate escrow.Credits, stands bool) {
 	return 0, false
 }
 
-// Awaits says that a worker has sealed an ask which does not stand yet, or which it has yet to open.
+// Awaits reports whether a worker has a pending ask: one that it has sealed, but that is not revealed or not in force
+// yet.
 func (p *Epoch) Awaits(worker ID) bool {
 	_, opening := findAsk(p.Asks, worker)
 	return opening || p.SealedBy(worker) || p.late(worker) >= 0
 }
 
-// declines says that a worker wants more than the pool's validators earn.
+// declines reports whether a worker demands more than the pool pays its validators.
 func (e *Env) declines(w *Worker) bool {
 	if e.Pool.Lane != LaneRate {
 		return w.MinFee > e.Params.ValidatorFee
@@ -63,8 +68,9 @@ func (e *Env) declines(w *Worker) bool {
 	return rate > e.Pool.Rate.ValidatorRate
 }
 
-// gatherRates sets when the sealed asks of a rate pool are opened. A first ask waits only for the time for bids. An ask
-// that replaces another also waits until the standing ones are an epoch old.
+// gatherRates schedules the time at which the sealed asks of a rate pool are revealed. A worker's first ask waits only
+// for the bidding period. An ask that replaces an earlier one also waits until the current asks have been in force for
+// an epoch.
 func (m *Market) gatherRates(e *Env) {
 	p := &m.Epoch
 	if e.Pool.Lane != LaneRate || p.State == EpochOpening || len(p.Next) == 0 {
@@ -79,7 +85,8 @@ func (m *Market) gatherRates(e *Env) {
 	}
 }
 
-// stand ends an epoch of a rate pool. Its open asks take the place of their workers' earlier ones, and their bonds return.
+// stand ends an epoch of a rate pool. The revealed asks replace their workers' earlier asks, and their bonds are
+// released.
 func (p *Epoch) stand(e *Env) {
 	var asks []Ask
 	for _, a := range e.Market.Rates() {

@@ -14,10 +14,12 @@ import (
 // firstAsksMillis is how long a build waits at most for the first asks of a new pool's workers.
 const firstAsksMillis = 5_000
 
-// maxDefaults is how often one domain may give a build up. Each time is fined, and the fault may be the build's.
+// maxDefaults is how many times one party (domain) may give up the same build in a rate pool. More than one time is
+// allowed, because each is fined and the fault may be the build's.
 const maxDefaults = 2
 
-// Bars reports whether a domain has given a queued build of a rate pool up so often that it never gets it again.
+// Bars reports whether a party (domain) has given up this build of a rate pool so many times that it may not get the
+// build again.
 func (b *Build) Bars(domain string) bool { return b.defaults(domain) >= maxDefaults }
 
 func (b *Build) defaults(domain string) (n int) {
@@ -29,7 +31,8 @@ func (b *Build) defaults(domain string) (n int) {
 	return n
 }
 
-// forTerms returns the Env for a build with these terms. In a rate pool, the build's size sets the fees.
+// forTerms returns the Env for a build with terms t. It differs from e only in a rate pool, where the fees depend on
+// the build's size.
 func (e *Env) forTerms(t *Terms) *Env {
 	if e.Pool.Lane != LaneRate {
 		return e
@@ -39,9 +42,9 @@ func (e *Env) forTerms(t *Terms) *Env {
 	return &own
 }
 
-// Award gives waiting builds of a rate pool to free workers, in queue order. drawing counts the builds that wait for
-// their draw: each will take a slot. spared slots are left to other pools. A build costs O(workers) only if some free
-// worker may suit it, and at most maxKinds such builds are passed over.
+// Award gives waiting builds of a rate pool to free workers, in queue order. drawing is the number of builds that wait
+// for a draw of their builder; each of them will take a slot. spared is the number of slots to leave free for other
+// pools. A build costs O(workers) only if some free worker may suit it, and Award skips at most maxKinds such builds.
 func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 	free := freeWorkers{holders: map[ID]bool{}, stakes: map[need]escrow.Credits{}}
 	slots := -drawing - spared
@@ -79,7 +82,8 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 	}
 }
 
-// needsAsMuch says that no worker can begin the build if none can begin the other, which nobody has given up.
+// needsAsMuch reports whether b is at least as demanding as o, so that no worker can begin b if none can begin o. It is
+// false if a worker has already tried o.
 func (b *Build) needsAsMuch(o *Build) bool {
 	if len(o.Attempts) > 0 || b.Terms.Reserve < o.Terms.Reserve || b.Terms.Size.Millis < o.Terms.Size.Millis {
 		return false
@@ -89,20 +93,21 @@ func (b *Build) needsAsMuch(o *Build) bool {
 	return k == kindOf(o)
 }
 
-// freeWorkers are the workers with a free slot and an ask of at most the validators' rate.
+// freeWorkers holds the workers of a rate pool that have a free slot and ask for at most the validators' rate.
 type freeWorkers struct {
 	all     []*Worker
 	holders map[ID]bool             // the accounts that have leased one
 	stakes  map[need]escrow.Credits // caches mostStake
 }
 
-// need is what a build demands of its builder, apart from stake.
+// need holds a build's requirements for its builder, apart from stake.
 type need struct {
 	platform, kind, operator string
 	holder                   ID // the requester, if it has leased a free worker
 }
 
-// mostStake is the most that one of the free workers which suit a build can put up, or −1.
+// mostStake returns the largest stake that any free worker which suits the build can lock, or −1 if no free worker
+// suits it.
 func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
 	n := need{platform: b.Terms.Platform, kind: b.Terms.Kind, operator: b.Operator}
 	if f.holders[b.Requester] {
@@ -121,8 +126,9 @@ func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
 	return most
 }
 
-// freeAsks returns the build's field, and the standing asks of its workers that can begin it now. Domains that have
-// given the build up are left out while another one has an ask, and for good after maxDefaults times.
+// freeAsks returns the build's eligible workers, and the asks of those among them that can begin the build now. Parties
+// (domains) that have given up the build are left out as long as another party has an ask. After giving up maxDefaults
+// times, they are always left out.
 func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
 	f, out := b.field(e, e.wholeStake)
 	if out.Code != Done {
@@ -150,8 +156,9 @@ func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
 	return f, failed
 }
 
-// awaitsFirstAsks says that a new build waits a moment, because an eligible worker has no ask yet: before the pool's
-// first award, or while an epoch may bring a second operator. The fastest worker would be paid the validators' rate otherwise.
+// awaitsFirstAsks reports whether a new build in a rate pool should wait briefly, because an eligible worker has no ask
+// yet. It waits before the pool's first award, or while pending asks may bring a second operator. Otherwise the first
+// worker to ask would have no rival, and would be paid the full validators' rate.
 func (b *Build) awaitsFirstAsks(e *Env, f *Field) bool {
 	m := e.Market
 	if e.Now >= b.SubmittedAt+firstAsksMillis || len(m.Index) > 0 && m.Epoch.State == EpochIdle {
@@ -168,14 +175,16 @@ func (b *Build) awaitsFirstAsks(e *Env, f *Field) bool {
 	return lacking && (len(m.Index) == 0 || len(operators) < 2)
 }
 
-// rank clears the asks as bids for something that is worth the validators' rate.
+// rank ranks the asks of a rate pool by clearing them as a second-price auction, with the validators' rate as the
+// maximum price.
 func rank(p *Pool, bids []auction.Bid, sigma [48]byte) auction.Outcome {
 	outcome, err := auction.Clear(bids, auction.Constant(p.Rate.ValidatorRate), sigma[:])
 	must(err) // one ask for each worker, and its range was checked when it was opened
 	return outcome
 }
 
-// leading returns the best ask of each of the first m+1 operators. The others decide nothing.
+// leading returns the best ask of each of the first m+1 operators, where the builder is drawn among the best m. The
+// remaining asks affect neither the winner nor the price.
 func leading(p *Pool, o auction.Outcome) (best []auction.Ranked) {
 	for _, r := range o.Ranking {
 		if len(best) <= int(max(1, p.Settings.Chance)) && !slices.ContainsFunc(best, func(x auction.Ranked) bool { return x.Operator == r.Operator }) {
@@ -185,13 +194,14 @@ func leading(p *Pool, o auction.Outcome) (best []auction.Ranked) {
 	return best
 }
 
-// needsDraw says that more than one operator could win.
+// needsDraw reports whether more than one operator could win, so that the builder must be drawn.
 func needsDraw(p *Pool, bids []auction.Bid) bool {
 	best := leading(p, rank(p, bids, [48]byte{}))
 	return len(best) > 2 || len(best) == 2 && best[0].Price == best[1].Price
 }
 
-// drawRate awards a build after its draw, among the workers that are free by then.
+// drawRate awards a build of a rate pool once the signature for its draw has arrived. It chooses among the workers that
+// are free at that time.
 func (b *Build) drawRate(e *Env, signature [48]byte, seed [32]byte) {
 	f, bids := b.freeAsks(e)
 	if len(bids) == 0 {
@@ -202,7 +212,8 @@ func (b *Build) drawRate(e *Env, signature [48]byte, seed [32]byte) {
 	b.awardRate(e, &f, bids, seed)
 }
 
-// awardRate gives the build to the winner, and fixes the rate that it is paid. The record keeps the leading asks as bids.
+// awardRate gives a build of a rate pool to the winning ask, and fixes the rate at which the builder is paid. The build
+// records the best asks as its bids.
 func (b *Build) awardRate(e *Env, f *Field, bids []auction.Bid, seed [32]byte) {
 	outcome := rank(e.Pool, bids, b.Sigma).Among(int(e.Pool.Settings.Chance), seed)
 	winner, _ := outcome.Winner()

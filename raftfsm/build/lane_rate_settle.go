@@ -10,12 +10,13 @@ import (
 
 // This file says what runs earn and owe in a rate pool, under RuleRates.
 
-// clockSlackMillis is by how much a reported time may exceed the farm's, which advances in ticks and stands still
-// while a leader is elected.
+// clockSlackMillis is by how much a worker's reported running time may exceed the farm time that has passed. The slack
+// is needed because farm time advances in ticks, and stands still while a leader is elected.
 const clockSlackMillis = 2_000
 
-// PaidMillis is the time for which an attempt of a rate pool is paid, if it earns anything: the median of the
-// declaration and the times that other workers reported. Of a cancelled build it is the farm time since its start.
+// PaidMillis returns the time for which an attempt in a rate pool is paid, if it is paid at all. That is the median of
+// the declared time and the times that the other workers reported. For a cancelled build it is the farm time from the
+// attempt's start to the cancellation.
 func (b *Build) PaidMillis(p *Pool, a *Attempt) int64 {
 	if b.Verdict == Cancelled {
 		if a.StartedAt == 0 {
@@ -26,7 +27,8 @@ func (b *Build) PaidMillis(p *Pool, a *Attempt) int64 {
 	return median(append(b.reports(p, a), b.Terms.Size.Millis))
 }
 
-// reports are the times that other workers than an attempt's have reported, as far as they count.
+// reports returns the running times that workers other than a's have reported. Each is capped at the time that the farm
+// observed, and at the time limit.
 func (b *Build) reports(p *Pool, a *Attempt) (times []int64) {
 	limit := p.LimitMillis(&b.Terms)
 	for i := range b.Attempts {
@@ -38,12 +40,13 @@ func (b *Build) reports(p *Pool, a *Attempt) (times []int64) {
 	return times
 }
 
-// runCost is what an attempt's run earns at a rate.
+// runCost returns the pay for an attempt's run at the given rate.
 func (b *Build) runCost(p *Pool, rate escrow.Credits, a *Attempt) escrow.Credits {
 	return p.Rate.Cost(rate, b.Terms.Size, b.PaidMillis(p, a))
 }
 
-// fee is what one run of an attempt earns on a seat: f, or in a rate pool the validators' rate for its time.
+// fee returns the pay for one run of a validator or panel member. That is the validator's fee, or in a rate pool the
+// validators' rate for the run's time.
 func (b *Build) fee(e *Env, a *Attempt) escrow.Credits {
 	if e.Pool.Lane != LaneRate {
 		return e.Params.ValidatorFee
@@ -51,7 +54,7 @@ func (b *Build) fee(e *Env, a *Attempt) escrow.Credits {
 	return b.runCost(e.Pool, e.Pool.Rate.ValidatorRate, a)
 }
 
-// mostFee is the most that one run on a seat can earn.
+// mostFee returns the highest possible pay for one run of a validator or panel member.
 func (e *Env) mostFee(t *Terms) escrow.Credits {
 	if e.Pool.Lane != LaneRate {
 		return e.Params.ValidatorFee
@@ -61,8 +64,8 @@ func (e *Env) mostFee(t *Terms) escrow.Credits {
 
 // fineLimits fines each run in a rate pool that reported hitting a limit, if another run of the build finished within
 // the limits. The fine is the validators' rate for the other runs' time, so a false report saves nothing. A machine
-// that is less than twice as slow as the others only loses its pay, unless it is the builder and the build may go
-// unchecked.
+// that may be less than twice as slow as the others is not fined, and only loses its pay. That exception does not apply
+// to the builder of a build that may go unchecked.
 func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	if _, ends := b.ends(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.limits(b.Delivered)) {
 		return
@@ -84,8 +87,9 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
-// causedRecheck says that an attempt is the recheck of a worker whose first run ended, in a build of a rate pool that is
-// judged to hit its limit. It earns nothing: a made-up result is not fined there, and would buy its author a paid run.
+// causedRecheck reports whether a is the recheck of a worker whose first run claimed to finish, in a rate pool's build
+// that is judged to hit its limit. Such a recheck is not paid. A made-up result is not fined in that case, so it would
+// otherwise earn its author a paid run.
 func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
 	if e.Pool.Lane != LaneRate || a.Round != RoundRecheck || !b.endedFirst(a.Worker) {
 		return false
@@ -94,12 +98,12 @@ func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
 	return ok && b.limits(judged)
 }
 
-// endedFirst says that a worker's first run hit no limit.
+// endedFirst reports whether a worker's first run of the build finished without hitting a limit.
 func (b *Build) endedFirst(worker ID) bool {
 	return slices.ContainsFunc(b.parties(), func(a *Attempt) bool { return a.Worker == worker && !a.limited() })
 }
 
-// Estimate is what a build in a rate pool would cost at present.
+// Estimate is the expected cost of a build in a rate pool at the current rates.
 type Estimate struct {
 	Rate       escrow.Credits // that the builder would be paid if all workers were free
 	Builder    escrow.Credits // for the declared time
@@ -107,8 +111,8 @@ type Estimate struct {
 	Most       escrow.Credits // the least budget: every run lasts until it is stopped, and results are disputed
 }
 
-// Estimate says what a build with these terms would cost in a rate pool, if it takes the declared time. present says
-// whether a worker takes work; nil stands for all.
+// Estimate returns the expected cost of a build with terms t in a rate pool, if the build takes its declared time.
+// present reports whether a worker takes work; nil means that all workers do.
 func (m *Market) Estimate(p *Pool, t *Terms, present func(worker ID) bool) Estimate {
 	r := &p.Rate
 	asks := slices.DeleteFunc(slices.Clone(m.Rates()), func(a Ask) bool { return a.Price > r.ValidatorRate || present != nil && !present(a.Worker) })

@@ -8,15 +8,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Resale is what the holders of a pool's leases or tickets offer to others, under RuleResale. Its prices
-// stay out of the price index, because one person with two accounts could set them at no cost.
+// Resale holds the offers in which holders resell a pool's leases or tickets, under RuleResale. Resale prices are not
+// recorded in the price index, because one person with two accounts could set them at no cost.
 type Resale struct {
 	Made   uint64  // offers so far; the count numbers them
 	Sales  uint64  // so far; the count makes their transfer ids unique
 	Offers []Offer // by number; at most one for each lease, and one for each holder of tickets
 }
 
-// Offer is a lease or some tickets for sale. Its price never changes: another price is another offer.
+// Offer is an offer to resell a lease or some lottery tickets. Its price never changes: a new price needs a new offer.
 type Offer struct {
 	Number uint64
 	Seller ID
@@ -55,8 +55,8 @@ func (r *Resale) Code(c *wire.Coder) {
 	}
 }
 
-// codeFlagged codes a boolean, and in the same byte whether a later rule's fields follow. Without those the byte
-// is the boolean's, as in the releases.
+// codeFlagged encodes or decodes a boolean and a second flag in one byte. The second flag says whether optional fields
+// of a later rule follow, and is returned. Without those fields the byte is a plain boolean, as in earlier releases.
 func codeFlagged(c *wire.Coder, flag *bool, more bool) (follow bool) {
 	var flags uint8
 	if *flag {
@@ -76,13 +76,13 @@ func codeFlagged(c *wire.Coder, flag *bool, more bool) (follow bool) {
 	return flags&2 != 0
 }
 
-// Key names an auctioned lease.
+// Key returns the key that identifies a lease which was sold in an auction.
 func (r *Reservation) Key() LeaseKey { return LeaseKey{r.Auction, r.Until} }
 
-// Left is the number of paid periods that have not ended. The running one counts.
+// Left returns the number of the lease's paid periods that have not ended, including the current one.
 func (r *Reservation) Left() uint64 { return uint64(len(r.Holds)) - uint64(max(1, r.Begun)-1) }
 
-// Lease finds a lease that runs or is to come, or returns nil.
+// Lease returns the current or future lease with the given key, or nil.
 func (m *Market) Lease(key LeaseKey) *Reservation {
 	if i := slices.IndexFunc(m.Leases, func(r Reservation) bool { return r.Key() == key }); i >= 0 {
 		return &m.Leases[i]
@@ -115,7 +115,7 @@ func (m *Market) Offer(e *Env, seller ID, p *MakeOffer) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// offer finds an offer that stands.
+// offer returns the open resale offer with the given number, or a refusal.
 func (m *Market) offer(number uint64) (*Offer, Outcome) {
 	if i := slices.IndexFunc(m.Resale.Offers, func(o Offer) bool { return o.Number == number }); i >= 0 {
 		return &m.Resale.Offers[i], Outcome{}
@@ -150,7 +150,8 @@ func (m *Market) dropOffers(over func(Offer) bool) {
 	m.Resale.Offers = slices.DeleteFunc(m.Resale.Offers, over)
 }
 
-// trimTicketOffers cuts offers down to the tickets that their sellers still hold.
+// trimTicketOffers reduces each resale offer to the number of tickets that its seller still holds, and removes empty
+// offers.
 func (m *Market) trimTicketOffers() {
 	for i := range m.Resale.Offers {
 		o := &m.Resale.Offers[i]
@@ -159,7 +160,7 @@ func (m *Market) trimTicketOffers() {
 	m.dropOffers(func(o Offer) bool { return o.Units == 0 })
 }
 
-// Take buys what is offered. The price and the good change hands together, or nothing changes.
+// Take accepts a resale offer. Either both the payment and the lease or tickets are transferred, or nothing changes.
 func (m *Market) Take(e *Env, buyer ID, p *TakeOffer) Outcome {
 	o, out := m.offer(p.Offer)
 	switch {
@@ -175,8 +176,9 @@ func (m *Market) Take(e *Env, buyer ID, p *TakeOffer) Outcome {
 	return m.takeTickets(e, buyer, o, p.Units)
 }
 
-// takeLease makes the buyer a lease's holder. The seller gets back all that is held for the lease, and the
-// same is held of the buyer. So the rent of a period that is not served returns to whoever holds the lease then.
+// takeLease transfers a resold lease to the buyer. All credits on hold for the lease are released to the seller, and
+// the same amounts are put on hold from the buyer. So if the worker does not serve a period, its rent is refunded to
+// whoever holds the lease at that time.
 func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 	r := m.Lease(o.Lease) // an offer ends with its lease
 	w := e.Worker(r.Worker)
@@ -207,8 +209,8 @@ func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// takeTickets gives the buyer some offered tickets. Tickets of a draw that is demanded stay where they are,
-// because the seller or the buyer may know its signature already.
+// takeTickets transfers some of the offered tickets to the buyer. Tickets that take part in a pending draw cannot be
+// sold, because the seller or the buyer may already know the draw's signature.
 func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	l, rules := &m.Lottery, &e.Pool.Lottery
 	if count < 1 || count > maxPurchase {
@@ -263,7 +265,8 @@ func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// paySeller counts a sale and pays its price, if the buyer has that and what will be held of it.
+// paySeller pays the price of a resale to the seller, and counts the sale. It refuses unless the buyer has the price
+// plus the amount `held`, which the caller will put on hold.
 func (m *Market) paySeller(e *Env, buyer, seller ID, purpose string, price, held escrow.Credits) Outcome {
 	if a, _ := e.Ledger.Account(buyer); a.Available-price < held {
 		return Refuse(CodeFunds, "the price is %s credits and %s more must be held in escrow, but the balance is %s", price, held, a.Available)
@@ -276,7 +279,7 @@ func (m *Market) paySeller(e *Env, buyer, seller ID, purpose string, price, held
 	return Outcome{}
 }
 
-// holdResold holds what the buyer of the last sale will owe for its n-th period or ticket.
+// holdResold puts on hold the amount that the buyer in the latest resale will owe for its n-th lease period or ticket.
 func (m *Market) holdResold(e *Env, buyer, payee ID, purpose string, n int, amount escrow.Credits) escrow.TransferID {
 	id := m.transferID(e, m.Resale.Sales<<16|uint64(n), purpose, buyer, payee)
 	must(e.Ledger.Hold(id, buyer, escrow.FromAvailable, amount))
@@ -291,14 +294,14 @@ func (l *Lottery) ticketsOf(owner ID) uint64 {
 	return 0
 }
 
-// The commands of RuleResale. A requester signs each.
+// These are the commands that RuleResale adds. Each is signed by a requester.
 const (
 	TypeOffer         Type = 73 // offers a lease or tickets
 	TypeWithdrawOffer Type = 74
 	TypeTakeOffer     Type = 75 // buys what is offered
 )
 
-// LeaseKey tells a pool's auctioned leases apart. It stays the same when a lease is sold on.
+// LeaseKey identifies an auctioned lease within its pool. It stays the same when the lease is resold.
 type LeaseKey struct {
 	Auction uint64
 	Until   int64
@@ -307,7 +310,8 @@ type LeaseKey struct {
 // Code is the canonical encoding.
 func (k *LeaseKey) Code(c *wire.Coder) { c.U64(&k.Auction); c.I64(&k.Until) }
 
-// MakeOffer is the payload of TypeOffer. It replaces the sender's offer of the same lease, or of its tickets.
+// MakeOffer is the payload of TypeOffer, which offers a lease or tickets for resale. It replaces the sender's earlier
+// offer for the same lease, or for its tickets.
 type MakeOffer struct {
 	Pool  string
 	Lease LeaseKey       // zero for tickets
@@ -332,7 +336,8 @@ type WithdrawOffer struct {
 // Code is the canonical encoding.
 func (m *WithdrawOffer) Code(c *wire.Coder) { c.String(&m.Pool, MaxNameBytes); c.U64(&m.Offer) }
 
-// TakeOffer is the payload of TypeTakeOffer. It repeats what the buyer saw, and is refused if that has changed.
+// TakeOffer is the payload of TypeTakeOffer, which buys a resale offer. It repeats the terms that the buyer saw, and is
+// refused if they have changed.
 type TakeOffer struct {
 	Pool  string
 	Offer uint64

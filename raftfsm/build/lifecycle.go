@@ -47,8 +47,8 @@ import (
 //	Unsampled            uploader falls silent     Committed, since rules 8
 //	all other verdicts   at once                   Settled
 
-// NextDeadline is the farm time at which Expire has something to do. ok is false if the
-// build waits only for inputs.
+// NextDeadline returns the next farm time at which Expire must be called. ok is false if the build has no deadline, and
+// waits only for commands.
 func (b *Build) NextDeadline() (at int64, ok bool) {
 	earliest := func(t int64) {
 		if t > 0 && (!ok || t < at) {
@@ -70,7 +70,7 @@ func (b *Build) NextDeadline() (at int64, ok bool) {
 	return at, ok
 }
 
-// Expire does one thing or more that is due. The caller repeats it until nothing is
+// Expire handles at least one deadline of the build that has passed. The caller repeats the call until no deadline is
 // due.
 func (b *Build) Expire(e *Env) {
 	switch {
@@ -122,15 +122,15 @@ func (b *Build) expireState(e *Env) {
 	}
 }
 
-// Dispatch lets a queued build go on to its auction or draw. others are the builds that
-// still wait behind it.
+// Dispatch releases a queued build to its auction or to the draw of its builder. others are the builds that still wait
+// behind it in the queue.
 func (b *Build) Dispatch(others []*Build) {
 	b.Dispatched = true
 	b.chargeBehind(others)
 }
 
-// chargeBehind sets what the build pays for its place in the queue if it is awarded:
-// the highest priority extra among the builds behind it (a generalised second price).
+// chargeBehind sets the amount that the build pays for its place in the queue, if it is awarded. That is the highest
+// priority fee among the builds behind it, but at most its own (a generalised second price).
 func (b *Build) chargeBehind(others []*Build) {
 	b.PriorityCharge = 0
 	for _, o := range others {
@@ -140,7 +140,7 @@ func (b *Build) chargeBehind(others []*Build) {
 	}
 }
 
-// Before orders the queue: the higher priority extra first, then the earlier
+// Before reports whether b comes before o in the queue. The higher priority fee comes first, and then the earlier
 // submission.
 func (b *Build) Before(o *Build) bool {
 	if b.Terms.Priority != o.Terms.Priority {
@@ -149,8 +149,8 @@ func (b *Build) Before(o *Build) bool {
 	return b.Sequence < o.Sequence
 }
 
-// Clone copies the record, so that a reader can keep it while the state changes. The copy shares the
-// lists of workers, which grow with the pool: the state replaces such a list and never changes it.
+// Clone returns a copy of the build that a reader can keep while the state changes. The copy shares the lists of
+// workers, which grow with the pool. That is safe, because the state replaces such a list and never modifies it.
 func (b *Build) Clone() *Build {
 	c := *b
 	c.Terms.Value.Steps = slices.Clone(b.Terms.Value.Steps)
@@ -172,7 +172,7 @@ func (b *Build) Clone() *Build {
 // State is a build's state. Numbers are append-only.
 type State uint8
 
-// The states of a build, in the order of its life.
+// These are the states of a build, in the order of its life.
 const (
 	Queued               State = 1  // waits for its turn, then for its auctioneer or, in a private pool, for a machine
 	Bidding              State = 2  // sealed bids are taken
@@ -220,7 +220,7 @@ func (s State) String() string {
 	return fmt.Sprintf("state-%d", uint8(s))
 }
 
-// Delivering says that the verdict is final and its outputs are being uploaded.
+// Delivering reports whether s is a final verdict whose outputs are being uploaded.
 func (s State) Delivering() bool {
 	switch s {
 	case Agreed, Judged, NonDeterministic, EnvironmentDependent, Unsampled:

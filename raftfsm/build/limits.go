@@ -1,7 +1,7 @@
 package build
 
-// Limits of what a build record holds. Each is far above honest use and keeps a record,
-// and so a Raft entry, small.
+// These constants limit the contents of a build record. Each is far above honest use, and keeps a record, and so a Raft
+// entry, small.
 const (
 	MaxPathBytes      = 4096           // PATH_MAX
 	MaxOutputs        = 200_000        // paths of one result, directories expanded
@@ -18,6 +18,6 @@ const (
 	MaxTransfers      = 4 * MaxWorkers // a forfeit or a fine of each worker, and the fees
 )
 
-// MaxManifestBytes bounds an encoded manifest when it is written or read. It is enough
-// for MaxOutputs paths of ordinary length.
+// MaxManifestBytes is the maximum size of an encoded manifest, for writing and for reading. It is enough for MaxOutputs
+// paths of ordinary length.
 const MaxManifestBytes = 64 << 20

@@ -13,7 +13,7 @@ import (
 // TreasuryRule says what happens to the treasury's income.
 type TreasuryRule uint8
 
-// The rules for the treasury's income.
+// These are the rules for the treasury's income.
 const (
 	TreasuryKeep TreasuryRule = 1
 	TreasuryBurn TreasuryRule = 2
@@ -149,18 +149,19 @@ type Worker struct {
 	Machine   string
 	Class     string
 	Platforms []string // roots it offers, sorted: "host", PlatformImages, or image digests
-	// MinFee is the least validator's fee it accepts.
+	// MinFee is the lowest validator's fee that the worker accepts.
 	MinFee escrow.Credits
-	// Absent says that it let an assignment lapse and has not been heard of since. It is
-	// not eligible for builds and is skipped in draws, without pay or penalty.
+	// Absent is true if the worker let an assignment time out and has sent no command since. An absent worker is not
+	// eligible for builds, and draws skip it without pay or penalty.
 	Absent bool
-	// Draining says that it takes no new work.
+	// Draining is true if the worker takes no new work.
 	Draining bool
-	// Slots is how many builds it runs at once.
+	// Slots is how many builds the worker can run at once.
 	Slots uint32
-	// Engaged counts the assignments that it has and has not answered yet.
+	// Engaged is the number of the worker's unfinished assignments.
 	Engaged uint32
-	// LeasedTo is the only account whose builds it serves, or zero for all accounts.
+	// LeasedTo is the account that has leased the worker, which then builds only for that account. It is zero if the worker
+	// is not leased.
 	LeasedTo ID
 }
 
@@ -181,7 +182,8 @@ func (w *Worker) Code(c *wire.Coder) {
 	c.Bytes32(&w.LeasedTo)
 }
 
-// DomainIn is the independence domain that the worker belongs to in pool p.
+// DomainIn returns the independent party (domain) that the worker belongs to in pool p: its machine or its operator,
+// depending on p.Domain.
 func (w *Worker) DomainIn(p *Pool) string {
 	if p.Domain == DomainMachine {
 		return w.Machine
@@ -189,40 +191,42 @@ func (w *Worker) DomainIn(p *Pool) string {
 	return w.Operator
 }
 
-// Serves says whether the worker takes builds of an account.
+// Serves reports whether the worker may build for an account. It may unless it is leased to another account.
 func (w *Worker) Serves(requester ID) bool { return w.LeasedTo == (ID{}) || w.LeasedTo == requester }
 
-// In says whether the worker serves pool p: as one of its own, or as one of the pool
-// whose workers p shares, if p takes its operator and class.
+// In reports whether the worker serves pool p. It does if it is registered in p. It also does if p shares the workers
+// of the worker's own pool, and accepts its operator and class.
 func (w *Worker) In(p *Pool) bool {
 	return w.Pool == p.Name || p.Shares != "" && w.Pool == p.Shares && p.TakesOperator(w.Operator) && p.TakesClass(w.Class)
 }
 
-// Idle says that the worker has a free slot and takes work.
+// Idle reports whether the worker has a free slot and takes work.
 func (w *Worker) Idle() bool { return !w.Absent && !w.Draining && w.Engaged < w.Slots }
 
-// Platforms that are not image digests. PlatformHost is the machine's own root file
-// system. PlatformImages is offered by workers that run any image in the farm's store.
+// These are the platforms that are not image digests. PlatformHost is the machine's own root file system.
+// PlatformImages is offered by workers that run any image in the farm's store.
 const (
 	PlatformHost   = "host"
 	PlatformImages = "images"
 )
 
-// Offers says whether the worker can run builds of platform.
+// Offers reports whether the worker can run builds for the given platform.
 func (w *Worker) Offers(platform string) bool {
 	_, named := slices.BinarySearch(w.Platforms, platform)
 	_, images := slices.BinarySearch(w.Platforms, PlatformImages)
 	return named || images && strings.HasPrefix(platform, "sha256:")
 }
 
-// A worker sends three heartbeats in each timeout, and each must pass through Raft. A build on a lost machine waits for
-// the whole timeout.
+// These constants are the range of the worker timeout. It cannot be very short, because a worker sends three heartbeats
+// per timeout and each must pass through Raft. It should not be long, because a build on a lost machine waits for the
+// whole timeout.
 const (
 	leastTimeoutMillis = 2_000
 	mostTimeoutMillis  = 600_000
 )
 
-// ValidTimeout reports whether an operator may choose this time until a worker counts as silent.
+// ValidTimeout reports whether millis is allowed as the worker timeout, the time after which a worker without
+// heartbeats loses its assignments.
 func ValidTimeout(millis int64) bool {
 	return millis >= leastTimeoutMillis && millis <= mostTimeoutMillis
 }

@@ -10,13 +10,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ID names accounts (SHA-256 of the PKIX DER key), builds, auctions and results.
+// ID identifies an account, a build, an auction or a result. An account's ID is the SHA-256 of its key in PKIX DER
+// form.
 type ID = [32]byte
 
 // Lane is the way in which a pool gives out builds. Numbers are append-only.
 type Lane uint8
 
-// The lanes there are.
+// These are the lanes, the ways in which a pool can give out builds.
 const (
 	LaneSpot    Lane = 1 // sealed bids, second price, one build at a time
 	LaneHouse   Lane = 2 // no bids and no prices; the builder is drawn among idle machines (a private pool)
@@ -45,16 +46,16 @@ func ParseLane(text string) (Lane, error) {
 	return 0, fmt.Errorf("lane %q: want spot, rate, house, batch, lease or lottery", text)
 }
 
-// Auctions says that each build of the lane has an auction of its own.
+// Auctions reports whether each build in this lane has an auction of its own.
 func (l Lane) Auctions() bool { return l == LaneSpot || l == LaneLease }
 
-// Draws says that the lane draws the builder and takes no bids.
+// Draws reports whether this lane draws the builder at random, and takes no bids.
 func (l Lane) Draws() bool { return l == LaneHouse || l == LaneLottery }
 
 // Domain says what counts as one independent party in a pool.
 type Domain uint8
 
-// The independence domains.
+// These are the units that a pool can count as one independent party: an operator or a machine.
 const (
 	DomainOperator Domain = 1
 	DomainMachine  Domain = 2
@@ -67,39 +68,39 @@ func (d Domain) String() string {
 	return "operator"
 }
 
-// Pool is a class of workers and the rules by which they get builds.
+// Pool is a group of workers, with the rules by which they get builds.
 type Pool struct {
 	Name   string
 	Lane   Lane
 	Domain Domain
-	// Class is the fingerprint class of workers that it admits: slash-separated components
-	// with which a worker's class must begin. Empty admits all.
+	// Class restricts the pool to workers whose class (their installed tools) begins with these slash-separated components.
+	// An empty Class admits all workers.
 	Class string
-	// Operators lists whose workers may join, sorted. Empty admits every operator that the
-	// admin admitted.
+	// Operators lists the operators whose workers may join the pool, sorted. An empty list allows every operator that the
+	// admin has admitted.
 	Operators []string
 	// Shares names another pool whose workers serve this one too. Empty means none.
 	Shares string
-	// The rules of the pool's lane. Those of other lanes are zero.
+	// Batch, Lease, Lottery and Rate are the settings for each lane. Only the field for the pool's own lane is set.
 	Batch   BatchRules
 	Lease   LeaseRules
 	Lottery LotteryRules
 	Rate    RateRules
-	// Settings take the place of some of the farm's Params.
+	// Settings override some of the farm's Params for this pool.
 	Settings Settings
 }
 
-// TakesOperator says whether an operator's workers may serve the pool.
+// TakesOperator reports whether an operator's workers may serve the pool.
 func (p *Pool) TakesOperator(operator string) bool {
 	return len(p.Operators) == 0 || slices.Contains(p.Operators, operator)
 }
 
-// TakesClass says whether workers of a fingerprint class may serve the pool.
+// TakesClass reports whether workers of the given class (installed tools) may serve the pool.
 func (p *Pool) TakesClass(class string) bool {
 	return p.Class == "" || class == p.Class || strings.HasPrefix(class, p.Class+"/")
 }
 
-// BatchRules are a batch pool's.
+// BatchRules are the settings of a batch pool, which prices all builds of an epoch in one auction.
 type BatchRules struct {
 	EpochMillis int64
 	Reserve     escrow.Credits  // the most that an action costs, or in a metered pool a core-second
@@ -107,8 +108,8 @@ type BatchRules struct {
 	Metered     bool            // asks are per core-second, not per action
 }
 
-// LeaseRules are a lease pool's. An auction sells one slot, which is a worker, for up
-// to auction.MaxPeriods periods.
+// LeaseRules are the settings of a lease pool. Each of its auctions rents out one worker (a slot) for up to
+// auction.MaxPeriods periods.
 type LeaseRules struct {
 	PeriodMillis  int64
 	OpeningMillis int64 // from an auction's first bid to its ending period
@@ -119,7 +120,7 @@ type LeaseRules struct {
 	Deposit       bool           // bids return when the lease ends, and the least bid is the rent; only under RuleLeaseDeposits
 }
 
-// LotteryRules are a lottery pool's.
+// LotteryRules are the settings of a lottery pool, in which a build runs when one of its requester's tickets is drawn.
 type LotteryRules struct {
 	Price      escrow.Credits // of a ticket
 	Rule       auction.TicketRule
@@ -177,7 +178,7 @@ func (p *Pool) Code(c *wire.Coder) {
 	}
 }
 
-// Bounds of a pool's rules.
+// These constants limit a pool's settings.
 const (
 	minPeriodMillis = 1_000      // in a shorter one a lease would end before a build has begun
 	maxPeriodMillis = 1 << 40    // 35 years

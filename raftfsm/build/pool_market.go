@@ -5,14 +5,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Market is what a pool keeps between builds: asks and epochs, the candle auction and
-// its leases, lottery tickets, and past prices. Each lane uses its own part.
+// Market is the state of a pool that outlives single builds: asks and epochs, the candle auction and its leases,
+// lottery tickets, and past prices. Each lane uses only its own part.
 type Market struct {
 	ID    ID // MarketID of the pool
 	Pool  string
 	Epoch Epoch
-	// Seals counts the signatures that batch builds share for their draws. Sealing says
-	// that the last one is awaited.
+	// Seals is the number of shared beacon signatures that a batch pool has requested for drawing its builds' validators.
+	// Sealing is true while the latest one has not arrived.
 	Seals   uint64
 	Sealing bool
 	Candle  Candle
@@ -22,13 +22,13 @@ type Market struct {
 	Index   []Quote // newest last
 }
 
-// MarketID is H("pool" ‖ cluster ‖ name). The market's draws and transfers are named by
-// it.
+// MarketID returns the id of a pool's market: H("pool" ‖ cluster ‖ name). The market's draws and transfer ids are
+// derived from it.
 func MarketID(cluster ID, pool string) ID {
 	return wire.NewHasher("pool").Fixed(cluster).Text(pool).Sum()
 }
 
-// NewMarket is a pool's market before anything has happened.
+// NewMarket returns the initial, empty market of a pool.
 func NewMarket(cluster ID, pool string) *Market {
 	return &Market{ID: MarketID(cluster, pool), Pool: pool}
 }
@@ -39,7 +39,7 @@ func (m *Market) Code(c *wire.Coder) {
 	m.Epoch.Code(c)
 }
 
-// codeHead codes everything but the epoch.
+// codeHead encodes or decodes all fields of the market except Epoch.
 func (m *Market) codeHead(c *wire.Coder) {
 	c.Bytes32(&m.ID)
 	c.String(&m.Pool, MaxNameBytes)
@@ -53,7 +53,7 @@ func (m *Market) codeHead(c *wire.Coder) {
 	wire.Records(c, &m.Index, maxQuotes)
 }
 
-// Quote is a point of a pool's price index.
+// Quote is one entry in a pool's history of prices (its price index).
 type Quote struct {
 	At     int64 // farm milliseconds
 	Kind   QuoteKind
@@ -61,10 +61,10 @@ type Quote struct {
 	Units  uint64
 }
 
-// QuoteKind says which price a quote is. Numbers are append-only.
+// QuoteKind identifies the kind of price that a Quote records. Numbers are append-only.
 type QuoteKind uint8
 
-// The kinds of quotes.
+// These are the kinds of prices in a pool's price index.
 const (
 	QuoteBestBid  QuoteKind = 1 // the winning bid or lowest ask
 	QuotePaid     QuoteKind = 2 // what is paid for a build
@@ -91,8 +91,8 @@ func (q *Quote) Code(c *wire.Coder) {
 // maxQuotes is how many quotes a pool's price index keeps.
 const maxQuotes = 64
 
-// quote adds a point to the price index. If it repeats the last point, its units are
-// added to that.
+// quote appends a price to the pool's price index. If the last entry has the same kind and amount, quote adds the units
+// to that entry instead.
 func (e *Env) quote(kind QuoteKind, amount escrow.Credits, units uint64) {
 	m := e.Market
 	if m == nil || e.house() {
@@ -109,7 +109,8 @@ func (e *Env) quote(kind QuoteKind, amount escrow.Credits, units uint64) {
 	}
 }
 
-// The purposes of the beacon for markets; the subject is the market's id.
+// These are the purposes for which a market requests a beacon signature. The subject of the signed message is the
+// market's id.
 const (
 	PurposeSeal    = "seal"    // round: number of the seal
 	PurposeAsks    = "asks"    // round: number of the epoch
@@ -117,8 +118,8 @@ const (
 	PurposeLottery = "lottery" // round: number of the draw
 )
 
-// Demand returns the signature that the market waits for, if any. If it waits for
-// several, they are demanded one after the other.
+// Demand returns the beacon signature that the market waits for, if any. If the market needs several signatures, it
+// requests them one at a time.
 func (m *Market) Demand() (Demand, bool) {
 	switch {
 	case m.Epoch.State == EpochTied: // comes first, because seals may follow one another for a long time
@@ -133,7 +134,7 @@ func (m *Market) Demand() (Demand, bool) {
 	return Demand{}, false
 }
 
-// Drawn applies the signature that Demand asked for, which the caller has verified.
+// Drawn makes the draw for which Demand requested a beacon signature. The caller must have verified the signature.
 func (m *Market) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	switch d.Purpose {
 	case PurposeSeal:
@@ -147,7 +148,7 @@ func (m *Market) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	}
 }
 
-// NextDeadline is the farm time at which Expire has something to do.
+// NextDeadline returns the next farm time at which Expire must be called. ok is false if the market has no deadline.
 func (m *Market) NextDeadline() (at int64, ok bool) {
 	earliest := func(t int64) {
 		if t > 0 && (!ok || t < at) {
@@ -164,7 +165,7 @@ func (m *Market) NextDeadline() (at int64, ok bool) {
 	return at, ok
 }
 
-// Expire does one thing that is due. The caller repeats it until nothing is due.
+// Expire handles one deadline of the market that has passed. The caller repeats the call until no deadline is due.
 func (m *Market) Expire(e *Env) {
 	due := func(t int64) bool { return t > 0 && t <= e.Now }
 	switch {
@@ -182,8 +183,8 @@ func (m *Market) Expire(e *Env) {
 	}
 }
 
-// transferID names a movement of the market's: round and purpose tell it from
-// every other between the same accounts.
+// transferID returns the id of a ledger transfer in this market. round and purpose must distinguish it from every other
+// transfer between the same accounts.
 func (m *Market) transferID(e *Env, round uint64, purpose string, from, to ID) escrow.TransferID {
 	return escrow.TransferIDOf(e.Cluster, m.ID, round, purpose, from, to)
 }

@@ -8,10 +8,11 @@ import (
 // The admin can change a pool's prices, and a build keeps those of its submission (RulePoolsChange).
 // docs/spec/PROTOCOL.md, section 10, has the reasons.
 
-// TypeSetPool is signed by the admin, and changes a pool. Only under RulePoolsChange.
+// TypeSetPool is the admin's command that changes a pool. It exists only under RulePoolsChange.
 const TypeSetPool Type = 104
 
-// Prices are the constants of a pool that can change: the validators' rate of a rate pool, or the fees of another.
+// Prices are the settings of a pool that the admin can change: the validators' rate in a rate pool, and the fees in any
+// other pool.
 type Prices struct {
 	Set                                    bool // false stands for those with which the pool was made
 	AuctioneerFee, ValidatorFee, UploadFee escrow.Credits
@@ -28,7 +29,7 @@ func (x *Prices) Code(c *wire.Coder) {
 	}
 }
 
-// Prices returns the prices that hold in a pool.
+// Prices returns the prices that apply in a pool.
 func (p *Params) Prices(pool *Pool) Prices {
 	if pool.Lane == LaneRate {
 		return Prices{Set: true, ValidatorRate: pool.Rate.ValidatorRate}
@@ -37,7 +38,7 @@ func (p *Params) Prices(pool *Pool) Prices {
 	return Prices{Set: true, AuctioneerFee: p.AuctioneerFee, ValidatorFee: p.ValidatorFee, UploadFee: p.UploadFee}
 }
 
-// In returns a pool with these prices. It does not change the pool.
+// In returns a copy of pool with the prices x, or pool itself if x is not set. It does not modify pool.
 func (x Prices) In(pool *Pool) *Pool {
 	if !x.Set {
 		return pool
@@ -52,12 +53,13 @@ func (x Prices) In(pool *Pool) *Pool {
 	return &own
 }
 
-// Above says that one of the prices is higher than the other's.
+// Above reports whether any price in x is higher than the corresponding price in o.
 func (x Prices) Above(o Prices) bool {
 	return x.AuctioneerFee > o.AuctioneerFee || x.ValidatorFee > o.ValidatorFee || x.UploadFee > o.UploadFee || x.ValidatorRate > o.ValidatorRate
 }
 
-// SetPool is the payload of TypeSetPool. What it does not name stays.
+// SetPool is the payload of TypeSetPool, which changes a pool. A field with its zero value leaves that setting
+// unchanged.
 type SetPool struct {
 	Name                 string
 	Prices               Prices
@@ -67,7 +69,7 @@ type SetPool struct {
 	beforeProfiles bool // as in Register
 }
 
-// DecodeSetPool decodes the command as a farm with these rules does.
+// DecodeSetPool decodes a SetPool command in the format of the given rules.
 func DecodeSetPool(raw []byte, r Rules) (*SetPool, error) {
 	m := &SetPool{beforeProfiles: !r.Has(RuleOneProfile)}
 	return m, wire.Decode(raw, m)

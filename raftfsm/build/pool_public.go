@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Public is the part of the market that everybody may see. For an epoch that is not
-// cleared it shows who asks, but neither prices nor capacities.
+// Public returns a copy of the market with only the data that everybody may see. For an epoch whose prices are not
+// fixed yet, it shows which workers have asks, but neither their prices nor their capacities.
 func (m *Market) Public() *Market {
 	p := *m
 	p.Epoch.Asks = slices.Clone(m.Epoch.Asks)
@@ -20,7 +20,7 @@ func (m *Market) Public() *Market {
 	return &p
 }
 
-// Accounts are the ids of all accounts that the market names, sorted.
+// Accounts returns the ids of all accounts that appear in the market, sorted.
 func (m *Market) Accounts() []ID {
 	set := map[ID]bool{}
 	lists := [][]Ask{m.Epoch.Next, m.Epoch.Asks}
@@ -61,9 +61,8 @@ func (m *Market) Accounts() []ID {
 	return wire.SortedKeys(set, wire.Compare32)
 }
 
-// LotCase is one cleared lot with everything needed to clear it again. Asks are in the
-// order in which they are served, each with the capacity that other lots left for this
-// one.
+// LotCase is one Lot of a finished epoch, with all data needed to recompute its prices. Asks are in the order in which
+// they are served. Each ask has the capacity that other Lots left for this one.
 type LotCase struct {
 	Asks  []Ask // Capacity and Given are of this lot alone
 	Paid  []escrow.Credits

@@ -8,22 +8,22 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Sale is a build that was paid. Seller is the operator of its builder, H("operator" ‖ name). The
-// requester would tell nothing: anybody may have many accounts.
+// Sale records the price that was paid for a build. Seller identifies the builder's operator, as H("operator" ‖
+// name). The requester is not recorded, because anybody may open many accounts.
 type Sale struct {
 	At     int64 // farm milliseconds
 	Seller ID
 	Price  escrow.Credits
 }
 
-// Sales are what a pool's builds cost in the last day. The least bid for a lease follows from
-// them, since RulesSecured.
+// Sales lists the prices of a pool's builds in the last day. Since RulesSecured, the minimum bid for a lease is derived
+// from them.
 type Sales struct {
 	Pool string
 	List []Sale // oldest first
 }
 
-// Bounds of a pool's sales.
+// These constants limit the sales that a pool remembers.
 const (
 	saleMillis   = 86_400_000
 	maxSales     = 256
@@ -40,7 +40,8 @@ func (s *Sales) Code(c *wire.Coder) {
 	})
 }
 
-// Add adds a sale. It drops the oldest one of its seller, or of all, if there are too many.
+// Add appends a sale. If its seller already has too many sales in the list, Add drops that seller's oldest one.
+// Otherwise it drops the oldest of all sales if the list is full.
 func (s *Sales) Add(sale Sale) {
 	own, first := 0, -1
 	for i := range s.List {
@@ -60,9 +61,9 @@ func (s *Sales) Add(sale Sale) {
 	s.List = append(s.List, sale)
 }
 
-// going is the median price of the last day's sales, weighted by what was spent. No seller counts
-// for more than the median one, so that few cannot set the price by builds of their own. It is 0 if
-// nothing was sold.
+// going returns the median price of the last day's sales, weighted by the amounts paid, or 0 if nothing was sold. No
+// seller has more weight than the median seller, so that a few sellers cannot set the price by ordering builds from
+// themselves.
 func going(now int64, all []Sale) escrow.Credits {
 	all = slices.DeleteFunc(slices.Clone(all), func(s Sale) bool { return s.At <= now-saleMillis })
 	slices.SortStableFunc(all, func(a, b Sale) int { return cmp.Compare(a.Price, b.Price) })
@@ -98,7 +99,7 @@ func going(now int64, all []Sale) escrow.Credits {
 	return 0
 }
 
-// sold notes what a build was paid.
+// sold records the price that a builder was paid for a build.
 func (e *Env) sold(builder ID, price escrow.Credits) {
 	if e.Sold == nil || !e.Rules.Has(RuleGoingPrice) {
 		return
@@ -110,7 +111,7 @@ func (e *Env) sold(builder ID, price escrow.Credits) {
 	e.Sold(Sale{At: e.Now, Seller: wire.NewHasher("operator").Text(operator).Sum(), Price: price})
 }
 
-// goingPrice is what a build of the last day cost, at least a validator's fee.
+// goingPrice returns the typical price of a build in the last day, but at least a validator's fee.
 func (e *Env) goingPrice() escrow.Credits {
 	if e.Sales == nil {
 		return e.Params.ValidatorFee
@@ -118,8 +119,8 @@ func (e *Env) goingPrice() escrow.Credits {
 	return max(e.Params.ValidatorFee, going(e.Now, e.Sales()))
 }
 
-// leastLease is the least bid for a period of a lease: what the pool demands, and what a build of
-// the last day cost for each hour, at least a validator's fee.
+// leastLease returns the minimum bid for one lease period. Each hour of the period must cost at least the going price
+// of a build, which is at least a validator's fee. The result is never below the pool's reserve.
 func (e *Env) leastLease() escrow.Credits {
 	least := e.Pool.Lease.Reserve
 	if !e.Rules.Has(RuleGoingPrice) || e.Sales == nil {

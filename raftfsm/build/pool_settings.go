@@ -7,17 +7,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// flagSettings is the bit of a pool's lane byte that says that its Settings follow.
+// flagSettings is a bit in the encoded lane of a pool. If it is set, the pool's Settings follow.
 const flagSettings = 0x80
 
-// Settings are what a pool has in place of the farm's Params. Only under RulePoolSettings.
+// Settings override some of the farm's Params for one pool. They exist only under RulePoolSettings.
 type Settings struct {
-	// OwnFees says that the three fees count, also where they are 0.
+	// OwnFees is true if the pool uses the three fees below in place of the farm's fees, even if they are 0.
 	OwnFees                                bool
 	AuctioneerFee, ValidatorFee, UploadFee escrow.Credits
-	// BiddingMillis is the time for bids or asks; 0 for the farm's.
+	// BiddingMillis is the length of the period for bids or asks. 0 means the farm's value.
 	BiddingMillis int64
-	// Chance is m: the builder is drawn among the m lowest bids, and paid the next. 0 stands for 1.
+	// Chance is the number of lowest bids among which the builder is drawn. The builder is paid the next higher bid. 0
+	// means 1, which is the plain second-price auction.
 	Chance uint32
 }
 
@@ -36,7 +37,7 @@ func (s *Settings) Code(c *wire.Coder) {
 	}
 }
 
-// Bounds of a pool's settings.
+// These constants limit the fields of Settings.
 const (
 	maxFee           = 1 << 50 // as in Params
 	maxBiddingMillis = 600_000
@@ -63,7 +64,7 @@ func (s *Settings) validate(lane Lane) error {
 	return nil
 }
 
-// In returns the farm's constants as they hold in a pool.
+// In returns the farm's parameters, with a pool's Settings applied.
 func (p *Params) In(pool *Pool) *Params {
 	s := &pool.Settings
 	if !s.OwnFees && s.BiddingMillis == 0 {
@@ -79,8 +80,9 @@ func (p *Params) In(pool *Pool) *Params {
 	return &own
 }
 
-// For returns the farm's constants as they hold for one build. A rate pool has no auctioneer, and its other
-// fees are the validators' rate for the declared size.
+// For returns the farm's parameters as they apply to one build in a pool. In a rate pool the auctioneer's fee is 0,
+// because there is no auctioneer. The other fees are then the cost of the build's declared size at the validators'
+// rate.
 func (p *Params) For(pool *Pool, t *Terms) *Params {
 	if pool.Lane != LaneRate {
 		return p.In(pool)
@@ -91,7 +93,7 @@ func (p *Params) For(pool *Pool, t *Terms) *Params {
 	return &own
 }
 
-// KnownTo says that a version of the rules has the pool's lane and settings.
+// KnownTo reports whether the given rules support the pool's lane and settings.
 func (p *Pool) KnownTo(rules Rules) bool {
 	if p.Lease.Deposit && !rules.Has(RuleLeaseDeposits) {
 		return false

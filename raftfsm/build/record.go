@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Candidate is an eligible worker and its independence domain.
+// Candidate is an eligible worker, with the independent party (domain) that it belongs to.
 type Candidate = draw.Candidate
 
 func codeCandidate(c *wire.Coder, d *Candidate) {
@@ -16,7 +16,7 @@ func codeCandidate(c *wire.Coder, d *Candidate) {
 	c.Bytes32(&d.Worker)
 }
 
-// Bid is a sealed bid, and its content once it is opened.
+// Bid is a sealed bid, together with its content once it is revealed.
 type Bid struct {
 	Worker     ID
 	Domain     string
@@ -46,8 +46,8 @@ func (b *Bid) Code(c *wire.Coder) {
 	c.Bool(&b.Skipped)
 }
 
-// DrawProof is a beacon signature from which a draw of the build follows. Anyone can
-// repeat the draw with it and check it against the group's public key.
+// DrawProof is the beacon signature from which one of the build's draws was derived. Anybody can verify it with the
+// coordinators' group key, and repeat the draw.
 type DrawProof struct {
 	Subject   ID // the build, or the market for a draw that builds share
 	Purpose   string
@@ -63,14 +63,14 @@ func (p *DrawProof) Code(c *wire.Coder) {
 	wire.Fixed48(c, &p.Signature)
 }
 
-// proven keeps a signature as evidence, the last of each purpose. Earlier ones, of
-// auctioneers that were replaced, are in the transparency log.
+// proven stores a beacon signature in the build, as proof of a draw. The build keeps only the latest signature for each
+// purpose. Earlier ones, such as for auctioneers that were replaced, are in the transparency log.
 func (b *Build) proven(subject ID, d Demand, signature [48]byte) {
 	b.Draws = slices.DeleteFunc(b.Draws, func(p DrawProof) bool { return p.Purpose == d.Purpose })
 	b.Draws = append(b.Draws, DrawProof{subject, d.Purpose, d.Round, signature})
 }
 
-// Draw returns the proof of a purpose.
+// Draw returns the beacon signature of the build's latest draw for the given purpose.
 func (b *Build) Draw(purpose string) (DrawProof, bool) {
 	for _, p := range b.Draws {
 		if p.Purpose == purpose {
@@ -80,17 +80,16 @@ func (b *Build) Draw(purpose string) (DrawProof, bool) {
 	return DrawProof{}, false
 }
 
-// Sampling is the result of sampling a build.
+// Sampling records whether a build was randomly chosen to be checked by validators.
 type Sampling uint8
 
-// The results of sampling. 0 means that it was not decided yet.
+// These are the results of sampling. 0 means that it is not decided yet.
 const (
 	Sampled    Sampling = 1 // validators are drawn
 	SampledOut Sampling = 2 // nobody rebuilds it
 )
 
-// Penalty is the debt of a winner that defaulted. It is paid when the successor is
-// known.
+// Penalty is the debt of an auction's winner that then abandoned the build. It is paid once the next winner is known.
 type Penalty struct {
 	Worker    ID
 	Hold      escrow.TransferID
@@ -133,19 +132,18 @@ type Build struct {
 	SettledOrder uint64
 	Version      uint64 // grows with every change
 	State        State
-	// Verdict is the state that decided the build, or 0 while there is none. It stays when
-	// State becomes Settled.
+	// Verdict is the state that decided the build, or 0 while there is none. It keeps its value when State becomes Settled.
 	Verdict State
 	Reason  string // explains Verdict in a sentence
 
 	SubmittedAt, OpenedAt, AwardedAt, FirstAwardedAt, VerdictAt, SettledAt int64
-	// Deadline ends the present state. It is 0 if only assignments or coordinators can end
-	// it.
+	// Deadline is the farm time at which the current state times out. It is 0 if the state ends only through assignments or
+	// the coordinators.
 	Deadline int64
-	// ActDeadline is when the auctioneer must have acted. It is 0 if it has nothing to do.
+	// ActDeadline is the farm time by which the auctioneer must take its next step. It is 0 if no step is due.
 	ActDeadline int64
 
-	// The queue and the auction.
+	// The following fields describe the build's time in the queue, and its auction.
 	Dispatched      bool
 	NotBefore       int64
 	AuctionNumber   uint32
@@ -161,10 +159,10 @@ type Build struct {
 	Sigma           [48]byte // the signature that breaks ties, zero until it is made
 	PriorityCharge  escrow.Credits
 
-	// Posted says that the lane set the price and nobody bid for this build.
+	// Posted is true if the pool's lane set the price, and no auction was held for this build.
 	Posted bool
-	// Allotted is the worker whose ask of epoch Epoch the build is allotted to, or zero
-	// (batch pools only).
+	// Allotted is the worker to which a batch pool has allotted the build, or zero. Epoch is the epoch of that worker's
+	// ask.
 	Allotted ID
 	Epoch    uint64
 	Priced   bool           // the epoch is cleared
@@ -172,16 +170,16 @@ type Build struct {
 	Slot     uint64         // number of the lottery slot that it took, 0 for none
 	Seal     uint64         // number of the shared signature from which its draws follow, 0 until it is assigned one
 
-	// The award.
+	// The following fields describe the award of the build to its builder.
 	Winner    uint32 // index in Bids
 	Price     escrow.Credits
 	Reference escrow.Credits
 	Penalties []Penalty
 
-	// Due says that the rebuilds of a provisional build wait for idle time no longer.
+	// Due is true once the rebuilds of a provisional build must no longer wait for their workers to be idle.
 	Due bool
 
-	// The draw.
+	// The following fields describe the draw of the validators.
 	Sampling   Sampling
 	Names      []Candidate // the permutation
 	NextName   uint32      // first unused name
@@ -190,7 +188,7 @@ type Build struct {
 	Attempts   []Attempt
 	Draws      []DrawProof // at most one of each purpose
 
-	// Delivery and money.
+	// The following fields describe the delivery of the result, and the payments.
 	Delivers  bool   // whether Delivered is set
 	Delivered ID     // the result digest that is delivered
 	Uploader  uint32 // index in Attempts
@@ -202,49 +200,59 @@ type Build struct {
 	Contest *Contest
 	// Rules are the rules under which the build was submitted. 0 means RulesFirst.
 	Rules Rules
-	// Invitation says who may bid; nil if every eligible worker may. Only under RulesGrowth.
+	// Invitation lists the workers that may bid. It is nil if every eligible worker may. It is set only under RulesGrowth.
 	Invitation *Invitation
-	// Present is how many domains could have served the build but for its stake when Eligible was
-	// fixed, if it has a value at risk. Unstaked are attempts, by index, whose workers were drawn
-	// while their stake was held elsewhere. Both only under RulesSecured.
+	// Present is how many parties (domains) could have served the build, regardless of their stake, when Eligible was
+	// fixed. It is set only for a build with a value at risk. Unstaked lists the indexes of the attempts whose workers were
+	// drawn while other builds held their stake. Both are set only under RulesSecured.
 	Present  uint32
 	Unstaked []uint32
-	// Kinds are the kinds of machines when Eligible was fixed. Only under RulesOperated.
+	// Kinds records the machine kinds of the workers at the time when Eligible was fixed. It is set only under
+	// RulesOperated.
 	Kinds Kinds
-	// Isolated says that the result must answer no other account, because a CI job submitted the build
-	// that may run code from outside. Only under RulesOperated.
+	// Isolated is true if no other account may get this result from the cache. That is the case for a build submitted by a
+	// CI job that may run untrusted code. It is set only under RulesOperated.
 	Isolated bool
-	// Job, unless zero, is StartJob.Run of the CI job that ordered the build. Only under RuleJobsProven.
+	// Job identifies the CI run that submitted the build (see StartJob.Run), or is zero. It is set only under
+	// RuleJobsProven.
 	Job ID
 	// Order, unless zero, is the standing order under which a coordinator submitted the build. Only under RuleStandingOrders.
 	Order ID
-	// Ceiling is the most that the builder is paid, because few workers were free; 0 for none. KeptBack
-	// says that validators were drawn because the builder did not deliver. Both only under RulesGuarded.
+	// Ceiling is the most that the builder is paid, in an auction with few free workers. 0 means no ceiling. KeptBack is
+	// true if validators were drawn because the builder did not upload its outputs. Both are set only under RulesGuarded.
 	Ceiling  escrow.Credits
 	KeptBack bool
-	// Suspended are the eligible workers that were suspended when Eligible was fixed, in its order. The list
-	// never changes in place. Only under RuleSuspension.
+	// Suspended lists the eligible workers that were suspended when Eligible was fixed, in the order of Eligible. The list
+	// is never modified in place. It is set only under RuleSuspension.
 	Suspended []ID
-	// LeftOut names the rows of a shift that its builder has left out. Only under RuleRowsCompared.
+	// LeftOut lists the actions (rows) that the builder has left out of a shift, which is a build of many short actions. It
+	// is set only under RuleRowsCompared.
 	LeftOut RowPlan
-	// AnswerRefuted says that a refutation has counted against Terms.Builder, after the settlement.
+	// AnswerRefuted is true if a direct answer of the worker Terms.Builder was refuted after the build settled, and counted
+	// against that worker.
 	AnswerRefuted bool
-	// LeaseMillis, unless 0, is what the admin had set in place of Params.LeaseMillis. Only under RuleWorkerTimeout.
+	// LeaseMillis is the worker timeout that the admin had set when the build was submitted. 0 means Params.LeaseMillis. It
+	// is set only under RuleWorkerTimeout.
 	LeaseMillis int64
-	// Classes are the classes of tools when Eligible was fixed. Only under RuleOneClass.
+	// Classes records the tool classes of the workers at the time when Eligible was fixed. It is set only under
+	// RuleOneClass.
 	Classes Classes
-	// Prices are those that the admin had set for the pool at the submission. Only under RulePoolsChange.
+	// Prices are the prices that the admin had set for the pool when the build was submitted. They are set only under
+	// RulePoolsChange.
 	Prices Prices
-	// Profile is the sandbox profile of all its runs: the pool's at the submission, or for a challenge that of the
-	// challenged build. It is zero before RuleOneProfile. A rebuild passes it to sandbox.Spec.Profile.
+	// Profile is the sandbox profile of all the build's runs. It is the pool's profile at the time of submission, or for a
+	// challenge the profile of the challenged build. It is zero before RuleOneProfile. A rebuild passes it to
+	// sandbox.Spec.Profile.
 	Profile Profile
-	// Odds says how far the draw of the validators was narrowed. Only under RuleOddsKept.
+	// Odds records from how many of the pool's parties the validators were drawn. It is set only under RuleOddsKept.
 	Odds Odds
-	// Passed are the invited workers that have declined to bid, in order of arrival. If all others have bid or passed, Barred are the
-	// invited workers that could not bid. ClosedAt is when bidding ended. All only under RuleEarlyClose.
+	// Passed lists the invited workers that have declined to bid, in order of arrival. Barred lists the invited workers
+	// that were not allowed to bid, and is set once all other workers have bid or passed. ClosedAt is the time at which the
+	// bidding ended. All three are set only under RuleEarlyClose.
 	Passed, Barred []ID
 	ClosedAt       int64
-	// NoLots says that the opened bids decide the auction without Sigma. Only under RuleLotsOnlyIfNeeded.
+	// NoLots is true if the revealed bids alone decide the auction, so that no tie-breaking signature (Sigma) is needed. It
+	// is set only under RuleLotsOnlyIfNeeded.
 	NoLots bool
 }
 
@@ -374,13 +382,13 @@ func (b *Build) codeAuction(c *wire.Coder) {
 	wire.Records(c, &b.Penalties, MaxWorkers)
 }
 
-// Auction is the id of the present or last auction.
+// Auction returns the id of the build's current or last auction.
 func (b *Build) Auction() ID { return AuctionID(b.ID, b.AuctionNumber) }
 
-// EscrowID is the account of the build's escrow: H("escrow" ‖ build).
+// EscrowID returns the id of a build's escrow account: H("escrow" ‖ build).
 func EscrowID(build ID) ID { return wire.NewHasher("escrow").Fixed(build).Sum() }
 
-// Attempt finds an attempt by its lease.
+// Attempt returns the attempt with the given assignment id (see LeaseID), or nil.
 func (b *Build) Attempt(lease ID) *Attempt {
 	for i := range b.Attempts {
 		if b.Attempts[i].Lease(b.ID) == lease {
@@ -401,7 +409,7 @@ func (b *Build) Round(r Round) []*Attempt {
 	return out
 }
 
-// Builder is the winner's first attempt, nil before an award.
+// Builder returns the attempt of the build's current builder in the first round, or nil if the build is not awarded.
 func (b *Build) Builder() *Attempt {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]

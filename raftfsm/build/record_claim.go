@@ -9,16 +9,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Claim is what a transcript asserts, short enough to be sent in a command. The
-// transcript's digest covers the claim and the hash of the rest. So whoever shows both
-// proves what the group certified.
+// Claim is a summary of a build's transcript that is short enough to be sent in a command. The transcript's digest
+// covers the claim and the hash of the rest. So the claim and that hash are enough to prove that the coordinators
+// certified the claim.
 type Claim struct {
 	Cluster   ID
 	GroupKey  [96]byte // under which it was certified, compressed, in G2
 	Build     ID
 	Requester ID // the owner of the inputs
 	Pool      string
-	// The action, as in Terms.
+	// The following fields describe the action, and are copied from Terms.
 	ActionDigest  ID
 	ActionBytes   uint64
 	Platform      string
@@ -40,7 +40,7 @@ type Claim struct {
 	beforeProfiles bool // as in Register
 }
 
-// MaxClaimBytes bounds a claim, which must fit into a command.
+// MaxClaimBytes is the maximum size of an encoded Claim, which must fit into a command.
 const MaxClaimBytes = 48 << 10
 
 // Code is the canonical encoding.
@@ -67,7 +67,8 @@ func (m *Claim) Code(c *wire.Coder) {
 	}
 }
 
-// codeEnd codes the plan, the kind, the size and the profile. It ends with the last of them that is not empty.
+// codeEnd encodes or decodes the claim's optional fields: LeftOut, Kind, Size and Profile. Empty fields at the end are
+// omitted.
 func (m *Claim) codeEnd(c *wire.Coder) {
 	m.LeftOut.Code(c)
 	if !c.More(m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
@@ -89,7 +90,7 @@ func (m *Claim) codeEnd(c *wire.Coder) {
 	}
 }
 
-// DecodeClaim decodes a claim as a farm with these rules does.
+// DecodeClaim decodes a Claim in the format of the given rules.
 func DecodeClaim(raw []byte, r Rules) (*Claim, error) {
 	m := &Claim{beforeRows: !r.Has(RuleRowsCompared), beforeProfiles: !r.Has(RuleOneProfile)}
 	return m, wire.Decode(raw, m)
@@ -119,8 +120,7 @@ func (t *Transcript) Claim() Claim {
 	return m
 }
 
-// claimHead is the size of what stands before the claim in a transcript: the version
-// and the claim's length.
+// claimHead is the number of bytes before the claim in an encoded transcript: the version and the claim's length.
 const claimHead = 5
 
 // SplitTranscript returns the claim in a transcript's canonical bytes and the hash of
@@ -136,15 +136,14 @@ func SplitTranscript(raw []byte) (claim []byte, rest ID, ok bool) {
 	return raw[claimHead : claimHead+n], sha256.Sum256(raw[claimHead+n:]), true
 }
 
-// ClaimedTranscript is the digest of a transcript of version TranscriptVersion, from
-// its claim and the hash of its rest:
-// H("transcript" ‖ version ‖ claim ‖ SHA-256(rest)).
+// ClaimedTranscript computes a transcript's digest from its claim and the hash of its remaining bytes: H("transcript"
+// ‖ version ‖ claim ‖ SHA-256(rest)). The version is TranscriptVersion.
 func ClaimedTranscript(claim []byte, rest ID) ID {
 	return wire.NewHasher("transcript").U64(TranscriptVersion).Var(claim).Fixed(rest).Sum()
 }
 
-// TranscriptDigest is the digest of a transcript's canonical bytes. Bytes that are no
-// transcript get a digest that no transcript has.
+// TranscriptDigest returns the digest of an encoded transcript. If raw is too short to be a transcript, the result is a
+// digest that no transcript can have.
 func TranscriptDigest(raw []byte) ID {
 	claim, rest, ok := SplitTranscript(raw)
 	if !ok {

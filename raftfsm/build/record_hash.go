@@ -6,14 +6,13 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Part is a kind of record from which the state of a market or a build is hashed. Each
-// ask, lot and allotted build of a market has a record of its own, and so have the long
-// lists of a build. Hashing then costs as much as an entry changes, however large the
-// market is or how many workers there are. A snapshot holds both whole. Numbers are
-// append-only.
+// Part identifies one of the records into which a market or a build is split for the state hash. Each ask, Lot and
+// allotted build of a market is a separate record, and so are a build's long lists of workers. The cost of hashing then
+// depends only on what an entry changes, not on the size of the market or the pool. A snapshot stores markets and
+// builds whole. Numbers are append-only.
 type Part uint8
 
-// The parts of a market.
+// These are the records into which a market is split for the state hash.
 const (
 	PartHead     Part = 0 // everything that has no part of its own
 	PartAsk      Part = 1 // an ask of the present epoch, by worker
@@ -23,23 +22,23 @@ const (
 	PartClearing Part = 5 // the epoch that was cleared last
 )
 
-// The parts of a build under RulesGrowth, beside its head.
+// These are the records that a build has in the state hash under RulesGrowth, in addition to PartHead.
 const (
 	PartEligible Part = 6 // the workers that it could go to
 	PartNames    Part = 7 // the permutation of their domains
 )
 
-// candidates codes a list of workers as a part.
+// candidates is a wire.Record that encodes a list of workers for the state hash.
 type candidates []Candidate
 
 // Code is the canonical encoding.
 func (l candidates) Code(c *wire.Coder) { wire.List(c, (*[]Candidate)(&l), MaxWorkers, codeCandidate) }
 
-// InParts says that a build's lists of workers have records of their own.
+// InParts reports whether the build's lists of workers are separate records in the state hash.
 func (b *Build) InParts() bool { return b.Rules.Has(RuleBuildInParts) }
 
-// Part returns the record of a part, or nil if it is empty. Before RulesGrowth the head is
-// the whole build.
+// Part returns one of the build's records for the state hash, or nil if that part is empty. Before RulesGrowth,
+// PartHead is the whole build.
 func (b *Build) Part(part Part) wire.Record {
 	switch {
 	case !b.InParts() && part == PartHead:
@@ -58,7 +57,7 @@ func (b *Build) Part(part Part) wire.Record {
 	return nil
 }
 
-// marketHead codes a market without its other parts.
+// marketHead is a wire.Record that encodes a market without the parts that are separate records in the state hash.
 type marketHead struct{ *Market }
 
 // Code is the canonical encoding.
@@ -67,19 +66,19 @@ func (h marketHead) Code(c *wire.Coder) {
 	h.Epoch.codeHead(c)
 }
 
-// unitRecord codes a unit as a part.
+// unitRecord is a wire.Record that encodes a Unit for the state hash.
 type unitRecord struct{ *Unit }
 
 // Code is the canonical encoding.
 func (u unitRecord) Code(c *wire.Coder) { codeUnit(c, u.Unit) }
 
-// lotID makes an id of a lot's place.
+// lotID converts the index of a Lot to the id that names its record in the state hash.
 func lotID(place int) (id ID) {
 	binary.BigEndian.PutUint64(id[24:], uint64(place))
 	return id
 }
 
-// Part returns the record of a part, or nil if there is none of that name.
+// Part returns the market's record with the given part and name for the state hash, or nil if there is none.
 func (m *Market) Part(part Part, name ID) wire.Record {
 	p := &m.Epoch
 	switch part {
@@ -109,7 +108,7 @@ func (m *Market) Part(part Part, name ID) wire.Record {
 	return nil
 }
 
-// EachPart calls visit for every part.
+// EachPart calls visit for each of the market's records in the state hash.
 func (m *Market) EachPart(visit func(part Part, name ID)) {
 	p := &m.Epoch
 	visit(PartHead, ID{})
@@ -130,8 +129,8 @@ func (m *Market) EachPart(visit func(part Part, name ID)) {
 	}
 }
 
-// remake runs a transition that changes many parts. It marks those from before and
-// those from after it.
+// remake runs a transition that may change many records of the market. It marks all records that exist before or after
+// the transition as changed.
 func (m *Market) remake(e *Env, transition func()) {
 	m.EachPart(e.TouchPart)
 	transition()

@@ -11,21 +11,21 @@ import (
 // TranscriptVersion is the version of Transcript's encoding.
 const TranscriptVersion = 2
 
-// MaxTranscriptBytes bounds a transcript when it is read. Within the limits of a record
-// it has a few megabytes.
+// MaxTranscriptBytes is the maximum size of a transcript that is read. The largest build record gives a transcript of
+// only a few megabytes.
 const MaxTranscriptBytes = 16 << 20
 
-// Party is an account that a build's record names, with its data at the time of the
-// settlement.
+// Party is an account that appears in a build's record, with its data at the time of the settlement.
 type Party struct {
 	ID      ID
 	Key     []byte // PKIX DER
 	Name    string
 	Machine string // of a worker
 	Class   string // of a worker
-	// Operator is the operator that it belongs to, or empty.
+	// Operator is the operator that the account belongs to, or empty.
 	Operator string
-	// Host is a worker's own claim. A transcript has it behind the build, and only under RuleHostsNamed.
+	// Host is the host that a worker has reported for itself. A transcript encodes it after the build, and only under
+	// RuleHostsNamed.
 	Host Host
 }
 
@@ -75,7 +75,7 @@ func (t *Transcript) Code(c *wire.Coder) {
 	}
 }
 
-// codeRest codes everything but the version and the claim.
+// codeRest encodes or decodes all of the transcript except its version and its claim.
 func (t *Transcript) codeRest(c *wire.Coder) {
 	c.Bytes32(&t.Cluster)
 	c.Bool(&t.Simulated)
@@ -144,15 +144,15 @@ func (b *Build) Named() []ID {
 	return slices.Compact(out)
 }
 
-// MaxCertified bounds the transcripts of one certificate, because the certificate is
+// MaxCertified is the maximum number of transcripts in one certificate. The limit is needed because the certificate is
 // repeated in the statement about each of its builds.
 const MaxCertified = 64
 
-// PurposeCertificate is the purpose for which the group signs certificates.
+// PurposeCertificate is the beacon purpose of the signature with which the coordinators certify transcripts.
 const PurposeCertificate = "certificate"
 
-// CertificateSubject is what a certificate's signature covers:
-// H("certificate" ‖ count ‖ transcripts).
+// CertificateSubject returns the digest that a certificate's signature covers: H("certificate" ‖ count ‖
+// transcripts).
 func CertificateSubject(transcripts []ID) ID {
 	h := wire.NewHasher("certificate").U64(uint64(len(transcripts)))
 	for _, t := range transcripts {
@@ -161,7 +161,7 @@ func CertificateSubject(transcripts []ID) ID {
 	return h.Sum()
 }
 
-// Certificate is the group's signature over the digests of transcripts.
+// Certificate is the coordinators' group signature over the digests of several build transcripts.
 type Certificate struct {
 	Transcripts []ID
 	Signature   [48]byte

@@ -14,7 +14,7 @@ import (
 // submitted.
 type Rules uint32
 
-// The versions. Numbers are append-only.
+// These are the versions of the rules. Numbers are append-only.
 const (
 	RulesFirst        Rules = 1  // of farms that were founded before rules had numbers
 	RulesRepeat       Rules = 2  // bad luck costs an honest worker no stake
@@ -32,24 +32,27 @@ const (
 	NewestRules = RulesFair
 )
 
-// assuredDraft is the draft in which RulesAssured were released. It never changes.
+// assuredDraft is the number of the draft (the development revision) of RulesAssured that was released. It never
+// changes.
 const assuredDraft = 11
 
-// tolerantDraft is the draft in which RulesTolerant were released. It never changes.
+// tolerantDraft is the number of the draft (the development revision) of RulesTolerant that was released. It never
+// changes.
 const tolerantDraft = 3
 
-// sharedDraft is the draft in which RulesShared were released. It never changes.
+// sharedDraft is the number of the draft (the development revision) of RulesShared that was released. It never changes.
 const sharedDraft = 3
 
-// fairDraft is the draft in which RulesFair were released. It never changes.
+// fairDraft is the number of the draft (the development revision) of RulesFair that was released. It never changes.
 const fairDraft = 3
 
-// Rule is one rule of the market. Its value is the version that brought it. Code asks for a rule by
-// its name, with [Rules.Has], and only this file compares versions.
+// Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
+// name with [Rules.Has]; only this file compares versions.
 type Rule Rules
 
-// The table of rules, by version. A version has its own rules and all that stand before them.
-// The appendix of docs/spec/PROTOCOL.md lists the same rules, each with its section and with what held before it.
+// These are all rules, grouped by the version that introduced them. A version includes its own rules and those of all
+// earlier versions. The appendix of docs/spec/PROTOCOL.md lists the same rules, each with its section and with the
+// earlier behaviour.
 const (
 	RuleNumberStored        = Rule(RulesRepeat) // genesis, builds and farm state store the number of their rules
 	RuleLimitsDoNotVote     = Rule(RulesRepeat) // runs that hit a limit agree with each other, and have no vote on a panel
@@ -200,7 +203,8 @@ func (r Rule) Since() Rules { return Rules(r) }
 // Known reports whether this binary knows a version.
 func (r Rules) Known() bool { return r >= RulesFirst && r <= NewestRules }
 
-// Draft is the draft of a version that this binary has, or 0 for a version without drafts.
+// Draft returns the draft (the development revision) of version r that this binary implements, or 0 for a version
+// without drafts.
 func (r Rules) Draft() uint32 {
 	switch r {
 	case RulesAssured:
@@ -215,7 +219,7 @@ func (r Rules) Draft() uint32 {
 	return 0
 }
 
-// checkDraft returns an error if this binary has another draft of the version.
+// checkDraft returns an error if draft differs from the draft of version r that this binary implements.
 func (r Rules) checkDraft(draft uint32) error {
 	if draft != r.Draft() {
 		return fmt.Errorf("this gavel has draft %d of rules %d, but the farm has draft %d: use the gavel binary that created the farm, or create a new farm", r.Draft(), r, draft)
@@ -223,7 +227,8 @@ func (r Rules) checkDraft(draft uint32) error {
 	return nil
 }
 
-// Code codes the number, and behind it the draft of a version that has drafts. It refuses another draft.
+// Code encodes or decodes the version number, followed by the draft number if the version has drafts. It refuses a
+// draft that differs from this binary's.
 func (r *Rules) Code(c *wire.Coder) {
 	c.U32((*uint32)(r))
 	if draft := r.Draft(); draft > 0 {
@@ -234,13 +239,12 @@ func (r *Rules) Code(c *wire.Coder) {
 	}
 }
 
-// flagRules is the bit of a flag byte that says that the number of rules follows.
-// Records under the first rules do not have it, so their encoding is the same as
-// before.
+// flagRules is a bit in a flags byte. If it is set, the version of the rules follows. Records under the first rules
+// never set it, so they keep their original encoding.
 const flagRules = 2
 
-// CodeFlags codes a boolean and the rules: one byte, and behind it the rules if they are not
-// the first.
+// CodeFlags encodes or decodes a boolean and a version of the rules. It writes one byte of flags, followed by the
+// version unless that is RulesFirst.
 func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 	var flags uint8
 	if *flag {
@@ -269,14 +273,15 @@ func CodeFlags(c *wire.Coder, flag *bool, rules *Rules) {
 // SetRules switches a farm to newer rules, from this entry on. Sender is the admin.
 type SetRules struct {
 	Rules Rules
-	// Known are the signatures of all coordinators over RulesBytes, ascending. They show
-	// that every coordinator knows these rules. One that does not know them would apply
-	// the old ones and reach another state.
+	// Known are the signatures of all coordinators over RulesBytes, sorted by coordinator id. They prove that every
+	// coordinator supports these rules. A coordinator that does not support them would keep applying the old rules, and its
+	// state would diverge.
 	Known  []Vouch
 	Reason string
 	// LeaseMillis, unless 0, replaces Params.LeaseMillis for builds from now on. The farm must have RuleWorkerTimeout already.
 	LeaseMillis int64
-	// draft is the draft of a decoded command if it is not this binary's, and 0 otherwise.
+	// draft is the draft number in a decoded command, if it differs from the draft that this binary implements. Otherwise
+	// it is 0.
 	draft uint32
 }
 
@@ -299,10 +304,12 @@ func (m *SetRules) Code(c *wire.Coder) {
 	}
 }
 
-// CheckDraft returns an error if the command names another draft than this binary has.
+// CheckDraft returns an error if the command names a draft of the rules that differs from the one that this binary
+// implements.
 func (m *SetRules) CheckDraft() error { return m.Rules.checkDraft(cmp.Or(m.draft, m.Rules.Draft())) }
 
-// KnownBytes is what the coordinators in Known have signed: RulesBytes, for the command's draft.
+// KnownBytes returns the bytes that the coordinators in Known have signed. They equal RulesBytes, but use the draft
+// that the command names.
 func (m *SetRules) KnownBytes(cluster ID) []byte {
 	h := wire.NewHasher("rules").Fixed(cluster).U64(uint64(m.Rules))
 	if draft := cmp.Or(m.draft, m.Rules.Draft()); draft > 0 {
@@ -312,8 +319,8 @@ func (m *SetRules) KnownBytes(cluster ID) []byte {
 	return sum[:]
 }
 
-// RulesBytes is what a coordinator signs to say that it knows rules: the 32 bytes of
-// H("rules" ‖ cluster ‖ rules), with ‖ draft for a version that has drafts.
+// RulesBytes returns the 32 bytes that a coordinator signs to declare that it supports a version of the rules:
+// H("rules" ‖ cluster ‖ rules). For a version that has drafts, the draft number is hashed too.
 func RulesBytes(cluster ID, rules Rules) []byte { return (&SetRules{Rules: rules}).KnownBytes(cluster) }
 
 // CheckRules returns an error if this binary does not know the rules. The error matches errors.ErrUnsupported.

@@ -10,8 +10,8 @@ import (
 // An assignment asks one worker to run the build once. The worker starts it, sends heartbeats, and commits to a result. If it
 // falls silent or gives up, another worker takes its place.
 
-// bound is the longest time that an attempt may take: the time limit for each build that
-// it may need, a grace period, and some time for each MB of input.
+// bound returns the longest time that an attempt may take. It adds up the time limit for each run that the attempt may
+// need, a grace period, and some time for each MB of input.
 func (b *Build) bound(e *Env, round Round, seat uint32) int64 {
 	builds := int64(b.rechecks(round))
 	if b.varies(round, seat) {
@@ -37,9 +37,9 @@ func (b *Build) assign(e *Env, round Round, seat uint32, c Candidate, hold escro
 	}
 }
 
-// engage begins the lease of an assignment. A drawn worker may be busy, so its bound also
-// covers the work that it has to do before. When it starts, the bound is set anew for
-// this build alone.
+// engage starts the timers of an assignment. A drawn worker may be busy, so the assignment's time limit also covers the
+// work that the worker has to do first. When the worker starts the assignment, the limit is reset to cover this build
+// alone.
 func (b *Build) engage(e *Env, a *Attempt) {
 	waiting := int64(0)
 	if w := e.Worker(a.Worker); w != nil {
@@ -52,7 +52,7 @@ func (b *Build) engage(e *Env, a *Attempt) {
 // megabytes converts bytes to MB, rounded up.
 func megabytes(n uint64) int64 { return int64((n + 1<<20 - 1) >> 20) }
 
-// Start records that the command begins, and renews the lease.
+// Start records that a worker has started to run the command of its assignment, and renews the assignment's timeout.
 func (b *Build) Start(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
 	if out := a.held(worker); out.Code != Done {
@@ -83,7 +83,7 @@ func (a *Attempt) held(worker ID) Outcome {
 	return Outcome{}
 }
 
-// Heartbeat renews the lease of an active attempt or of the uploader.
+// Heartbeat renews the timeout of an active assignment, or of the worker that uploads the outputs.
 func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
 	if b.State.Delivering() && a != nil && a == &b.Attempts[b.Uploader] && a.Worker == worker {
@@ -98,7 +98,8 @@ func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
 	return Outcome{Subject: lease}
 }
 
-// Commit ends an attempt's work with a commitment and the sealed opening.
+// Commit finishes an assignment. It records the worker's commitment to its result, and the result encrypted to the
+// coordinators.
 func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	a := b.Attempt(m.Lease)
 	if a != nil && a.Worker == worker && a.Commitment == m.Commitment && a.CommittedAt > 0 {
@@ -146,8 +147,8 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	return Outcome{Subject: m.Lease}
 }
 
-// promised is the commitment to a finished result in the winning bid, or zeros if it
-// had none.
+// promised returns the commitment to an already finished result that the builder's winning bid contained. It returns
+// zero if the bid had none, or if a is not the builder's attempt.
 func (b *Build) promised(a *Attempt) ID {
 	if a.Round != RoundFirst || a.Seat != 0 || b.Posted || int(b.Winner) >= len(b.Bids) {
 		return ID{}
@@ -155,7 +156,8 @@ func (b *Build) promised(a *Attempt) ID {
 	return b.Bids[b.Winner].Result
 }
 
-// Abandon gives an assignment up. It costs what a lease that ran out costs, and the worker is not tried again.
+// Abandon lets a worker give up its assignment. The worker pays the same as if the assignment had timed out, and is not
+// tried again for this build.
 func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
 	if out := a.held(worker); out.Code != Done {
@@ -166,9 +168,8 @@ func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 	return Outcome{Subject: lease}
 }
 
-// lapse ends an attempt whose worker did not answer in time. A winner has defaulted, a
-// validator or panel seat is replaced, and a missing recheck counts as one with an
-// unchanged result.
+// lapse ends an attempt whose worker did not answer in time. A builder counts as having defaulted. A validator or panel
+// member is replaced. A missing recheck counts as if it had repeated the worker's first result.
 func (b *Build) lapse(e *Env, a *Attempt) {
 	b.Undefer(e, a)
 	a.State = AttemptSilent
@@ -189,8 +190,7 @@ func (b *Build) lapse(e *Env, a *Attempt) {
 	}
 }
 
-// defaulted finds a successor for a winner that gave up or fell silent before its
-// commitment.
+// defaulted finds a new builder after the winner gave up or fell silent before committing to a result.
 func (b *Build) defaulted(e *Env, a *Attempt) {
 	switch {
 	case e.Pool.Lane.Draws():
@@ -212,11 +212,13 @@ func (b *Build) defaulted(e *Env, a *Attempt) {
 	b.award(e)
 }
 
-// Lease returns how long a worker of the build may be silent. A build keeps the time that held at its submission.
+// Lease returns the build's worker timeout: how long a worker may send no heartbeat before it loses its assignment. A
+// build keeps the timeout that applied when it was submitted.
 func (b *Build) Lease(p *Params) int64 { return cmp.Or(b.LeaseMillis, p.LeaseMillis) }
 
-// shareTime moves the bound of a started attempt at a heartbeat, under RuleSeatsBeside. A worker with more assignments
-// than slots runs its seats beside its other work, so each has only slots/assignments of the time since the last renewal.
+// shareTime extends the time limit of a started attempt at a heartbeat, if the worker has more assignments than slots.
+// Such a worker validates in parallel with its other work, so each assignment got only slots/assignments of the time
+// since the last heartbeat. It applies under RuleSeatsBeside.
 func (b *Build) shareTime(e *Env, a *Attempt) {
 	if !b.Rules.Has(RuleSeatsBeside) || a.State != AttemptStarted {
 		return

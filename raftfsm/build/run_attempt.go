@@ -5,10 +5,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Round tells first builds, rechecks and panel builds apart.
+// Round is the stage of a build to which an attempt belongs: the first runs, the recheck, or the panel.
 type Round uint8
 
-// The rounds of building.
+// These are the rounds in which workers run a build.
 const (
 	RoundFirst   Round = 0
 	RoundRecheck Round = 1
@@ -28,8 +28,7 @@ func (r Round) String() string {
 // AttemptState is the state of one attempt.
 type AttemptState uint8
 
-// The states of an attempt. From AttemptOpened on, its worker has nothing more to
-// build.
+// These are the states of an attempt. In AttemptOpened and all later states, the worker has nothing more to build.
 const (
 	AttemptAssigned   AttemptState = 1
 	AttemptStarted    AttemptState = 2
@@ -45,7 +44,7 @@ func (s AttemptState) String() string {
 	return [...]string{"", "assigned", "started", "committed", "opened", "mismatched", "silent", "released", "limited"}[s]
 }
 
-// Attempt is one assignment and what came of it. Times are farm milliseconds.
+// Attempt is one worker's assignment in a build, with its outcome. Times are in milliseconds of farm time.
 type Attempt struct {
 	Round       Round
 	Seat        uint32 // 0 for the builder, 1..k for validators; on a panel 1..m
@@ -94,11 +93,11 @@ func (a *Attempt) Code(c *wire.Coder) {
 	}
 }
 
-// Lease is the attempt's id on the wire.
+// Lease returns the id by which commands refer to the attempt's assignment.
 func (a *Attempt) Lease(build ID) ID { return LeaseID(build, a.Worker, a.Ordinal) }
 
-// Active says that its worker may still work on it.
+// Active reports whether the attempt is assigned or started, so that its worker may still be working on it.
 func (a *Attempt) Active() bool { return a.State == AttemptAssigned || a.State == AttemptStarted }
 
-// Result is the result's digest of an opened attempt.
+// Result returns the digest of the attempt's result. The result must have been revealed.
 func (a *Attempt) Result() ID { return a.Opening.Summary.Digest() }

@@ -10,8 +10,9 @@ import (
 // Such a deferred assignment does not engage its worker and has no lease. Its BoundUntil is the farm time at which its build
 // becomes due. docs/spec/PROTOCOL.md, 7.6, has the reasons.
 
-// deferLast defers the attempt that was just assigned, if it may wait and the backlog has room. Whatever follows
-// the first openings is a dispute, and never waits.
+// deferLast lets the attempt that was just assigned wait until its worker is idle, if the attempt may wait and the
+// backlog has room. It reports whether it did so. An attempt that is assigned after the first results were revealed is
+// part of a dispute, and never waits.
 func (b *Build) deferLast(e *Env) bool {
 	a := &b.Attempts[len(b.Attempts)-1]
 	if !b.rebuilds(a) || b.Builder().State != AttemptCommitted || e.Defer == nil {
@@ -24,12 +25,14 @@ func (b *Build) deferLast(e *Env) bool {
 	return ok
 }
 
-// rebuilds says that an attempt is a validator's first run of a provisional build.
+// rebuilds reports whether a is a validator's first run of a provisional build, whose requester gets an answer before
+// the verdict.
 func (b *Build) rebuilds(a *Attempt) bool {
 	return b.Terms.Provisional && a.Round == RoundFirst && a.Seat > 0
 }
 
-// Undefer makes a deferred assignment an ordinary one, as if it were given now. It leaves any other as it is.
+// Undefer turns an assignment that waits for idle time into an ordinary one, as if it were assigned now. It does
+// nothing for an assignment that is not deferred.
 func (b *Build) Undefer(e *Env, a *Attempt) {
 	if a.Deferred {
 		a.Deferred = false
@@ -37,8 +40,8 @@ func (b *Build) Undefer(e *Env, a *Attempt) {
 	}
 }
 
-// Reassign gives a deferred assignment of a silent worker to the next name. It returns false and changes nothing
-// if no name is left: the worker may come back before anybody waits.
+// Reassign gives a silent worker's deferred assignment to the next worker in the drawn order. If no other worker is
+// left, it returns false and changes nothing, because the silent worker may come back before anybody needs the verdict.
 func (b *Build) Reassign(e *Env, a *Attempt) bool {
 	present := func(c Candidate) bool { w := e.Peek(c.Worker); return w != nil && !w.Absent }
 	if !slices.ContainsFunc(b.Names[b.NextName:], present) && (!b.mayBeShortlisted(e) || len(b.newcomers(e, a.Round, a)) == 0) {
@@ -48,7 +51,8 @@ func (b *Build) Reassign(e *Env, a *Attempt) bool {
 	return true
 }
 
-// deadline is when an attempt lapses, or makes its build due. It is 0 for neither.
+// deadline returns the farm time at which an attempt times out. For a deferred attempt, it returns the time at which
+// the build stops waiting for idle time. It returns 0 if neither applies.
 func (b *Build) deadline(a *Attempt) int64 {
 	switch {
 	case !a.Active(), a.Deferred && b.Due:

@@ -15,8 +15,8 @@ import (
 // Status is how a command ended.
 type Status uint8
 
-// The ways in which a command ends. StatusTimeout and StatusOOM carry no outputs,
-// because what a killed command left depends on when it was killed.
+// These are the ways in which a command can end. A result with StatusTimeout or StatusOOM has no outputs, because the
+// files that a killed command leaves depend on when it was killed.
 const (
 	StatusExited        Status = 1
 	StatusSignaled      Status = 2
@@ -37,14 +37,14 @@ func (s Status) String() string {
 	return fmt.Sprintf("status-%d", uint8(s))
 }
 
-// ResourceLimit says that the command was stopped by a limit of time or memory. The
-// cause may be the machine, so such a result is never slashed.
+// ResourceLimit reports whether the command was stopped by a time or memory limit. The machine may be the cause, so a
+// worker never loses its whole stake for such a result.
 func (s Status) ResourceLimit() bool { return s == StatusTimeout || s == StatusOOM }
 
-// OutputType is what lies at an output's path.
+// OutputType is the type of an output: a file, a directory or a symlink.
 type OutputType uint8
 
-// The types of outputs.
+// These are the types of outputs.
 const (
 	OutputFile    OutputType = 1
 	OutputDir     OutputType = 2
@@ -133,8 +133,8 @@ func (o *Output) validate() error {
 	return nil
 }
 
-// CleanPath says whether p is a clean relative path: not empty, without "." or ".."
-// parts and without NUL. It must be UTF-8, because statements about it are JSON.
+// CleanPath reports whether p is a clean relative path: not empty, without "." or ".." parts and without NUL. It must
+// also be valid UTF-8, because attestations contain it as JSON.
 func CleanPath(p string) bool {
 	return p != "" && len(p) <= MaxPathBytes && p != "." && p != ".." && !strings.HasPrefix(p, "/") &&
 		!strings.HasPrefix(p, "../") && !strings.ContainsRune(p, 0) && utf8.ValidString(p) && path.Clean(p) == p
@@ -148,8 +148,8 @@ func (m *Manifest) Sort() {
 // Bytes is the manifest's canonical encoding, which is stored as a blob.
 func (m *Manifest) Bytes() []byte { return wire.Encode(m) }
 
-// Shape is the digest of paths, types, modes, status and exit code, without contents.
-// Results of a non-deterministic build should differ in nothing else.
+// Shape returns a digest of the outputs' paths, types and modes and of the command's exit status, without the files'
+// contents. The results of a non-deterministic build are expected to have the same shape.
 func (m *Manifest) Shape() [32]byte {
 	h := wire.NewHasher("shape").U64(uint64(m.Status)).U64(uint64(m.ExitCode)).U64(uint64(m.Signal)).U64(uint64(len(m.Outputs)))
 	for i := range m.Outputs {
@@ -163,15 +163,14 @@ func (m *Manifest) Shape() [32]byte {
 	return h.Sum()
 }
 
-// Summary is what the state machine keeps of a result. The manifest itself is stored as
-// a blob.
+// Summary is the part of a result that the state machine stores. The full manifest is stored as a blob.
 type Summary struct {
 	Status   Status
 	ExitCode uint32
 	Signal   uint32
 	Shape    [32]byte // Manifest.Shape
 	Content  [32]byte // SHA-256 of Manifest.Bytes
-	// ManifestBytes and OutputBytes are what has to be uploaded.
+	// ManifestBytes and OutputBytes are the sizes of the manifest and of all outputs, which the worker has to upload.
 	ManifestBytes, OutputBytes uint64
 }
 
@@ -204,27 +203,29 @@ func (s *Summary) Digest() [32]byte {
 		Fixed(s.Shape).Fixed(s.Content).U64(s.ManifestBytes).U64(s.OutputBytes).Sum()
 }
 
-// Opening is what a commitment hides until every worker of the round has committed.
+// Opening is a worker's result, with the nonce and other data that its commitment covers. It stays secret until every
+// worker of the round has committed.
 type Opening struct {
 	Summary Summary
 	Nonce   [32]byte
-	// StartedWallMillis and FinishedWallMillis are the worker's wall clock in milliseconds
-	// since 1970. They stand in its statement, and a metered pool pays by them. They
-	// decide nothing else.
+	// StartedWallMillis and FinishedWallMillis are the start and end of the run on the worker's wall clock, in milliseconds
+	// since 1970. They appear in the worker's provenance statement, and a metered pool pays by them. They affect nothing
+	// else.
 	StartedWallMillis, FinishedWallMillis int64
-	// Signature is the worker's signature over its provenance statement. Every coordinator
-	// derives the statement from the build, this opening and the manifest. So the worker
-	// has signed even if it dies right after committing.
+	// Signature is the worker's signature over its provenance statement. Every coordinator can derive that statement from
+	// the build, this opening and the manifest. So the statement is signed even if the worker dies right after committing.
 	Signature []byte
-	// Findings are the results of the worker's varied builds, if the terms ask for them.
+	// Findings are the results of the worker's extra runs in a varied environment, if the terms ask for such runs.
 	Findings Findings
-	// Rows has the RowDigest of each row of a shift. Only under RuleRowsCompared.
+	// Rows has the RowDigest of each action (row) of a shift, which is a build of many short actions. It is set only under
+	// RuleRowsCompared.
 	Rows []ID
-	// Annex describes what the run left beside its result. Only under RuleAnnex.
+	// Annex describes the run's side outputs, such as reports and printed text, which are not part of its result. It is set
+	// only under RuleAnnex.
 	Annex Annexed
-	// Work says how long the run took, and shows that its worker had the outputs.
+	// Work records how long the run took, and proves that its worker had the output files.
 	Work Work
-	// Warm says that the run had the warm directories of the terms. Only under RuleWarmBuilds.
+	// Warm is true if the run reused the cache directories that the terms name. It is set only under RuleWarmBuilds.
 	Warm bool
 }
 
@@ -238,8 +239,8 @@ func (o *Opening) Code(c *wire.Coder) {
 	o.codeFindingsAndRows(c)
 }
 
-// Commitment hides the opening until it is published. It covers the result, the
-// findings, the row digests, the annex and the times.
+// Commitment returns the hash that hides the opening until it is revealed. The hash covers the result, the findings,
+// the row digests, the side outputs and the times.
 func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
 	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
 }
@@ -264,15 +265,17 @@ func Commitment(cluster, result, worker, build, nonce [32]byte) [32]byte {
 	return wire.NewHasher("commit").Fixed(cluster).Fixed(result).Fixed(worker).Fixed(build).Fixed(nonce).Sum()
 }
 
-// flagWork is the bit of an opening's finding that says that its Work follows.
+// flagWork is a bit in the encoded Finding of an Opening. If it is set, the opening's Work follows.
 const flagWork = 0x20
 
-// Work is what an opening says about the run itself. It is no part of the result.
+// Work holds a worker's data about the run itself: its duration, and proof that the worker had the outputs. It is not
+// part of the result that validators compare.
 type Work struct {
-	// Millis is how long the command ran, by a monotonic clock and at least 1. Of a shift it is the sum over the rows.
-	// Only under RuleDeclaredSize.
+	// Millis is how long the command ran, measured by a monotonic clock. It is at least 1. For a build of many actions (a
+	// shift) it is the sum over all actions. It is set only under RuleDeclaredSize.
 	Millis uint32
-	// Salted, unless zero, shows that the worker had the bytes of the outputs. Only under RuleSaltedOutputs.
+	// Salted is a salted digest of the outputs, which proves that the worker had their bytes. It may be zero, and is set
+	// only under RuleSaltedOutputs.
 	Salted ID
 }
 
@@ -285,7 +288,8 @@ func (w *Work) Code(c *wire.Coder) {
 	}
 }
 
-// blind is the nonce of a commitment that also covers the work: H("work" ‖ nonce ‖ milliseconds ‖ salted).
+// blind mixes w into a commitment's nonce, so that the commitment covers w too: H("work" ‖ nonce ‖ milliseconds ‖
+// salted). If w is empty, it returns nonce unchanged.
 func (w *Work) blind(nonce ID) ID {
 	if *w == (Work{}) {
 		return nonce

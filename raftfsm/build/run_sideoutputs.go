@@ -10,21 +10,23 @@ import (
 // verdict depends on it. Coordinators compare the claim with the annex before they sign that a result is stored.
 // docs/spec/PROTOCOL.md, 7.10, has the reasons.
 
-// Annexed is what an opening says of its worker's annex. The zero value says that there is none.
+// Annexed is the summary of a worker's annex in its Opening. An annex holds a run's side outputs, such as reports and
+// printed text. The zero value means that there is no annex.
 type Annexed struct {
 	Sum ID // SHA-256 of the annex
-	// Bytes is the size of the annex, and BlobBytes that of the blobs that it names.
+	// Bytes is the size of the annex (the run's side outputs). BlobBytes is the total size of the blobs that the annex
+	// refers to.
 	Bytes, BlobBytes uint64
-	// Tests and Skipped have a bit for each run, the lowest first. It is set where the run is that of a test, and where
-	// its streams are not to be compared.
+	// Tests and Skipped are bitmaps with one bit for each run, lowest bit first. A bit in Tests is set if the run is a
+	// test. A bit in Skipped is set if the run's standard output and error must not be compared.
 	Tests, Skipped []byte
-	// Width is how many neighbouring runs form a group. It is 1 unless too many runs have printed something.
+	// Width is how many consecutive runs share one digest in Streams. It is 1 unless too many runs have printed something.
 	Width uint8
-	// Streams has a digest for each stream of a group that is not empty, in ascending order of Place.
+	// Streams has a digest for each non-empty standard output and standard error of each group of runs, sorted by Place.
 	Streams []StreamDigest
 }
 
-// StreamDigest is the digest of one stream of a group of runs.
+// StreamDigest is the digest of the standard output or standard error of a group of runs.
 type StreamDigest struct {
 	Place  uint16 // twice the number of the group, plus 1 for standard error
 	Digest ID
@@ -36,21 +38,22 @@ func (d *StreamDigest) Code(c *wire.Coder) {
 	c.Bytes32(&d.Digest)
 }
 
-// MaxStreamDigests is how many digests of streams an opening for so many runs has room for. They share that room
-// with the digests of rows.
+// MaxStreamDigests returns how many StreamDigest values fit into an Opening with the given number of runs. They share
+// the available space with the row digests.
 func MaxStreamDigests(runs int) int { return 5 + (MaxRows-runs)*32/34 }
 
-// Present reports whether there is an annex.
+// Present reports whether the run has an annex, which holds its side outputs.
 func (x *Annexed) Present() bool { return x.Bytes > 0 }
 
-// timedBytes returns the size for which an annex extends the time of an upload. No other worker confirms its sizes, so
-// the limit is far below that of a result: a false size holds a build up for minutes at most.
+// timedBytes returns how many bytes of side outputs count towards the time allowed for an upload. No other worker
+// confirms these sizes, so the result is capped far below the limit for outputs. A false size then delays a build by
+// minutes at most.
 func (x *Annexed) timedBytes() uint64 {
 	const most = 256 << 20
 	return min(most, min(x.Bytes, most)+min(x.BlobBytes, most))
 }
 
-// Code is the canonical encoding of an annex that is present.
+// Code encodes or decodes x in its canonical form. x must describe an annex that is present.
 func (x *Annexed) Code(c *wire.Coder) {
 	c.Bytes32(&x.Sum)
 	c.U64(&x.Bytes)
@@ -72,7 +75,8 @@ func (x *Annexed) Code(c *wire.Coder) {
 	}
 }
 
-// blind is the nonce of a commitment that also covers an annex: H("annex" ‖ nonce ‖ the encoding).
+// blind mixes x into a commitment's nonce, so that the commitment covers the side outputs too: H("annex" ‖ nonce ‖
+// the encoding). Without side outputs, it returns nonce unchanged.
 func (x *Annexed) blind(nonce ID) ID {
 	if !x.Present() {
 		return nonce
@@ -80,12 +84,12 @@ func (x *Annexed) blind(nonce ID) ID {
 	return wire.NewHasher("annex").Fixed(nonce).Var(wire.Encode(x)).Sum()
 }
 
-// Skips reports whether the streams of a run are not to be compared.
+// Skips reports whether a run's standard output and standard error are excluded from the comparison between workers.
 func (x *Annexed) Skips(run int) bool {
 	return run/8 >= len(x.Skipped) || x.Skipped[run/8]>>(run%8)&1 != 0
 }
 
-// TestRuns lists the runs that are those of tests.
+// TestRuns returns the indexes of the runs that are tests.
 func (x *Annexed) TestRuns() (out []uint32) {
 	for run := range uint32(8 * len(x.Tests)) {
 		if x.Tests[run/8]>>(run%8)&1 != 0 {
@@ -95,7 +99,8 @@ func (x *Annexed) TestRuns() (out []uint32) {
 	return out
 }
 
-// digest returns the digest that covers a stream of a run, or zeros if the stream is empty in the whole group.
+// digest returns the digest that covers a run's standard output (stream 0) or standard error (stream 1). It returns
+// zero if that stream is empty for all runs in the run's group.
 func (x *Annexed) digest(run, stream int) ID {
 	at, found := slices.BinarySearchFunc(x.Streams, run/int(x.Width)*2+stream, func(d StreamDigest, place int) int { return int(d.Place) - place })
 	if !found {
@@ -104,8 +109,8 @@ func (x *Annexed) digest(run, stream int) ID {
 	return x.Streams[at].Digest
 }
 
-// DeliveredAnnex returns the annex beside the delivered result. It is nil until the result is stored, and for a result
-// without one.
+// DeliveredAnnex returns the summary of the side outputs that were uploaded with the delivered result. It is nil until
+// the result is stored, and for a result without side outputs.
 func (b *Build) DeliveredAnnex() *Annexed {
 	if !b.Delivers || int(b.Uploader) >= len(b.Attempts) {
 		return nil
@@ -116,8 +121,9 @@ func (b *Build) DeliveredAnnex() *Annexed {
 	return nil
 }
 
-// StreamsCompared has a byte for each row of the delivered result, or one. Bit 0 says that other machines confirm the
-// standard output in the delivered annex, and bit 1 the standard error. It is nil if DeliveredAnnex is.
+// StreamsCompared reports which printed text of the delivered result other machines have confirmed. It returns one byte
+// for each action (row), or a single byte for an ordinary build. Bit 0 is set if the standard output is confirmed, and
+// bit 1 if the standard error is. The result is nil if DeliveredAnnex returns nil.
 func (b *Build) StreamsCompared() []byte {
 	if b.DeliveredAnnex() == nil {
 		return nil
@@ -134,8 +140,9 @@ func (b *Build) StreamsCompared() []byte {
 	return out
 }
 
-// streamConfirmed says that every run with the same result of a row has the same stream, and that as many other
-// workers made such a run as the terms ask for validators.
+// streamConfirmed reports whether other workers confirm the standard output or error that the attempt own has for a
+// row. Every run with the same result for that row must have printed the same text. There must also be at least as many
+// such runs by other workers as the terms ask for validators.
 func (b *Build) streamConfirmed(own *Attempt, row, stream int) bool {
 	x := &own.Opening.Annex
 	if x.Skips(row) || own.limited() {
@@ -157,7 +164,9 @@ func (b *Build) streamConfirmed(own *Attempt, row, stream int) bool {
 	return others >= int(b.Terms.Validators)
 }
 
-// confirmedFirst moves the first of the holders to the end if the next two have the same streams and it has others.
+// confirmedFirst reorders the attempts that could upload the result, so that confirmed printed text is delivered. It
+// moves the first attempt to the end if the next two printed the same text as each other, and the first printed
+// something else.
 func (b *Build) confirmedFirst(holders []int) []int {
 	streams := func(i int) []StreamDigest { return b.Attempts[holders[i]].Opening.Annex.Streams }
 	if len(holders) < 3 || slices.Equal(streams(0), streams(1)) || !slices.Equal(streams(1), streams(2)) {

@@ -11,13 +11,16 @@ import (
 // silent can still do the work (RuleSilentTriedAgain). docs/spec/PROTOCOL.md, 7.12, has the reasons.
 
 const (
-	// maxTries is how many assignments of a build a worker may have had before it is no longer tried again.
+	// maxTries is the maximum number of assignments that one worker can get for the same build, if it is retried after
+	// falling silent.
 	maxTries = 3
-	// seatWaitMillis is how long an empty seat waits for an absent worker. The builder's stake is held meanwhile.
+	// seatWaitMillis is how long a build waits for an absent worker to fill an empty validator seat. The builder's stake
+	// stays locked during that time.
 	seatWaitMillis = 120_000
 )
 
-// mayRetry says that a worker has given up no assignment of the build, and has tries left.
+// mayRetry reports whether a worker may get another assignment for the build. It may if it has not given one up, and
+// has had fewer than maxTries.
 func (b *Build) mayRetry(worker ID) bool {
 	tries := 0
 	for i := range b.Attempts {
@@ -31,8 +34,8 @@ func (b *Build) mayRetry(worker ID) bool {
 	return b.Rules.Has(RuleSilentTriedAgain) && tries < maxTries
 }
 
-// leftOutBuilders returns the workers that do not get the build: all that have had it. If every eligible worker has
-// had it, those that may be tried again are not among them.
+// leftOutBuilders returns the workers that may not become the builder, because they have already tried the build. If
+// every eligible worker has tried it, the workers that may be retried are not excluded.
 func (b *Build) leftOutBuilders() map[ID]bool {
 	out := map[ID]bool{}
 	for i := range b.Attempts {
@@ -46,8 +49,8 @@ func (b *Build) leftOutBuilders() map[ID]bool {
 	return out
 }
 
-// bidderWasSilent says that an auction without a winner is worth repeating: a bidder that may be tried again has
-// defaulted, or was passed over because it is absent.
+// bidderWasSilent reports whether an auction without a winner is worth repeating. It is if a bidder that may be retried
+// has won and then fallen silent, or was skipped because it is absent.
 func (b *Build) bidderWasSilent(e *Env) bool {
 	return slices.ContainsFunc(b.Bids, func(bid Bid) bool {
 		w := e.Peek(bid.Worker)
@@ -55,8 +58,9 @@ func (b *Build) bidderWasSilent(e *Env) bool {
 	})
 }
 
-// awaitSeats fills the empty seats of the first round after the names have run out. If too many stay empty, it sets the
-// deadline at which it is called again. It returns false if the build has too few validators for good.
+// awaitSeats fills the empty validator seats of the first round after the drawn order is used up, by retrying silent
+// workers. If too many seats stay empty, it sets a deadline at which it is called again. It returns false if the build
+// can no longer get enough validators.
 func (b *Build) awaitSeats(e *Env) bool {
 	// Nobody is tried again once a result is open, because that worker could copy the result.
 	open := func(a Attempt) bool { return a.State == AttemptOpened || a.State == AttemptMismatched }
@@ -83,10 +87,12 @@ func (b *Build) awaitSeats(e *Env) bool {
 	return true
 }
 
-// awaitsSeats says that a seat of the first round is empty, so that no result may be opened yet.
+// awaitsSeats reports whether the build is waiting to fill an empty validator seat of the first round. No result may be
+// revealed during that time.
 func (b *Build) awaitsSeats() bool { return b.Rules.Has(RuleSilentTriedAgain) && b.Deadline > 0 }
 
-// spareNames returns the names that may be tried again for a seat, each once and in the order of the permutation.
+// spareNames returns the drawn workers that may be retried for an empty validator seat. Each appears once, in the drawn
+// order.
 func (b *Build) spareNames() (spare []Candidate) {
 	if len(b.Names) >= MaxWorkers {
 		return nil
@@ -106,7 +112,8 @@ func (b *Build) spareNames() (spare []Candidate) {
 	return spare
 }
 
-// reseat gives a seat to the first spare name that can take it, and adds that name to the permutation.
+// reseat gives an empty validator seat to the first drawn worker that may be retried and can take it. It appends that
+// worker to the drawn order.
 func (b *Build) reseat(e *Env, seat uint32) bool {
 	for _, c := range b.spareNames() {
 		if b.seat(e, RoundFirst, seat, c) {
@@ -119,8 +126,8 @@ func (b *Build) reseat(e *Env, seat uint32) bool {
 	return false
 }
 
-// lastSilence is the farm time from which an empty seat waits: the end of the last silent assignment, or the
-// builder's commitment if that is later.
+// lastSilence returns the farm time from which the wait for an empty validator seat is counted. That is when the last
+// silent assignment timed out, or when the builder committed if that is later.
 func (b *Build) lastSilence() int64 {
 	at := b.Builder().CommittedAt
 	for i := range b.Attempts {
@@ -131,8 +138,8 @@ func (b *Build) lastSilence() int64 {
 	return at
 }
 
-// seatRound is the round in the id of a seat's hold. before are the attempts before that seat. An id is used only
-// once, so it counts the worker's earlier seats.
+// seatRound returns the round number for the transfer id that locks a validator's stake. A transfer id may be used only
+// once, so the number includes how many validator seats the worker has in before, the build's earlier attempts.
 func seatRound(before []Attempt, worker ID, round Round) uint64 {
 	id := uint64(round)
 	for i := range before {
@@ -144,7 +151,8 @@ func seatRound(before []Attempt, worker ID, round Round) uint64 {
 }
 
 // Interrupted reports whether a build has ended without a result because workers were silent. The same build may
-// succeed when they are back. It holds under all rules, and is no part of the farm state.
+// succeed when they are back. Interrupted works under all versions of the rules, and is computed from the build, not
+// stored in the farm state.
 func (b *Build) Interrupted() bool {
 	switch {
 	case b.Verdict == TooFew: // not if each validator that left its seat gave up
@@ -170,8 +178,8 @@ func (b *Build) Interrupted() bool {
 	return false
 }
 
-// MayPass reports whether a submission with these terms may be accepted later although it was refused with the given
-// code, because workers may come or come back.
+// MayPass reports whether a submission with these terms, refused with the given code, may be accepted later because
+// workers may join or come back.
 func (t *Terms) MayPass(refusal Code) bool {
 	return refusal == CodeTooFew || refusal == CodePlatform && t.Platform == PlatformHost && t.Kind == ""
 }
@@ -195,8 +203,9 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 // A worker has gone if it has said goodbye or missed a roll call (RuleAttendance). A gone worker is drawn as
 // if it were there, and its silence costs what any silence costs. The build only need not wait for that.
 
-// GiveUpOn ends one assignment, or upload in a private pool, of a worker that is lost, as if its time had run out. It
-// returns false if there is none, or if only gone workers could take it over: the worker may still come back.
+// GiveUpOn ends one assignment of a worker for which lost returns true, as if its time had run out. In a private pool
+// it can also end that worker's upload. It returns false if there is no such assignment. It also returns false if only
+// gone workers could take over, because the lost worker may still come back.
 func (b *Build) GiveUpOn(e *Env, lost, gone func(worker ID) bool) bool {
 	there := func(worker ID) bool { w := e.Peek(worker); return w != nil && !w.Absent && !gone(worker) }
 	if b.State.Delivering() {
@@ -216,7 +225,7 @@ func (b *Build) GiveUpOn(e *Env, lost, gone func(worker ID) bool) bool {
 	return false
 }
 
-// replaceable says that a worker who is there can take an assignment over.
+// replaceable reports whether another worker that is present could take over the assignment a.
 func (b *Build) replaceable(e *Env, a *Attempt, there func(ID) bool) bool {
 	switch {
 	case a.Round == RoundRecheck || b.OnKindPanel(a):
@@ -231,8 +240,9 @@ func (b *Build) tried(worker ID) bool {
 	return slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Worker == worker })
 }
 
-// newcomers are the workers of a private pool that were not eligible when the build began, and could validate it
-// now. Their domains have no part in the build, unless in the attempt that ends.
+// newcomers returns the workers of a private pool that were not eligible when the build began, but could validate it
+// now. A worker is left out if its party (domain) already takes part in the build. The attempt `ends`, which is about
+// to end, does not count for that.
 func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 	if !b.Rules.Has(RuleNewcomersValidate) || !e.house() || round != RoundFirst || len(b.Names) >= MaxWorkers {
 		return nil
@@ -252,8 +262,9 @@ func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 	})).Eligible
 }
 
-// nameNewcomer adds a drawn newcomer to a permutation that is used up. A long build would otherwise fail in a pool
-// whose machines are replaced while it runs.
+// nameNewcomer extends a used-up drawn order by one worker, drawn from those that became eligible after the build
+// began. It reports whether there was one. Without this, a long build would fail in a pool whose machines are replaced
+// while it runs.
 func (b *Build) nameNewcomer(e *Env, round Round) bool {
 	all := b.newcomers(e, round, nil)
 	if len(all) == 0 {
@@ -265,13 +276,13 @@ func (b *Build) nameNewcomer(e *Env, round Round) bool {
 	return true
 }
 
-// Involves says that a build has a worker on record, or may still draw it.
+// Involves reports whether a worker appears in the build's record, or may still be drawn for the build.
 func (b *Build) Involves(worker ID) bool {
 	_, eligible := domainAmong(b.Eligible, worker)
 	return eligible || b.Allotted == worker || b.Terms.Builder == worker || slices.Contains(b.Named(), worker)
 }
 
-// Involves says that a market may still pay, fine or lease a worker.
+// Involves reports whether the market may still pay, fine or lease a worker.
 func (m *Market) Involves(worker ID) bool {
 	p := &m.Epoch
 	_, asked := findAsk(p.Asks, worker)

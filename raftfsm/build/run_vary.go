@@ -9,12 +9,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Dimensions is a set of properties of a build's environment. In terms it holds those
-// that validators change in a further build. In findings it holds those that were
-// changed, or that changed the result.
+// Dimensions is a set of properties of a build's environment, such as its path or clock. In Terms it lists the
+// properties that validators change in an extra run. In Findings it lists the properties that were changed, or that
+// changed the result.
 type Dimensions uint32
 
-// The dimensions. Numbers are on the wire and never change.
+// These are the properties of the environment that can be varied. Their values are encoded, and must never change.
 const (
 	VaryPath      Dimensions = 1 << iota // the directory of the input tree
 	VaryHostname                         // the host name
@@ -51,7 +51,7 @@ func (d Dimensions) String() string {
 	return strings.Join(d.Names(), ", ")
 }
 
-// ParseDimensions reads names, or "all".
+// ParseDimensions parses a list of dimension names. The name "all" means every dimension.
 func ParseDimensions(names []string) (Dimensions, error) {
 	var d Dimensions
 next:
@@ -71,17 +71,17 @@ next:
 	return d, nil
 }
 
-// Each calls f with each member alone.
+// Each calls f once for each dimension in the set.
 func (d Dimensions) Each(f func(one Dimensions)) {
 	for rest := d; rest != 0; rest &= rest - 1 {
 		f(rest & -rest)
 	}
 }
 
-// Finding is what a worker found by building again in a varied environment.
+// Finding is the outcome of a worker's extra run in a varied environment.
 type Finding uint8
 
-// The findings.
+// These are the outcomes of running a build again in a varied environment.
 const (
 	FindNothing     Finding = 0 // it was not tried
 	FindSame        Finding = 1 // the same result
@@ -101,8 +101,8 @@ func (f Finding) String() string {
 	return fmt.Sprintf("finding-%d", uint8(f))
 }
 
-// Findings is a worker's report on its varied builds. It does not affect payments, so
-// nobody gains by a false one.
+// Findings is a worker's report on its runs in a varied environment. It does not affect payments, so nobody gains from
+// a false report.
 type Findings struct {
 	Finding Finding
 	Tried   Dimensions // what was varied; a machine may not be able to vary everything
@@ -152,14 +152,14 @@ func (f Findings) Blind(nonce ID) ID {
 	return wire.NewHasher("findings").Fixed(nonce).U64(uint64(f.Finding)).U64(uint64(f.Tried)).U64(uint64(f.Broke)).Sum()
 }
 
-// VariedBuilds is how many times its timeout a varied build may take. It may need a
-// build in the fixed environment and a varied one. If they differ, two builds with
-// clock and addresses fixed follow, then one for each dimension alone, and, if none of
-// these explains it, another one in the fixed environment.
+// VariedBuilds is the largest number of runs that an attempt with a varied environment may need, and so the multiple of
+// the timeout that it may take. It needs one run in the fixed environment and one in the varied environment. If these
+// differ, two runs with fixed clock and addresses follow, and then one run for each dimension alone. If none of these
+// explains the difference, a last run in the fixed environment follows.
 const VariedBuilds = 5 + 10
 
-// varies says whether the worker of an attempt also builds in a varied environment.
-// Panel seats do so too, because they must not be able to tell that they are not
+// varies reports whether the worker in the given round and seat also runs the build in a varied environment. Validators
+// do so if the terms ask for it. So do panel members, because they must not be able to tell that they are not
 // validators.
 func (b *Build) varies(round Round, seat uint32) bool {
 	return b.Terms.Vary != 0 && round != RoundRecheck && seat != 0
@@ -173,8 +173,8 @@ func (b *Build) VariedBy(a *Attempt) Dimensions {
 	return b.Terms.Vary
 }
 
-// seatRuns is how many fees an attempt earns: two if its worker also builds in a varied
-// environment.
+// seatRuns returns how many fees an attempt earns: two if its worker also runs the build in a varied environment, and
+// otherwise one.
 func (b *Build) seatRuns(round Round, seat uint32) escrow.Credits {
 	if b.varies(round, seat) {
 		return 2
@@ -182,8 +182,8 @@ func (b *Build) seatRuns(round Round, seat uint32) escrow.Credits {
 	return 1
 }
 
-// Reported returns an attempt's findings. It returns none if they name a dimension that
-// the worker was not asked to vary.
+// Reported returns the findings of an attempt's runs in a varied environment. It returns empty findings if they include
+// a dimension that the worker was not asked to vary.
 func (b *Build) Reported(a *Attempt) Findings {
 	if a.State != AttemptOpened || a.LackedBytes || a.Opening.Findings.Tried&^b.VariedBy(a) != 0 {
 		return Findings{}

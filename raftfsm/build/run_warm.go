@@ -15,15 +15,18 @@ import (
 // So a warm run alone proves nothing against its worker. docs/spec/PROTOCOL.md, 7.11, has the reasons.
 
 const (
-	// maxWarm is how many warm directories terms may name. A tool has one or two.
+	// maxWarm is the maximum number of warm directories (caches that are kept between builds) in a build's terms. A tool
+	// usually needs one or two.
 	maxWarm = 8
-	// maxWarmBytes bounds the path of one.
+	// maxWarmBytes is the maximum length of a warm directory's path.
 	maxWarmBytes = 255
-	// flagWarm is the bit of an opening's finding that says that the run was warm.
+	// flagWarm is a bit in the encoded Finding of an Opening. It is set if the run reused cache directories from earlier
+	// builds (was warm).
 	flagWarm = 0x10
 )
 
-// CheckWarm returns an error unless terms may have these warm directories.
+// CheckWarm returns an error unless dirs is a valid list of warm directories, the cache directories that a worker keeps
+// between builds.
 func CheckWarm(dirs []string) error {
 	if len(dirs) > maxWarm {
 		return fmt.Errorf("the build has %d warm directories, but at most %d are allowed", len(dirs), maxWarm)
@@ -39,7 +42,8 @@ func CheckWarm(dirs []string) error {
 	return nil
 }
 
-// validateWarm refuses warm directories in terms that count on stakes, because a forger can blame its cache.
+// validateWarm checks the warm (reused cache) directories of the terms. It refuses them in terms that rely on stake to
+// deter forgery, because a forger could blame a wrong result on its cache.
 func (t *Terms) validateWarm(pool *Pool) error {
 	switch {
 	case len(t.Warm) == 0:
@@ -52,21 +56,23 @@ func (t *Terms) validateWarm(pool *Pool) error {
 	return CheckWarm(t.Warm)
 }
 
-// Warm reports whether an attempt was warm. Its worker's word counts only where it was allowed to be: rechecks,
-// panels and isolated builds are cold.
+// Warm reports whether an attempt reused cache directories from earlier builds. The worker's own statement counts only
+// where reuse was allowed. Rechecks, panel runs and isolated builds are never warm.
 func (b *Build) Warm(a *Attempt) bool {
 	return a.Opening.Warm && len(b.Terms.Warm) > 0 && a.Round == RoundFirst && !b.Isolated
 }
 
-// onlyWarm says that a worker has got its result warm, and not again in its recheck.
+// onlyWarm reports whether a worker got its result with a reused cache, and did not get the same result again in its
+// recheck.
 func (b *Build) onlyWarm(a *Attempt) bool { return b.Warm(a) && !b.repeated(a) }
 
-// timesVary says that honest runs may need very different time and memory, so a limit is never fined. A cold run is
-// many times slower than a warm one, and a poisoned cache can keep a warm one from ending.
+// timesVary reports whether honest runs of the build may need very different time and memory, so that hitting a limit
+// is never fined. That is so for a build with warm (reused cache) directories. A run without the cache is many times
+// slower, and a poisoned cache can keep a run from ending.
 func (b *Build) timesVary() bool { return len(b.Terms.Warm) > 0 }
 
-// spareWarm lets the warm runs that differ from the judged result lose nothing but their pay. Call it after
-// shareDispute, whose share they do not owe.
+// spareWarm cancels the stake losses of runs that differ from the judged result only with a reused cache. Such runs
+// lose only their pay. Call it after shareDispute, because these runs owe no share of the dispute's cost either.
 func (b *Build) spareWarm(e *Env, losses map[int]escrow.Credits) {
 	judged, ends := b.ends()
 	for i := range b.Attempts {
@@ -76,7 +82,8 @@ func (b *Build) spareWarm(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
-// blindWarm is the nonce of a commitment that also says that the run was warm: H("warm" ‖ nonce).
+// blindWarm mixes the Warm flag into a commitment's nonce, so that the commitment covers the flag too. It returns
+// H("warm" ‖ nonce) for a warm run, and otherwise nonce.
 func blindWarm(nonce ID, warm bool) ID {
 	if !warm {
 		return nonce

@@ -73,7 +73,7 @@ func (b *Build) settle(e *Env) {
 	b.closeBooks(e)
 }
 
-// bill says who earns and who loses what under a build's verdict.
+// bill lists who earns and who loses how much under a build's verdict.
 type bill struct {
 	price     escrow.Credits         // the builder's pay; below 0 if the builder owes the requester
 	uploadFee escrow.Credits         // what the builder owes a worker that uploaded the outputs in its place
@@ -81,7 +81,7 @@ type bill struct {
 	fees      []due                  // what the auctioneer, the validators and the panel earn
 }
 
-// assess is phase 1. It fines the workers that fell silent, and computes the bill.
+// assess is phase 1 of a build's settlement. It fines the workers that fell silent, and computes the bill.
 func (b *Build) assess(e *Env) bill {
 	b.fineLapses(e)
 	price := b.winnerPayment(e)
@@ -112,8 +112,9 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	return b.wages(e, a)
 }
 
-// wages returns the builder's pay under the verdict. A right result earns the price, and a flaky one only the builder's own bid.
-// A run that hit a limit is right only if the build is judged to exceed its limits.
+// wages returns the builder's pay under the verdict. A correct result earns the auction's price. A result of a flaky
+// build earns only the builder's own bid. A run that hit a limit counts as correct only if the build is judged to
+// exceed its limits.
 func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
 	switch b.Verdict {
@@ -140,8 +141,8 @@ func (b *Build) earnsFlakyPay(builder *Attempt, right bool) bool {
 		!b.skimps(builder) // and the validators do not all contradict the builder about one action of the build
 }
 
-// earned returns the builder's pay for a right result: the price, up to the auction's ceiling. A builder that kept its
-// outputs back pays for the validators that this made necessary.
+// earned returns the builder's pay for a correct result: the price, up to the auction's ceiling. If the builder
+// withheld its outputs, so that validators had to be drawn, their fees are subtracted.
 func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
@@ -160,13 +161,14 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	return paid
 }
 
-// PaidWorth returns the build's value from which the second price subtracts the reference. A winner that has promised a
-// finish time is paid by its actual finish. Any other winner is paid by the time that the requester has declared.
+// PaidWorth returns the build's value to the requester, from which the second price subtracts the runner-up's score
+// (the reference). A winner that has promised a finish time is paid by its actual finish. Any other winner is paid by
+// the time that the requester has declared.
 //
-// Since RuleSpeedPromised, the price is max(worth − reference, min(0, offered − reference)), before the reserve and the ceiling
-// limit it. For a winner with a promise, offered is the build's value at the promised finish, and worth is its value at the
-// actual finish. Say that offered is 10 and the reference is 6. A winner that finishes as promised is paid 4. It is paid 1 if
-// lateness lowers worth to 7, and 0 if worth is 6 or less.
+// Since RuleSpeedPromised, the price is max(worth − reference, min(0, offered − reference)), before the reserve and
+// the ceiling limit it. For a winner with a promise, offered is the build's value at the promised finish, and worth is
+// its value at the actual finish. Say that offered is 10 and the reference is 6. A winner that finishes as promised is
+// paid 4. It is paid 1 if lateness lowers worth to 7, and 0 if worth is 6 or less.
 func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	worth := b.Terms.Value.At(uint64(b.FinishMillis(a)))
 	if !b.Rules.Has(RuleSpeedPromised) || len(b.Bids) == 0 {
@@ -187,14 +189,15 @@ func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	return max(worth, min(offered, reference)) - reference + b.Reference
 }
 
-// FinishMillis is the actual finish of an auction's winner. The time that earlier winners lost before they
-// defaulted does not count for a successor.
+// FinishMillis returns the actual finish time of an auction's winner, counted from the start of the bidding. It
+// excludes the time that earlier winners wasted before they abandoned the build.
 func (b *Build) FinishMillis(a *Attempt) int64 {
 	return max(0, b.finishedAt(a)-b.OpenedAt-(b.AwardedAt-b.FirstAwardedAt))
 }
 
-// payFromSlashes is phase 2. It pays the fees of a dispute, in order, from the stake that workers lose. The rest of that
-// stake goes to the treasury. It returns the fees with the amounts that are still unpaid.
+// payFromSlashes is phase 2 of a build's settlement. It pays the fees of a dispute, in order, from the stake that
+// workers lose. The rest of that stake goes to the treasury. It returns the fees with the amounts that are still
+// unpaid.
 func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits) []due {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
@@ -224,7 +227,8 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 	return dues
 }
 
-// payFees is phase 3. It pays the remaining fees from escrow, and returns how much of that sum a dispute has caused.
+// payFees is phase 3 of a build's settlement. It pays the remaining fees from escrow, and returns how much of that sum
+// a dispute has caused.
 func (b *Build) payFees(e *Env, fees []due) (disputeCost escrow.Credits) {
 	var paid escrow.Credits
 	for _, d := range fees {
@@ -240,9 +244,9 @@ func (b *Build) payFees(e *Env, fees []due) (disputeCost escrow.Credits) {
 	return disputeCost
 }
 
-// payPrice is phase 4. It pays the builder from escrow. If the requester gets a result whose builder has earned nothing,
-// the requester still owes the price. Otherwise a requester could build for less by making a rival look guilty. That price
-// covers the dispute's cost, and the rest of it goes to the treasury.
+// payPrice is phase 4 of a build's settlement. It pays the builder from escrow. If the requester gets a result whose
+// builder has earned nothing, the requester still owes the price. Otherwise a requester could build for less by making
+// a rival look guilty. That price covers the dispute's cost, and the rest of it goes to the treasury.
 func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 	b.Payment = bill.price
 	b.noteSale(e, bill.price)
@@ -280,8 +284,9 @@ func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 	}
 }
 
-// payExtras is phase 5. Escrow pays workers a supplement for long runs and for their held stake. It pays the treasury a
-// charge if the requester's value at risk has raised a fine, and the price of a better place in the queue.
+// payExtras is phase 5 of a build's settlement. From escrow, it pays workers a supplement for long runs and for their
+// locked stake. It also pays the treasury for a better place in the queue, and a charge if the requester's value at
+// risk has raised a fine.
 func (b *Build) payExtras(e *Env, bill bill) {
 	for _, d := range b.supplements(e, bill.fees, b.leftover(e)) {
 		b.pay(e, d)
@@ -293,8 +298,8 @@ func (b *Build) payExtras(e *Env, bill bill) {
 	}
 }
 
-// closeBooks is phase 6. It releases all stake that is still held, refunds the rest of the escrow to the requester, and closes
-// the escrow account. The ledger then forgets the build's transfers.
+// closeBooks is phase 6, the last of a build's settlement. It releases all stake that is still held, refunds the rest
+// of the escrow to the requester, and closes the escrow account. The ledger then forgets the build's transfers.
 func (b *Build) closeBooks(e *Env) {
 	for i := range b.Bids {
 		b.void(e, &b.Bids[i].Bond)

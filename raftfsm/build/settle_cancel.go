@@ -5,9 +5,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Cancel withdraws the build for its requester. It costs nothing before the first bid, and the
-// auctioneer's fee after it. Since RulesOperated it also stops a builder, which is paid as if it had
-// finished now. Otherwise a requester could read the result from the log and pay nothing.
+// Cancel cancels the build on behalf of its requester. It costs nothing before the first bid, and the auctioneer's fee
+// after it. Since RulesOperated it can also stop a running builder, which is paid as if it had finished now. Otherwise
+// a requester could read the result from the build's log and pay nothing.
 func (b *Build) Cancel(e *Env, requester ID) Outcome {
 	if b.Requester != requester {
 		return Refuse(CodeNotAllowed, "only the build's requester may cancel it")
@@ -15,8 +15,8 @@ func (b *Build) Cancel(e *Env, requester ID) Outcome {
 	return b.cancel(e, "cancelled by its requester")
 }
 
-// CancelAsAdmin is Cancel for the farm's admin, who may cancel any build since RulesOperated. The
-// requester pays the same.
+// CancelAsAdmin cancels the build on behalf of the farm's admin, who may cancel any build since RulesOperated. The
+// requester pays the same as with Cancel.
 func (b *Build) CancelAsAdmin(e *Env, admin ID) Outcome {
 	if !b.Rules.Has(RuleCancelRunning) || b.Requester == admin {
 		return b.Cancel(e, admin)
@@ -45,9 +45,9 @@ func (b *Build) cancel(e *Env, reason string) Outcome {
 	return Outcome{Subject: b.ID}
 }
 
-// sparedFees is what the validators of a stopped build would have earned on average. Since RulesGuarded
-// the treasury gets it. Otherwise cancelled builds would be a cheap way to keep workers busy, or to
-// raise the price of a batch.
+// sparedFees returns the average amount that validators would have earned for a build that was cancelled while it ran.
+// Since RulesGuarded the requester pays this amount to the treasury. Otherwise cancelled builds would be a cheap way to
+// keep workers busy, or to raise the price of a batch.
 func (b *Build) sparedFees(e *Env) escrow.Credits {
 	if !b.Rules.Has(RuleCancelPaysValidators) || b.Verdict != Cancelled || b.Builder() == nil {
 		return 0
@@ -57,7 +57,7 @@ func (b *Build) sparedFees(e *Env) escrow.Credits {
 	return fees
 }
 
-// finishedAt is when a builder committed, or was stopped.
+// finishedAt returns the farm time at which a builder committed to its result, or at which the build was cancelled.
 func (b *Build) finishedAt(a *Attempt) int64 {
 	if b.Verdict == Cancelled {
 		return b.VerdictAt
@@ -65,8 +65,8 @@ func (b *Build) finishedAt(a *Attempt) int64 {
 	return a.CommittedAt
 }
 
-// ReasonStranded is the Reason of a build that Strand has ended. It is part of the protocol: records
-// of all rules have a reason, and builds of all rules can be stranded.
+// ReasonStranded is the Reason of a build that Strand has ended because its coordinators were lost. The text is part of
+// the protocol: it is stored in the build's record, under every version of the rules.
 const ReasonStranded = "too few of the coordinators that the build began with are left: nothing is charged, submit it again"
 
 // Stranded says that the build ended because its coordinators were replaced and stopped answering.
