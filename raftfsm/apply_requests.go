@@ -49,8 +49,8 @@ const (
 	maxShared = maxRemembered - 64*maxRequestsEach
 )
 
-// requestsFull reports whether the table has no room for another request from a sender. `own` counts the
-// sender's requests, and `all` counts everybody's.
+// requestsFull reports whether the deduplication table has no room for another request from a sender. `own` is the
+// number of the sender's requests in the table, and `all` is the total number.
 func requestsFull(rules build.Rules, own, all int) bool {
 	if rules.Has(build.RuleHigherBounds) {
 		return all >= maxRemembered || own >= maxRequestsEach && all >= maxShared

@@ -45,7 +45,8 @@ func (m *Member) Code(c *wire.Coder) {
 	}
 }
 
-// RosterItem is the log's record of a membership change. It follows the HandoverItem of the same handover.
+// RosterItem is the log's record of a change in the set of coordinators. It follows the HandoverItem for the new group
+// key of the same change.
 type RosterItem struct {
 	Roster     build.Roster
 	FarmMillis int64

@@ -11,9 +11,8 @@ import (
 
 // These constants limit handovers, in which the coordinators replace their group key.
 const (
-	// stageMillis is how long coordinators have to deal their shares, and then again to
-	// check the shares that they received. After that, the key is made without the
-	// coordinators that did not respond.
+	// stageMillis is how long coordinators have to send their key shares, and then again to check the shares that they
+	// received. After that, the key is made without the coordinators that did not respond.
 	stageMillis = 30_000
 	// maxFormerKeys is how many of the newest former group keys the state remembers.
 	// The log has all of them. A result that was certified under an older key can no
@@ -104,13 +103,14 @@ func (i *HandoverItem) Code(c *wire.Coder) {
 	c.U64(&i.Index)
 }
 
-// HandoverSubject returns the digest that the old group signs: H("handover" ‖
+// HandoverSubject returns the digest that the old coordinator group signs to approve a new group key: H("handover" ‖
 // cluster ‖ old ‖ new).
 func HandoverSubject(cluster ID, before, after beacon.GroupKey) ID {
 	return wire.NewHasher("handover").Fixed(cluster).Var(before[:]).Var(after[:]).Sum()
 }
 
-// underWay returns the stage of the current handover, or 0, and how the last one ended.
+// underWay returns the stage of the current handover of the group key, or 0 if there is none. note describes how the
+// last handover ended.
 func (g *groupKeys) underWay() (stage HandoverStage, note string) {
 	h := g.succession.open()
 	switch {
@@ -228,8 +228,8 @@ func (g *groupKeys) made() bool {
 // handover. If so, a handover does not delay any build.
 func (g *groupKeys) overlapping() bool { return g.rules.stored().Has(build.RuleOldGroupsGoOn) }
 
-// draining reports whether new builds must wait until the new key is in use. They wait because a
-// build's draws and its certificate must use the same key.
+// draining reports whether new builds must wait until a handover's new group key is in use. They wait because a build's
+// draws and its certificate must use the same key.
 func (g *groupKeys) draining() bool { return g.made() && !g.overlapping() }
 
 // drained reports whether every build that has begun is settled and has its certificate.
@@ -330,7 +330,8 @@ func (g *groupKeys) newcomersSilent(tookPart func(index int) bool) bool {
 	return len(silent) > 0
 }
 
-// unendorsed returns the next roster if it still needs signatures, and nil otherwise.
+// unendorsed returns the planned roster of coordinators if it still needs signatures from the current members, and nil
+// otherwise.
 func (g *groupKeys) unendorsed() *build.Roster {
 	if r := g.membership.next(); r != nil && g.made() && len(r.Endorsements) < g.membership.threshold() {
 		return r

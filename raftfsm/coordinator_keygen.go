@@ -28,8 +28,8 @@ type KeyGeneration struct {
 	// Deadline is the farm time by which accused dealers must answer, or 0 if no answer is expected. In a
 	// handover it is the end of the current stage.
 	Deadline int64
-	// Closed is true once a handover's deadline for dealing has passed. Muted is true once its deadline for
-	// answering has passed. Coordinators that missed these deadlines count as offline.
+	// Closed is true once a handover's deadline for sending key shares has passed. Muted is true once its deadline for
+	// confirming the shares or complaining has passed. Coordinators that missed these deadlines count as offline.
 	Closed, Muted bool
 	Done          bool
 	// Qualified lists the dealers whose deals make up the key, in ascending order.

@@ -20,7 +20,7 @@ func (s *State) Index() uint64 { return s.index }
 // Now returns farm time in milliseconds.
 func (s *State) Now() int64 { return s.now }
 
-// Rules returns the market rules that apply to new builds.
+// Rules returns the version of the market rules that applies to new builds.
 func (s *State) Rules() build.Rules { return max(s.rules.stored(), build.RulesFirst) }
 
 // Evidence returns how many items and epochs the Raft entries applied so far have produced for the

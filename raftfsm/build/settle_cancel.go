@@ -69,12 +69,12 @@ func (b *Build) finishedAt(a *Attempt) int64 {
 // the protocol: it is stored in the build's record, under every version of the rules.
 const ReasonStranded = "too few of the coordinators that the build began with are left: nothing is charged, submit it again"
 
-// Stranded says that the build ended because its coordinators were replaced and stopped answering.
+// Stranded reports whether the build ended because its coordinators were replaced and stopped answering.
 func (b *Build) Stranded() bool { return b.Reason == ReasonStranded }
 
-// Strand ends a build that has no verdict and can get none, because its group key can no longer
-// sign. Nobody pays or earns anything more. The record drops its draws, so that its transcript
-// needs only the present group key; the log has them.
+// Strand ends a build that has no verdict and cannot get one, because the coordinators that held its group key are
+// lost. Nobody pays or earns anything more. Strand removes the draws' signatures from the record, so that the
+// transcript needs only the current group key. The transparency log still has them.
 func (b *Build) Strand(e *Env) {
 	b.Draws = nil
 	for i := range b.Attempts {

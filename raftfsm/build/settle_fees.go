@@ -64,15 +64,15 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	return dues
 }
 
-// disputed says that a fee is owed only because results differed. Slashes and fines pay these
-// fees; before RulesSecured they paid all.
+// disputed reports whether a fee is owed only because results differed. Slashes and fines pay such fees. Before
+// RulesSecured they paid all fees, so the result is then always true.
 func (b *Build) disputed(d *due) bool {
 	return !b.Rules.Has(RuleRequesterAlwaysPays) || d.purpose == "recheck" || d.purpose == "panel"
 }
 
-// owedUploadFee is the fee for an upload that the builder owes, because it had the delivered result
-// and left the upload to another worker. Nobody else pays for uploads: a fee from the requester
-// would pay a builder and a validator that belong together for a claimed timeout.
+// owedUploadFee returns the upload fee that the builder owes if it had the delivered result but left the upload to
+// another worker. Nobody else pays for uploads. If the requester paid, a builder and its accomplice among the
+// validators could earn the fee by faking a timeout.
 func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 	a := b.Builder()
 	if e.house() || a == nil || !b.leftUpload(a) {
@@ -81,8 +81,8 @@ func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 	return min(b.Stake, b.finedBy(e, a).UploadFee)
 }
 
-// leftUpload says that a worker was asked for the delivered result and left the upload to another, who
-// was asked after it. A validator or a panel seat then earns no fee.
+// leftUpload reports whether a worker was asked to upload the delivered result and did not, so that the next worker had
+// to be asked. A validator or panel member that does this earns no fee.
 func (b *Build) leftUpload(a *Attempt) bool {
 	if !b.Rules.Has(RuleUploadIsWork) || !b.Delivers || !a.UploadTried || a.Stored {
 		return false
@@ -98,15 +98,17 @@ func (b *Build) leftUpload(a *Attempt) bool {
 }
 
 const (
-	// longMillis is for how long a build may run for one fee. A validator of a longer one earns
-	// another fee for each such time that has begun.
+	// longMillis is the running time that one validator's fee covers. For a longer build, a validator earns another fee for
+	// each further period of this length that has begun.
 	longMillis = 600_000
-	// rentMillis is for how long a thousandth of the value at risk pays each whose stake it holds.
+	// rentMillis is the period for which a worker is paid for having its stake locked. For each such period, the worker
+	// earns a thousandth of the build's value at risk.
 	rentMillis = 3_600_000
 )
 
-// workedMillis is the median of the times that builder and validators measured, each at most the farm
-// time that passed from its start to its commitment. A clock alone cannot make a build long.
+// workedMillis returns the median of the running times that the builder and the validators measured. Each time is
+// capped at the farm time between the run's start and its commitment, so that a wrong clock cannot make a build look
+// long.
 func (b *Build) workedMillis() int64 {
 	var times []int64
 	for _, a := range b.parties() {
@@ -117,16 +119,18 @@ func (b *Build) workedMillis() int64 {
 	return median(times)
 }
 
-// sitsUnstaked says that a worker sits without a stake of its own.
+// sitsUnstaked reports whether a worker validates this build without having stake locked for it.
 func (b *Build) sitsUnstaked(worker ID) bool {
 	return slices.ContainsFunc(b.Unstaked, func(i uint32) bool { return b.Attempts[i].Worker == worker })
 }
 
-// mostSupplement keeps the sum of a build's supplements in range.
+// mostSupplement is the largest single supplement to a worker's fee. It keeps the sum of a build's supplements from
+// overflowing.
 const mostSupplement = 1 << 50
 
-// supplements lists what long work and held stake earn, beyond the given fees and the price. They
-// are paid out of what is left of the budget. If that is too little, all get the same part.
+// supplements returns the extra payments for long runs and for locked stake, in addition to the given fees and the
+// price. They are paid from left, the rest of the budget. If that is too little, all supplements are reduced in the
+// same proportion.
 func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	if !b.Rules.Has(RuleSupplements) || e.house() || b.Contest != nil {
 		return nil

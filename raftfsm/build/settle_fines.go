@@ -13,21 +13,25 @@ import (
 // docs/spec/PROTOCOL.md, 9.2, has the table.
 
 const (
-	// chanceFees is what bad luck costs, as a multiple of a run's pay: a lapse in a rate pool, or an odd result that
-	// another worker had too. With 4, some workers in lab/attack's model lose more than a tenth of their earnings.
+	// chanceFees is the fine for a fault that may be bad luck, as a multiple of a run's pay. Such faults are an unfinished
+	// assignment in a rate pool, and a wrong result that another worker got too. With a value of 4, some workers in
+	// lab/attack's model would lose more than a tenth of their earnings.
 	chanceFees = 2
-	// shutAskFees is what an ask that stays shut costs, likewise.
+	// shutAskFees is the fine for an ask that is never revealed, as a multiple of a run's pay.
 	shutAskFees = 4
-	// riskTimes is how many times the requester's bill the value at risk may add to a fine.
+	// riskTimes limits how much the value at risk may add to a fine, as a multiple of the amount that the requester pays
+	// for the build.
 	riskTimes = 8
 )
 
-// finesByTime says that the build's fines are computed from the paid time.
+// finesByTime reports whether the build's fines depend on the running time that is paid. That is so in a rate pool
+// under RuleFinesFollowPay.
 func (b *Build) finesByTime(e *Env) bool {
 	return e.Pool.Lane == LaneRate && b.Rules.Has(RuleFinesFollowPay)
 }
 
-// finedBy returns the parameters whose fees set the fines of an attempt.
+// finedBy returns the parameters whose fees determine the fines for an attempt. If fines depend on the running time,
+// these fees are the pay for the attempt's own run.
 func (b *Build) finedBy(e *Env, a *Attempt) *Params {
 	if !b.finesByTime(e) {
 		return e.Params
@@ -37,16 +41,18 @@ func (b *Build) finedBy(e *Env, a *Attempt) *Params {
 	return &own
 }
 
-// oddTwice says that another worker had an attempt's result too, in any round. A flaky command mostly leaves that
-// record, and its requester pays the rest of the dispute. Accomplices who imitate it each lose a fine and their fees.
+// oddTwice reports whether another worker got the same result as attempt a, in any round. For a wrong result this
+// usually means that the command is flaky, so the requester pays the rest of the dispute. Accomplices who imitate a
+// flaky command still each lose a fine and their fees.
 func (b *Build) oddTwice(a *Attempt) bool {
 	return b.Rules.Has(RuleFinesFollowPay) && slices.ContainsFunc(b.Attempts, func(o Attempt) bool {
 		return o.Worker != a.Worker && o.State == AttemptOpened && o.Result() == a.Result()
 	})
 }
 
-// lapseFine is what it costs to leave a run. By time that is a multiple of the run's pay, and at least the validators'
-// rate for the time that others took: a run whose declaration is too short may be paid for less.
+// lapseFine returns the fine for not finishing an assignment. It is normally the highest fee for the run. If fines
+// depend on the running time, it is a multiple of the run's pay. It is then at least the validators' rate for the time
+// that other workers took, because a run with too short a declared time may be paid less.
 func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	most := e.mostFee(&b.Terms)
 	if a.Round == RoundRecheck { // it stands for up to three runs
@@ -69,7 +75,8 @@ func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	return min(most, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.reports(e.Pool, a)))))
 }
 
-// fineLapses takes the fines that have waited for the paid time. Their stakes are still held.
+// fineLapses fines the workers that fell silent, in a build whose fines depend on the paid running time. That time is
+// known only at the settlement, so these workers' stakes have stayed locked until now.
 func (b *Build) fineLapses(e *Env) {
 	if !b.finesByTime(e) {
 		return
@@ -81,8 +88,8 @@ func (b *Build) fineLapses(e *Env) {
 	}
 }
 
-// deterrents returns twice what a forger could expect to gain by the builder's price, and what the value at risk adds
-// to that. ok is false if no fine is high enough.
+// deterrents returns the fine that makes forgery unprofitable, in two parts. forPrice is twice a forger's expected gain
+// from the builder's price. forRisk is the amount that the value at risk adds. ok is false if no fine is high enough.
 func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
 	m, k, a := b.others(), int(b.Terms.Validators), b.Builder()
 	price := max(0, b.earned(e, a), b.bidPrice(e))
@@ -102,8 +109,9 @@ func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
 	return forPrice, forRisk, true
 }
 
-// riskCharge raises the requester's bill to a share of what its value at risk has cost the builder, or a slashed
-// worker. That worker may be honest: the requester's command can differ by chance, or recognise a machine.
+// riskCharge returns an extra charge to the requester if its value at risk has raised the loss of the builder or of a
+// slashed worker. The charge brings the requester's total cost up to a fixed share of that loss. The reason is that the
+// worker may be honest: the requester's command can differ by chance, or recognise a machine.
 func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits {
 	if !b.Rules.Has(RuleFinesFollowPay) || b.Terms.ValueAtRisk == 0 {
 		return 0
@@ -121,8 +129,9 @@ func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits
 	return max(0, min(lost, forRisk)/riskTimes-(b.Terms.Budget-b.leftover(e)))
 }
 
-// RiskBudget is the budget that buys the whole fine for the value at risk X, with the default γ and p_max: an eighth
-// of X·(4 − 2s)/s at the sampling rate s. With a smaller budget a forger that backs down may be fined less.
+// RiskBudget returns the budget that is needed for a forger's fine to cover the whole value at risk X. With the default
+// γ and p_max, that is an eighth of X·(4 − 2s)/s at the sampling rate s. With a smaller budget, a forger that does
+// not repeat its forged result may be fined less.
 func (t *Terms) RiskBudget() escrow.Credits {
 	s := int64(t.stakedPPM())
 	budget, err := t.ValueAtRisk.MulDivCeil(4*draw.PPM-2*s, riskTimes*s)
@@ -132,7 +141,8 @@ func (t *Terms) RiskBudget() escrow.Credits {
 	return min(budget, maxAmount)
 }
 
-// askForfeit is what a worker loses that never opens its ask. In a rate pool a run counts as one core-second.
+// askForfeit returns the fine for a worker that never reveals its ask. The fine is normally a multiple of a run's pay;
+// in a rate pool a run counts as one core-second.
 func (e *Env) askForfeit() escrow.Credits {
 	switch {
 	case !e.Rules.Has(RuleFinesFollowPay):
@@ -192,9 +202,9 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// oddFine is the most that a validator or a panel seat is fined for a result that others do not
-// have, as a multiple of the validator's fee: what the dispute costs the requester is then at
-// most what it costs the author.
+// oddFine returns the largest fine for a validator or panel member whose result other workers do not share, as a
+// multiple of the validator's fee. With this fine, a dispute costs the worker that caused it at least as much as it
+// costs the requester.
 func (b *Build) oddFine() escrow.Credits {
 	if !b.Rules.Has(RuleFineGrowsWithValidators) {
 		return oddFees
@@ -202,8 +212,8 @@ func (b *Build) oddFine() escrow.Credits {
 	return max(oddFees, (3*escrow.Credits(b.Terms.Validators)+2)/2)
 }
 
-// shareDispute raises fines so that they pay for rechecks and a full panel together, since RulesGuarded.
-// A worker that starts a dispute alone then costs the requester nothing but time.
+// shareDispute raises the fines in losses so that together they pay for the rechecks and a full panel. It applies since
+// RulesGuarded. A single worker that starts a dispute then costs the requester nothing but time.
 func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	if !b.Rules.Has(RuleFinesPayDispute) || b.Contest != nil || len(losses) == 0 {
 		return
@@ -216,8 +226,8 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
-// stakeLosers locks S of the seats that had no stake and lose some, if they have it free now. Their
-// fines then pay for the dispute, which the requester would pay otherwise.
+// stakeLosers locks the required stake of the workers that are fined but had no stake locked for this build, if they
+// have it free now. Their fines then pay for the dispute, which the requester would otherwise pay.
 func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 	if !b.Rules.Has(RuleSeatsLeaveHalf) {
 		return
@@ -231,7 +241,8 @@ func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 	})
 }
 
-// forfeitSilence fines a worker that did not answer in time. In a rate pool the fine can depend on the paid run time, and then settle takes it.
+// forfeitSilence fines a worker that did not answer in time. If the fine depends on the paid running time, as it can in
+// a rate pool, forfeitSilence does nothing and settle takes the fine later.
 func (b *Build) forfeitSilence(e *Env, a *Attempt) {
 	if !b.finesByTime(e) {
 		b.fineLapse(e, a)

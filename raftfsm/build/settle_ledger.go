@@ -8,7 +8,7 @@ import (
 
 // A build moves credits only through these functions, which also add each payment to the build's record.
 
-// due is a payment that somebody is owed.
+// due is a payment that a build owes to an account.
 type due struct {
 	to      ID
 	amount  escrow.Credits
@@ -17,7 +17,7 @@ type due struct {
 	instead bool // for a validator that made up for the builder
 }
 
-// pay pays from the build's escrow.
+// pay makes the payment d from the build's escrow.
 func (b *Build) pay(e *Env, d due) {
 	if d.amount == 0 {
 		return
@@ -25,7 +25,8 @@ func (b *Build) pay(e *Env, d due) {
 	b.Used = append(b.Used, b.transfer(e, EscrowID(b.ID), d))
 }
 
-// transfer pays from an available balance, and records that.
+// transfer makes the payment d from the available balance of the account `from`, and adds the transfer to the build's
+// record.
 func (b *Build) transfer(e *Env, from ID, d due) escrow.TransferID {
 	id := b.record(e, from, d)
 	must(e.Ledger.Transfer(id, from, d.to, d.amount))
@@ -42,8 +43,8 @@ func (b *Build) record(e *Env, from ID, d due) escrow.TransferID {
 
 var noHold escrow.TransferID
 
-// hold locks S of a worker's free stake for the build. It returns false if the worker
-// has too little. In a private pool nothing is locked.
+// hold locks the build's required stake from a worker's free stake. It returns false if the worker has too little. In a
+// private pool nothing is locked.
 func (b *Build) hold(e *Env, worker ID, round uint64, purpose string) (escrow.TransferID, bool) {
 	if e.house() {
 		return escrow.TransferID{}, true
@@ -64,7 +65,7 @@ func (b *Build) void(e *Env, hold *escrow.TransferID) {
 	}
 }
 
-// post ends a hold by paying parts of it. The rest returns to the worker.
+// post ends a hold on a worker's stake by making the given payments from it. The rest returns to the worker.
 func (b *Build) post(e *Env, hold *escrow.TransferID, from ID, parts []due) {
 	if *hold == (escrow.TransferID{}) {
 		return
@@ -81,14 +82,15 @@ func (b *Build) post(e *Env, hold *escrow.TransferID, from ID, parts []due) {
 	*hold = escrow.TransferID{}
 }
 
-// owes notes what a worker that sits without a stake has lost. Its next free stake pays it.
+// owes records a loss as a worker's debt, if the attempt with index at has no stake locked. The debt is paid as soon as
+// the worker has free stake.
 func (b *Build) owes(e *Env, at int, d due) {
 	if slices.Contains(b.Unstaked, uint32(at)) {
 		e.owe(b.Attempts[at].Worker, d.amount)
 	}
 }
 
-// owe notes that a worker owes an amount. Its next free stake pays it.
+// owe records that a worker owes an amount. The debt is paid as soon as the worker has free stake.
 func (e *Env) owe(worker ID, amount escrow.Credits) {
 	if amount > 0 && e.Owe != nil {
 		e.Owe(worker, amount)

@@ -10,8 +10,9 @@ import (
 // settle.go pays the builder's price. The functions here compute it in the less usual cases: a drawn builder, a metered pool,
 // a flaky build, a run that hit a limit, and the first version of the rules.
 
-// drawnPrice is what a lottery's builder earns, and 0 in other lanes. An unpaid builder would gain by
-// claiming a timeout. The price is at most the upload fee, which every budget has and escrow no longer pays.
+// drawnPrice returns the builder's pay in a lottery pool, and 0 in other lanes. The builder must be paid, or it would
+// gain by claiming a timeout. The pay is at most the upload fee, because every budget includes that fee and escrow does
+// not otherwise spend it.
 func (e *Env) drawnPrice(rules Rules) escrow.Credits {
 	if !rules.Has(RuleLotteryPaysBuilder) || e.Pool.Lane != LaneLottery {
 		return 0
@@ -19,20 +20,19 @@ func (e *Env) drawnPrice(rules Rules) escrow.Credits {
 	return min(e.Params.ValidatorFee, e.Params.UploadFee)
 }
 
-// bidPrice is what the builder earns for a result that nobody could confirm.
+// bidPrice returns the builder's own bid, which is its pay for a result that nobody could confirm.
 func (b *Build) bidPrice(e *Env) escrow.Credits {
 	return b.metered(e, b.Price) + e.drawnPrice(b.Rules)
 }
 
-// awaitsPrice says that the build's payment depends on an epoch that is not cleared
-// yet.
+// awaitsPrice reports whether the build's payment must wait until its batch pool has fixed the prices of the epoch.
 func (b *Build) awaitsPrice() bool {
 	return b.Allotted != (ID{}) && b.Posted && !b.Priced && b.Builder() != nil
 }
 
-// metered is what a build earns at a rate. In a rate pool and a metered pool it is the rate times the
-// core-seconds used, rounded down, and never more than R. In all others it is the rate
-// itself.
+// metered returns the builder's pay at the given rate. In a rate pool and in a metered batch pool, that is the rate
+// times the core-seconds used, rounded down, and never more than the build's maximum price. In all other pools it is
+// the rate itself.
 func (b *Build) metered(e *Env, rate escrow.Credits) escrow.Credits {
 	if e.Pool.Lane == LaneRate {
 		return b.runCost(e.Pool, rate, b.Builder())
@@ -47,10 +47,10 @@ func (b *Build) metered(e *Env, rate escrow.Credits) escrow.Credits {
 	return min(cost, b.Terms.Reserve)
 }
 
-// medianMillis is the median of the times that builder and validators measured for
-// their first builds. Of an even number it takes the lower one in the middle. Each time
-// counts up to the timeout, and under RuleMeteredByFarmTime up to the farm time from the
-// run's start to its commitment. Of a cancelled build the farm time since its start counts.
+// medianMillis returns the median of the times that the builder and the validators measured for their first runs. For
+// an even count it takes the lower of the two middle values. Each time is capped at the timeout, and under
+// RuleMeteredByFarmTime at the farm time from the run's start to its commitment. For a cancelled build it returns the
+// farm time for which the builder ran.
 func (b *Build) medianMillis() int64 {
 	if a := b.Builder(); a != nil && b.Verdict == Cancelled && a.StartedAt > 0 {
 		return min(b.VerdictAt-a.StartedAt, b.Terms.TimeoutMillis)
@@ -67,8 +67,8 @@ func (b *Build) medianMillis() int64 {
 	return median(times)
 }
 
-// median is the middle one of some times, of an even number the lower one in the middle, and 0 if there
-// are none.
+// median returns the median of times, or 0 if there are none. For an even count it returns the lower of the two middle
+// values. It sorts times.
 func median(times []int64) int64 {
 	if len(times) == 0 {
 		return 0
@@ -105,8 +105,8 @@ func (b *Build) seenElsewhere(a *Attempt) bool {
 	return false
 }
 
-// unearned is the price that the requester owes although the builder has not earned it. It pays
-// what the dispute costs, and the rest goes to the treasury.
+// unearned returns the price that the requester owes for a delivered result although the builder has not earned it.
+// This amount pays for the dispute, and the rest goes to the treasury.
 func (b *Build) unearned(e *Env) escrow.Credits {
 	a := b.Builder()
 	if !b.Rules.Has(RuleRequesterAlwaysPays) || e.house() || !b.Delivers || a == nil {
@@ -118,8 +118,9 @@ func (b *Build) unearned(e *Env) escrow.Credits {
 	return max(0, b.earned(e, a))
 }
 
-// owedAtLimit is the payment of a builder whose run hit a limit while others confirmed a result. Under
-// RuleNegativePrices it owes a price below 0 all the same, or it would claim a timeout to be rid of it.
+// owedAtLimit returns the payment, 0 or negative, of a builder whose run hit a limit while other workers confirmed a
+// result. Under RuleNegativePrices, a builder that had offered to pay for the work still pays. Otherwise it could avoid
+// paying by claiming a timeout.
 func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
 	if !b.Rules.Has(RuleNegativePrices) || b.Posted || !a.limited() || !b.confirmed() {
 		return 0
@@ -127,7 +128,7 @@ func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
 	return min(0, b.lanePrice(e, a))
 }
 
-// wagesOfRules1 is wages under rules 1.
+// wagesOfRules1 returns the builder's pay under the first version of the rules. Later versions use wages.
 func (b *Build) wagesOfRules1(e *Env, a *Attempt) escrow.Credits {
 	switch b.Verdict {
 	case Agreed, Unsampled:

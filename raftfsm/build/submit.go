@@ -30,7 +30,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	return out
 }
 
-// checkTerms is the part of Acceptable that depends neither on the requester nor on workers.
+// checkTerms makes those checks of a submission that depend neither on the requester nor on the workers.
 func (e *Env) checkTerms(t *Terms) Outcome {
 	if err := t.validateUnder(e.Rules, e.Params, e.Pool); err != nil {
 		return Refuse(CodeRefused, "%v", err)

@@ -7,21 +7,21 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// CacheKey is the key under which a verified result answers later submissions: those of
-// the same requester, pool and action.
+// CacheKey returns the key under which a verified result is cached. Later submissions with the same requester, pool and
+// action have the same key.
 func CacheKey(requester ID, t *Terms) ID {
 	return wire.NewHasher("cache").Fixed(requester).Text(t.Pool).Fixed(t.ActionDigest).U64(t.ActionBytes).Sum()
 }
 
-// Verified says whether the build's result may answer later submissions. It must have
-// been delivered, and validators or a panel must have confirmed it.
+// Verified reports whether the build's result may be reused for later submissions. The result must have been delivered,
+// and validators or a panel must have confirmed it.
 func (b *Build) Verified() bool {
 	return b.State == Settled && b.Verdict.Assured() == assurance.Reproduced && b.Delivers
 }
 
-// Answers says whether b's result is verified at least as well as terms ask for: as
-// many validators, as much at risk, enough domains to draw them from, and the same
-// dimensions varied.
+// Answers reports whether b's result may be reused for a submission with terms t. It must be verified at least as well
+// as t demands: with as many validators, as much value at risk, enough parties to draw validators from, and the same
+// parts of the environment varied. house is true for a private pool.
 func (b *Build) Answers(t *Terms, house bool) bool {
 	domains := 1 + t.Validators
 	if !house {

@@ -6,30 +6,35 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Prospect is what would become of terms that were submitted now, by a requester who has the credits and owns no
-// worker. It is no part of the farm state.
+// Prospect predicts what would happen to a build if it were submitted now, by a requester that has enough credits and
+// owns no worker. It is not part of the farm state.
 type Prospect struct {
-	// Obstacle says why the build could not begin. Its code is Done if the build only needs a free worker.
+	// Obstacle is the reason why the build could not begin. Its code is Done if the build only needs a free worker.
 	Obstacle Outcome
-	// WaitMillis is how long the build would wait for the obstacle to go. It is 0 if the obstacle refuses the build.
+	// WaitMillis is how long the build would wait for the obstacle to disappear. It is 0 if the build would be refused at
+	// once.
 	WaitMillis int64
-	// Leased says that all eligible workers are leased, and build only for their holders.
+	// Leased is true if all eligible workers are leased, and so build only for the holders of their leases.
 	Leased bool
-	// Domains counts the domains from which the builder, the validators and a panel would come. If classes of tools
-	// build apart, it counts the smallest. Suspended of these domains have only suspended workers.
+	// Domains is the number of independent parties from which the builder, the validators and a panel would come. If builds
+	// stay within one tool class, it counts the smallest class. Suspended is how many of these parties have only suspended
+	// workers.
 	Domains, Suspended int
-	// AcrossClasses says that no class of tools is large enough, so the build would be compared across classes.
+	// AcrossClasses is true if no tool class is large enough, so that results from machines with different tools would be
+	// compared.
 	AcrossClasses bool
 }
 
-// Departure is a change that takes a worker out of its pools. The zero value changes nothing.
+// Departure is a hypothetical change in which a worker stops working or withdraws stake. It is used to predict the
+// effect on builds. The zero value changes nothing.
 type Departure struct {
 	Worker ID
 	// Unstaked, if above 0, is the stake that the worker withdraws. Otherwise the worker takes no more work.
 	Unstaked escrow.Credits
 }
 
-// Suppose makes an environment that is only read look as it would after the departure. The farm state stays as it is.
+// Suppose modifies the read-only Env e, so that it shows the farm as it would be after the departure. The farm state is
+// not changed.
 func (d Departure) Suppose(e *Env) {
 	if d.Unstaked > 0 {
 		unbonding := e.Unbonding
@@ -44,7 +49,8 @@ func (d Departure) Suppose(e *Env) {
 	}
 }
 
-// drained returns a list of workers in which a draining copy stands for the departing worker.
+// drained wraps a function that lists workers, so that the departing worker appears as draining. The real worker is not
+// changed.
 func (d Departure) drained(list func() []*Worker) func() []*Worker {
 	workers := slices.Clone(list())
 	for i, w := range workers {
@@ -57,7 +63,8 @@ func (d Departure) drained(list func() []*Worker) func() []*Worker {
 	return func() []*Worker { return workers }
 }
 
-// Prospect asks the rules of Acceptable about terms. It changes nothing.
+// Prospect predicts whether a build with terms t would be accepted and could begin, by the same rules as Acceptable. It
+// changes nothing.
 func (e *Env) Prospect(t *Terms) Prospect {
 	if out := e.checkTerms(t); out.Code != Done {
 		return Prospect{Obstacle: out}
@@ -81,7 +88,7 @@ func (e *Env) Prospect(t *Terms) Prospect {
 	return p
 }
 
-// countDomains returns the counts of a Prospect.
+// countDomains returns the values for Prospect.Domains and Prospect.Suspended, given the eligible workers f.
 func (e *Env) countDomains(f *Field) (all, suspended int) {
 	if len(f.Classes.Of) < 2 || f.Classes.across() {
 		return f.Domains, f.Domains - e.trustedDomains(f.Eligible)

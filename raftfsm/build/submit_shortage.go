@@ -8,10 +8,10 @@ import (
 
 // A pool takes a build for which it has too few workers, if enough workers may come (RuleBuildsAwaitWorkers).
 
-// ReasonNoWorkers is the Reason of a build that has waited for workers in vain.
+// ReasonNoWorkers is the Reason of a build that expired while it waited for enough workers.
 const ReasonNoWorkers = "too few workers came in time: start some (gavel worker list shows them), and submit it again"
 
-// Outlook says which workers a pool may get.
+// Outlook describes the workers that may still join a pool or return to it.
 type Outlook struct {
 	Away       []*Worker // that have stopped or are sick, and may come back
 	Places     []Places  // that reusable invitations have beside them
@@ -19,19 +19,20 @@ type Outlook struct {
 	WaitMillis int64     // how long a build waits for them
 }
 
-// Places is how many more workers of an operator an invitation admits.
+// Places is the number of further workers that a reusable invitation still admits for an operator.
 type Places struct {
 	Operator string
 	Free     int
 }
 
-// fits says that a worker has the platform and the kind for terms, and is not of the requester's operator.
+// fits reports whether a worker has the platform and the machine kind that t asks for, and does not belong to the
+// requester's operator.
 func (e *Env) fits(w *Worker, t *Terms, operator string) bool {
 	return w.Offers(t.Platform) && e.ofKind(w, t.Kind) && (operator == "" || w.Operator != operator)
 }
 
-// patience is how long terms whose field was refused may wait for workers. It is 0 if more workers would not help,
-// or if too few are expected.
+// patience returns how long a build may wait for workers, after it was refused for having too few eligible ones. It is
+// 0 if more workers would not help, or if too few are expected to come.
 func (e *Env) patience(t *Terms, operator string, refusal Outcome) int64 {
 	if e.Outlook == nil || refusal.Code != CodeTooFew && refusal.Code != CodePlatform {
 		return 0
@@ -68,7 +69,8 @@ func (e *Env) patience(t *Terms, operator string, refusal Outcome) int64 {
 	return o.WaitMillis
 }
 
-// awaitWorkers gives a new build an earlier deadline if its pool has too few workers.
+// awaitWorkers gives a new build an earlier deadline if its pool has too few workers, so that it waits only a limited
+// time for more.
 func (b *Build) awaitWorkers(e *Env) {
 	if e.Outlook == nil || b.State != Queued {
 		return
@@ -79,15 +81,18 @@ func (b *Build) awaitWorkers(e *Env) {
 	}
 }
 
-// LacksWorkers says that a queued build cannot begin, because too few workers of its pool take work.
+// LacksWorkers reports whether a queued build cannot begin, because too few workers of its pool take work.
 func (b *Build) LacksWorkers(e *Env) bool { return b.State == Queued && !e.kindField(b).ok }
 
-// AwaitsWorkers says that a build has lacked workers since its submission. It stays in the queue meanwhile.
+// AwaitsWorkers reports whether the build's pool had too few workers when the build was submitted, and still has too
+// few. The build stays in the queue meanwhile.
 func (b *Build) AwaitsWorkers(e *Env) bool {
 	return b.Rules.Has(RuleBuildsAwaitWorkers) && b.Deadline < b.Terms.DeadlineMillis && b.LacksWorkers(e)
 }
 
-// endPatience acts at the earlier deadline. If the workers have come, the build waits for its turn as any other.
+// endPatience handles the deadline of a build that has waited for workers. If there are still too few, the build
+// expires. Otherwise it gets its own deadline back and waits for its turn. The result is false if the build was not
+// waiting for workers.
 func (b *Build) endPatience(e *Env) bool {
 	switch {
 	case !b.Rules.Has(RuleBuildsAwaitWorkers) || e.Now >= b.Terms.DeadlineMillis:
@@ -100,7 +105,8 @@ func (b *Build) endPatience(e *Env) bool {
 	return true
 }
 
-// LeastDomains is how many domains a build with so many validators needs at least. A pool with prices needs a panel too.
+// LeastDomains returns the minimum number of independent parties (domains) for a build with the given number of
+// validators. A pool with prices also needs parties for a panel.
 func (p *Pool) LeastDomains(validators uint32) int {
 	if p.Lane == LaneHouse {
 		return 1 + int(validators)
@@ -108,8 +114,9 @@ func (p *Pool) LeastDomains(validators uint32) int {
 	return 1 + int(validators) + leastPanel
 }
 
-// RunsLeftPPM is how many runs a build without a verdict is expected to need, in millionths. It follows from what
-// everybody sees of the build, so it tells nothing about hidden seats. Rebuilds that wait for idle time need none.
+// RunsLeftPPM returns the expected number of runs that a build without a verdict still needs, in millionths. It uses
+// only public data about the build, so it reveals nothing about hidden validators. Rebuilds that wait for idle time are
+// not counted.
 func (b *Build) RunsLeftPPM() uint64 {
 	rebuilds := uint64(b.Terms.Validators) * uint64(b.Terms.SamplePPM)
 	if b.Terms.Provisional && !b.Due {

@@ -6,8 +6,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Size is how large a requester expects a build to be. Bidders of every lane see it, and a rate pool's escrow, stake
-// and time limit follow from it. The zero Size declares nothing. Only under RuleDeclaredSize.
+// Size is the time and resources that a requester expects a build to need. Bidders in every lane see it. A rate pool
+// derives the build's escrow, stake and time limit from it. The zero Size declares nothing. Sizes exist only under
+// RuleDeclaredSize.
 type Size struct {
 	Millis      int64  // how long the command runs; of a shift, the sum over its rows
 	CPUMillis   uint32 // thousandths of a core that the command may use; of a shift, each row
@@ -15,13 +16,13 @@ type Size struct {
 	Rows        uint32 // of a shift; 0 for any other action
 }
 
-// The bounds of a declaration. With them no cost overflows.
+// These constants limit a declared Size, so that no cost computed from it overflows.
 const (
 	MaxCPUMillis   = 1024_000
 	MaxMemoryBytes = 1 << 44
 )
 
-// Declared says that the terms have a size.
+// Declared reports whether s declares a size, that is, whether it is not the zero Size.
 func (s Size) Declared() bool { return s != Size{} }
 
 // Code is the canonical encoding.

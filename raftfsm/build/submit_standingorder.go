@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// The commands of standing orders, since RuleStandingOrders.
+// These are the commands for standing orders. They exist since RuleStandingOrders.
 const (
 	TypeOpenOrder   Type = 52 // signed, requester: a standing order
 	TypeRevokeOrder Type = 53 // signed, its owner or the admin: ends a standing order
@@ -15,24 +15,25 @@ const (
 )
 
 const (
-	// MaxOrderMillis is the longest life of a standing order, so that a forgotten token ends.
+	// MaxOrderMillis is the longest lifetime of a standing order. It ensures that a forgotten token expires.
 	MaxOrderMillis = 366 * 24 * 3_600_000
-	// OrderGraceMillis is how long an ended order stays in the farm state. An Early one takes
-	// submissions until then, so that answers that were given get their verdict.
+	// OrderGraceMillis is how long a standing order stays in the farm state after it has ended. An order with Early set
+	// still accepts submissions during that time, so that provisional answers that were already given can be verified.
 	OrderGraceMillis = 24 * 3_600_000
 )
 
-// StandingOrder lets the coordinators submit builds for an account, within limits. They do so for
-// whoever shows them its token. Its times are wall times, because farm time stands still on an idle farm.
+// StandingOrder is an account's permission for the coordinators to submit builds on its behalf, within limits. The
+// coordinators do so for any client that presents the order's token. The order uses wall-clock times, because farm time
+// stands still on an idle farm.
 type StandingOrder struct {
-	// What the owner signs.
+	// The following fields are signed by the order's owner.
 	Name       string // may be empty
 	SecretHash ID     // of the token's secret
 	Pool       string
 	Validators uint32 // at least
 	SamplePPM  uint32 // at least
-	// MaxPrice bounds a build's maximum price. In a batch pool 0 stands for the pool's reserve, and in a rate pool
-	// for the price that follows from each build's size.
+	// MaxPrice limits the maximum price of each build. In a batch pool, 0 means the pool's reserve. In a rate pool, 0 means
+	// the price that follows from each build's size.
 	MaxPrice  escrow.Credits
 	Budget    escrow.Credits // of one build; 0 stands for Pool.LeastBudget
 	Total     escrow.Credits // of all builds; Held + Spent never exceeds it
@@ -40,7 +41,7 @@ type StandingOrder struct {
 	TestsOnce bool           // builds may ask for no rebuild; a coordinator lets only tests do so
 	LogKey    ID             // of every build
 
-	// What the farm state keeps.
+	// The following fields are set by the farm, and are not signed by the owner.
 	ID, Owner        ID
 	OpenedWallMillis int64
 	UntilWallMillis  int64 // when it expires, or when it was revoked
@@ -82,7 +83,8 @@ func (o *StandingOrder) Ended(wallMillis int64) bool {
 	return o.Revoked || wallMillis >= o.UntilWallMillis
 }
 
-// OrderID is H("standing-order" ‖ cluster ‖ owner ‖ the request id of the command that opens it).
+// OrderID returns the id of a standing order: H("standing-order" ‖ cluster ‖ owner ‖ request). request is the
+// request id of the command that opens the order.
 func OrderID(cluster, owner ID, request [16]byte) ID {
 	return wire.NewHasher("standing-order").Fixed(cluster).Fixed(owner).Var(request[:]).Sum()
 }
@@ -96,7 +98,7 @@ type OpenOrder struct {
 // Code is the canonical encoding.
 func (m *OpenOrder) Code(c *wire.Coder) { m.Order.codeSigned(c); c.I64(&m.LifeMillis) }
 
-// Validate checks what depends only on the order's pool.
+// Validate checks the order's fields against its pool. It makes no checks that need other farm state.
 func (m *OpenOrder) Validate(pool *Pool) error {
 	o, house := &m.Order, pool.Lane == LaneHouse
 	switch {
@@ -124,7 +126,7 @@ type RevokeOrder struct{ Order ID }
 // Code is the canonical encoding.
 func (m *RevokeOrder) Code(c *wire.Coder) { c.Bytes32(&m.Order) }
 
-// SubmitFor asks for a build whose requester is the owner of a standing order.
+// SubmitFor is a coordinator's command that submits a build on behalf of the owner of a standing order.
 type SubmitFor struct {
 	Order ID
 	Terms Terms
@@ -133,9 +135,10 @@ type SubmitFor struct {
 // Code is the canonical encoding.
 func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 
-// Covers returns an error if terms are not within the order. It does not look at the total. pool is the order's
-// own, whose prices also bound a build that the table of platforms routes to another pool. to is the pool of
-// the terms. A rate pool has no price that could bound a build in a flat pool, so only the order's amounts do.
+// Covers returns an error if the terms t exceed what the standing order allows. It does not check the order's total
+// spending. pool is the order's own pool, and `to` is the pool that t names. They differ if the platform table routes a
+// build to another pool; the prices of the order's own pool then still limit the build. A rate pool has no price that
+// could limit a build in a pool with flat fees, so in that case only the order's own amounts do.
 func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms) error {
 	switch {
 	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):
@@ -173,7 +176,7 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 	return nil
 }
 
-// Cost is the part of its budget and priority extra that a settled build did not return to its requester.
+// Cost returns how much a settled build has cost its requester: the budget and the priority fee, minus the refund.
 func (b *Build) Cost() escrow.Credits {
 	cost, esc := b.Terms.Budget+b.Terms.Priority, EscrowID(b.ID)
 	for i := range b.Transfers {
@@ -184,7 +187,8 @@ func (b *Build) Cost() escrow.Credits {
 	return max(0, cost)
 }
 
-// CancelAsCoordinator is Cancel for a coordinator, which may cancel the builds of standing orders.
+// CancelAsCoordinator cancels the build on behalf of a coordinator. A coordinator may cancel any build that was
+// submitted under a standing order.
 func (b *Build) CancelAsCoordinator(e *Env, coordinator ID) Outcome {
 	if b.Order == (ID{}) {
 		return b.Cancel(e, coordinator)

@@ -10,12 +10,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Terms are what a requester signs: what to build, and what it pays for it. Amounts are
-// micro-credits, times milliseconds.
+// Terms are the part of a submission that the requester signs: the action to build, how it is checked, and the price.
+// Amounts are in micro-credits, and times in milliseconds.
 type Terms struct {
 	Pool string
-	// ActionDigest and ActionBytes name the REAPI Action in the CAS. The fields below
-	// repeat what the state machine must know of it. The coordinator that takes the
+	// ActionDigest and ActionBytes identify the Action of the Remote Execution API in the content-addressed store. The
+	// fields below repeat the parts of that action that the state machine needs. The coordinator that receives the
 	// submission checks them against the action.
 	ActionDigest  ID
 	ActionBytes   uint64
@@ -33,28 +33,31 @@ type Terms struct {
 	DeadlineMillis int64
 	// LogKey is the X25519 public key to which the builder encrypts its log.
 	LogKey ID
-	// Vary names the properties of the environment that validators change in one more
-	// build each. Zero means none.
+	// Vary lists the properties of the environment that each validator changes in an extra run. Zero means no extra run.
 	Vary Dimensions
-	// Cached lets an earlier verified result of the same requester answer the submission.
+	// Cached allows the farm to answer the submission with an earlier verified result of the same requester.
 	Cached bool
-	// Expect are digests of outputs that somebody else published, sorted by path. They do
-	// not affect the verdict. The evidence says whether the farm's result has them.
+	// Expect lists digests of outputs that somebody else has published, sorted by path. They do not affect the verdict. The
+	// build's evidence shows whether the farm's result matches them.
 	Expect []Expected
-	// Provisional says that the requester uses the builder's result before the verdict, so rebuilds may wait
-	// for idle time. Only in private pools, under RuleIdleRebuilds.
+	// Provisional is true if the requester uses the builder's result before the verdict, so that rebuilds may wait until
+	// workers are idle. It is allowed only in private pools, under RuleIdleRebuilds.
 	Provisional bool
-	// Builder, unless zero, is the worker that has run the shift's rows already, for direct answers. It is the
-	// builder without a draw. Only with Provisional, under RuleDirectBuilder.
+	// Builder, unless zero, is the worker that has already run the build's actions to give direct answers. That worker
+	// becomes the builder without a draw. It is allowed only with Provisional, under RuleDirectBuilder.
 	Builder ID
-	// Kind, unless empty, is the kind of machine of the builder, the validators and all panels. Under RulePlatforms.
+	// Kind, unless empty, is the machine kind that the builder, the validators and all panel members must have. It is
+	// allowed under RulePlatforms.
 	Kind string
-	// Size is what the requester expects the build to need. A rate pool demands it. Under RuleDeclaredSize.
+	// Size is the time and resources that the requester expects the build to need. A rate pool requires it. It is allowed
+	// under RuleDeclaredSize.
 	Size Size
-	// Warm are directories below the command's home, sorted, that builder and validators may keep from the
-	// requester's earlier builds. They are no part of the action. Under RuleWarmBuilds.
+	// Warm lists cache directories that the builder and the validators may keep from the requester's earlier builds. The
+	// paths are sorted, and relative to the command's home directory. They are not part of the action. They are allowed
+	// under RuleWarmBuilds.
 	Warm []string
-	// Once says that a SamplePPM of 0 is meant although the action is no test. Only in private pools, under RuleBuildsOnce.
+	// Once confirms that the requester wants no rebuild (a SamplePPM of 0) although the action is not a test. It is allowed
+	// only in private pools, under RuleBuildsOnce.
 	Once bool
 }
 
@@ -92,7 +95,8 @@ func (t *Terms) Code(c *wire.Coder) {
 	wire.Records(c, &t.Expect, MaxExpected)
 }
 
-// The bits of the byte that says which optional parts terms have. Releases know only the first.
+// These are the bits of the byte that says which optional fields the encoded Terms have. Earlier releases know only the
+// first bit.
 const (
 	termsValued = 1 << iota // a private pool's terms have no value function; every other has one
 	termsProvisional
@@ -142,10 +146,10 @@ func (t *Terms) codeOptions(c *wire.Coder) {
 	}
 }
 
-// MaxTimeoutMillis bounds a build's own timeout: a day.
+// MaxTimeoutMillis is the longest timeout that a build may have: one day.
 const MaxTimeoutMillis = 24 * 3_600_000
 
-// maxAmount keeps sums of a build's amounts from overflowing.
+// maxAmount is the largest amount in a build's terms or bids. It keeps sums of a build's amounts from overflowing.
 const maxAmount = escrow.Credits(1) << 55
 
 // Validate checks everything about terms that depends only on the farm's constants and
@@ -247,9 +251,8 @@ func (p *Pool) prices(t *Terms) error {
 	return nil
 }
 
-// Most is the most that a build of the pool may cost: the reserve, or in a metered pool
-// the reserve for the whole timeout, rounded up. If that overflows, it returns more
-// than anybody can pay.
+// Most returns the highest possible price of a build in a batch pool. That is the reserve, or in a metered pool the
+// reserve for the whole timeout, rounded up. On overflow it returns an amount that is larger than anybody can pay.
 func (r *BatchRules) Most(timeoutMillis int64) escrow.Credits {
 	if !r.Metered {
 		return r.Reserve
@@ -261,14 +264,15 @@ func (r *BatchRules) Most(timeoutMillis int64) escrow.Credits {
 	return cost
 }
 
-// MinBudget is the most that a build can cost: R + a + (4k+2)·f + u. If the build is
-// varied, validators and panel build twice, and it is (7k+3)·f instead.
+// MinBudget returns the smallest allowed budget, which is the most that the build can cost. That is the maximum price,
+// plus the auctioneer's fee, the upload fee, and 4k+2 validator's fees for k validators. In a build with a varied
+// environment, validators and panel run twice, so it needs 7k+3 validator's fees.
 func (t *Terms) MinBudget(p *Params) escrow.Credits {
 	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.rebuilds())*p.ValidatorFee + p.UploadFee
 }
 
-// rebuilds is the largest number of validator's fees that a build can owe: for k
-// validators, k+1 rechecks and a panel of 2k+1.
+// rebuilds returns the largest number of validator's fees that a build can owe: those of k validators, k+1 rechecks and
+// a panel of 2k+1. In a varied build, validators and panel earn two fees each.
 func (t *Terms) rebuilds() int64 {
 	k := int64(t.Validators)
 	if t.Vary != 0 {
@@ -277,7 +281,7 @@ func (t *Terms) rebuilds() int64 {
 	return 4*k + 2
 }
 
-// BuildID is H("build" ‖ cluster ‖ requester ‖ request id ‖ terms). A repeated
+// BuildID returns the id of a build: H("build" ‖ cluster ‖ requester ‖ request id ‖ terms). A repeated
 // submission has the same id.
 func BuildID(cluster, requester ID, request [16]byte, t *Terms) ID {
 	return wire.NewHasher("build").Fixed(cluster).Fixed(requester).Var(request[:]).Var(wire.Encode(t)).Sum()
@@ -288,18 +292,19 @@ func AuctionID(build ID, number uint32) ID {
 	return wire.NewHasher("auction").Fixed(build).U64(uint64(number)).Sum()
 }
 
-// BidCommitment is H("bid" ‖ cluster ‖ auction ‖ worker key ‖ price ‖ finish ‖ result commitment or zeros ‖ nonce).
+// BidCommitment returns the commitment that seals a bid: H("bid" ‖ cluster ‖ auction ‖ worker key ‖ price ‖
+// finish ‖ result commitment or zeros ‖ nonce).
 func BidCommitment(cluster, auctionID, worker ID, price escrow.Credits, finishMillis int64, result, nonce ID) ID {
 	return wire.NewHasher("bid").Fixed(cluster).Fixed(auctionID).Fixed(worker).I64(int64(price)).I64(finishMillis).Fixed(result).Fixed(nonce).Sum()
 }
 
 // Terms with a sampling rate of 0 ask for no rebuild (RuleTestsOnce, RuleBuildsOnce). docs/spec/PROTOCOL.md, 7.10, has the reasons.
 
-// once says that nobody builds again, whatever the builder's result is.
+// once reports whether the terms ask for a single run, which no validator repeats whatever its result is.
 func (t *Terms) once() bool { return t.SamplePPM == 0 }
 
-// stakedPPM is the sampling rate from which stakes are computed. No stake deters a builder that is never checked, so
-// it stakes what it would if it were always checked.
+// stakedPPM returns the sampling rate from which the required stake is computed. For a build that is never checked, no
+// stake could deter the builder, so the rate is then that of a build that is always checked.
 func (t *Terms) stakedPPM() uint64 {
 	if t.once() {
 		return draw.PPM
@@ -307,7 +312,7 @@ func (t *Terms) stakedPPM() uint64 {
 	return uint64(t.SamplePPM)
 }
 
-// validateUnder is Validate for a farm with these rules.
+// validateUnder checks the terms like Validate, and also the options whose validity depends on the farm's rules.
 func (t *Terms) validateUnder(rules Rules, p *Params, pool *Pool) error {
 	if err := t.validateWarm(pool); err != nil {
 		return err

@@ -166,8 +166,8 @@ type Judgement struct {
 	Result  ID    // if Judged
 }
 
-// judgement passes the revealed results of the first round and of the panel to JudgeRepeat. The first version of
-// the rules used Judge.
+// judgement returns the panel's decision on a dispute. It passes the revealed results of the first round and of the
+// panel to JudgeRepeat, or to Judge under the first version of the rules.
 func (b *Build) judgement() Judgement {
 	limited := map[ID]bool{}
 	results := func(list []*Attempt) (out []ID) {

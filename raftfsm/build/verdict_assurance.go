@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// Assured returns what a verdict says about the result that it delivers.
+// Assured returns how well the verdict s confirms the delivered result, as an assurance.Verdict.
 func (s State) Assured() assurance.Verdict {
 	switch s {
 	case 0:
@@ -23,8 +23,9 @@ func (s State) Assured() assurance.Verdict {
 	return assurance.Undecided
 }
 
-// Tally is assurance.Tally under a verdict. A build that writes the time of day is NonDeterministic if its panel
-// agrees on a later time, and then some machine has wavered too. Such a panel contradicts nothing.
+// Tally counts the runs that confirm and that contradict a result, like assurance.Tally. Under the verdict
+// NonDeterministic, it counts no contradictions if some machine has failed to repeat its own result. For example, if a
+// build writes the time of day, its panel may agree on a later time, which does not contradict the first result.
 func (s State) Tally(result ID, runs []assurance.Run) (confirmations, contradictions int) {
 	confirmations, contradictions = assurance.Tally(result, runs)
 	if s == NonDeterministic && len(assurance.Wavering(runs)) > 0 {
@@ -33,8 +34,8 @@ func (s State) Tally(result ID, runs []assurance.Run) (confirmations, contradict
 	return confirmations, contradictions
 }
 
-// Assurance returns how well the delivered result was checked. Only the farm state knows whether it
-// was withdrawn.
+// Assurance returns how well the delivered result was checked. It does not report whether the result was withdrawn,
+// because only the farm state knows that.
 func (b *Build) Assurance() assurance.Assurance {
 	a := assurance.Assurance{Verdict: b.Verdict.Assured(), Pool: b.Terms.Pool, Image: ImageOf(b.Terms.Platform)}
 	if b.Verdict == 0 {
@@ -62,10 +63,10 @@ func (b *Build) Assurance() assurance.Assurance {
 	return a.WithoutCopies(runs)
 }
 
-// runs lists the opened results of all rounds.
+// runs returns the revealed results of all rounds.
 func (b *Build) runs() []assurance.Run { return b.runsBy((*Attempt).Result) }
 
-// runsBy is runs with another digest in place of each result.
+// runsBy returns the revealed runs of all rounds, with digest(attempt) as the result of each run.
 func (b *Build) runsBy(digest func(*Attempt) ID) (out []assurance.Run) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.State == AttemptOpened {
@@ -75,7 +76,7 @@ func (b *Build) runsBy(digest func(*Attempt) ID) (out []assurance.Run) {
 	return out
 }
 
-// ImageOf returns the image that a platform names, or "" for the workers' own tools.
+// ImageOf returns the image that a platform names, or "" for PlatformHost, which uses the workers' own tools.
 func ImageOf(platform string) string {
 	if platform == PlatformHost {
 		return ""
@@ -83,15 +84,16 @@ func ImageOf(platform string) string {
 	return platform
 }
 
-// toolsOf returns the end of a worker's class that names its machine's own tools, or "" if the class has none.
+// toolsOf returns the last part of a worker's class, which identifies the tools installed on its machine. It returns ""
+// if the class has no such part.
 func toolsOf(class string) string {
 	_, tools, _ := strings.Cut(class, "/host-")
 	return tools
 }
 
-// Tools returns the own tools of the pool's workers that take work, which a private pool's suspended ones do not.
-// If none does, such as while all are drained for an upgrade, it returns those of all. It is nil for a pool in
-// which no worker has named its tools.
+// Tools returns the sets of installed tools that the pool's active workers have. Suspended workers of a private pool
+// are not active. If no worker is active, for example while all are drained for an upgrade, Tools considers all
+// workers. The result is nil if no worker of the pool has reported its tools.
 func (p *Pool) Tools(workers []*Worker, suspended func(worker ID) bool) []string {
 	var working, all []string
 	for _, w := range workers {
@@ -109,8 +111,8 @@ func (p *Pool) Tools(workers []*Worker, suspended func(worker ID) bool) []string
 	return slices.Compact(working)
 }
 
-// Order returns how well the terms want a result checked. Terms that sample also take a result that
-// nobody built again.
+// Order returns how well a result must be checked to satisfy the terms. Terms that ask only for sampling also accept a
+// result that nobody rebuilt.
 func (t *Terms) Order() assurance.Order {
 	o := assurance.Order{Pool: t.Pool, Cold: len(t.Warm) == 0}
 	if t.SamplePPM >= draw.PPM {

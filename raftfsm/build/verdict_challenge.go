@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Challenge asks for a fresh panel on an old result. It carries what the group
-// certified about the build, because the build itself is no longer in the farm state.
+// Challenge is the command that asks a new panel to check an old result. It carries the coordinators' certified summary
+// of the build, because the build itself may no longer be in the farm state.
 type Challenge struct {
 	Claim       []byte // canonical Claim of the old build's transcript
 	Rest        ID     // hash of the transcript's rest
@@ -26,10 +26,11 @@ func (m *Challenge) Code(c *wire.Coder) {
 	c.String(&m.Reason, MaxReasonBytes)
 }
 
-// Transcript is the digest of the transcript whose claim the challenge shows.
+// Transcript returns the digest of the challenged build's transcript, computed from m.Claim and m.Rest.
 func (m *Challenge) Transcript() ID { return ClaimedTranscript(m.Claim, m.Rest) }
 
-// Contest marks a build as a challenge. It has no auction and no builder, only a panel.
+// Contest holds the data of a build that is a challenge of an old result. Such a build has no auction and no builder,
+// only a panel.
 type Contest struct {
 	Build      ID // whose result is challenged
 	Requester  ID // of that build; its inputs belong to this account
@@ -62,13 +63,14 @@ func (b *Build) Inputs() ID {
 // PurposePanel is the purpose of the signature from which a challenge's panel is drawn.
 const PurposePanel = "panel"
 
-// ChallengeID is H("challenge" ‖ cluster ‖ challenger ‖ request id ‖ transcript).
+// ChallengeID returns the id of a challenge's build: H("challenge" ‖ cluster ‖ challenger ‖ request id ‖
+// transcript).
 func ChallengeID(cluster, challenger ID, request [16]byte, transcript ID) ID {
 	return wire.NewHasher("challenge").Fixed(cluster).Fixed(challenger).Var(request[:]).Fixed(transcript).Sum()
 }
 
-// Challengeable says whether a claim can be challenged. Its build must have delivered a
-// result, as confirmed or as that of one unsampled builder.
+// Challengeable returns a refusal unless the claim's build can be challenged. The build must have delivered a result
+// that was either confirmed, or accepted unchecked because the build was not sampled.
 func (m *Claim) Challengeable() Outcome {
 	if !m.Delivers || m.Verdict != Agreed && m.Verdict != Judged && m.Verdict != Unsampled {
 		return Refuse(CodeRefused, "the build ended %v: only a delivered result with the verdict agreed, judged or unsampled can be challenged", m.Verdict)
@@ -79,11 +81,11 @@ func (m *Claim) Challengeable() Outcome {
 	return Outcome{}
 }
 
-// contestField lists the workers that may sit on a challenge's panel. They are present,
-// not suspended, and have the old stake. Domains that took part in the build and the challenger's
-// operator are left out. On the platform "host", only classes of machines that had the
-// delivered result are asked, because another root file system may give another result
-// honestly. suspended counts the domains that only a suspension keeps out.
+// contestField returns the workers that may be on a challenge's panel. They must be present, not suspended, and have
+// the stake of the challenged build. Parties (domains) that took part in that build are left out, and so is the
+// challenger's operator. On the platform "host", a worker also needs the same tools as a machine that had the delivered
+// result, because different tools may honestly give a different result. suspended counts the parties that are left out
+// only because of a suspension.
 func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, suspended int) {
 	var members []*Worker
 	profile := e.contestProfile(m)
@@ -104,8 +106,8 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 	return f, e.fieldOf(members).Domains - f.Domains
 }
 
-// panelOf is a panel's size: the largest odd number of at most 2k+1 and at most the
-// domains that are left.
+// panelOf returns the size of a panel for a build with k validators: the largest odd number that exceeds neither 2k+1
+// nor left, the number of parties still available.
 func panelOf(validators uint32, left int) int {
 	seats := min(2*int(validators)+1, left)
 	if seats%2 == 0 {
@@ -114,7 +116,8 @@ func panelOf(validators uint32, left int) int {
 	return seats
 }
 
-// ChallengeCost is what a challenge puts into escrow in a pool with flat fees: the bond and the panel's fees.
+// ChallengeCost returns the amounts that a challenger puts into escrow in a pool with flat fees: the bond, and the fees
+// of a panel with the given number of seats.
 func ChallengeCost(e *Env, seats int) (bond, fees escrow.Credits) {
 	if e.house() {
 		return 0, 0
@@ -122,7 +125,8 @@ func ChallengeCost(e *Env, seats int) (bond, fees escrow.Credits) {
 	return e.Params.ChallengeBond, escrow.Credits(seats) * e.Params.ValidatorFee
 }
 
-// NewChallenge takes a challenge whose certificate the caller has checked.
+// NewChallenge creates the build that checks a challenged result, and funds its escrow. The caller has checked the
+// challenge's certificate.
 func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *Challenge, claim *Claim, sequence uint64) (*Build, Outcome) {
 	f, suspended := e.contestField(claim, challenger, operator)
 	seats := panelOf(claim.Validators, f.Domains)
@@ -156,18 +160,18 @@ func NewChallenge(e *Env, challenger ID, operator string, request [16]byte, m *C
 	return b, Outcome{Subject: b.ID}
 }
 
-// drawPanel permutes the eligible domains and seats a challenge's panel.
+// drawPanel draws the panel of a challenge. It shuffles the eligible parties (domains), and fills the panel in that
+// order.
 func (b *Build) drawPanel(e *Env, seed [32]byte) {
 	b.Names, b.NextName = draw.Domains(seed, b.Eligible), 0
 	b.State = Panel
 	b.seatPanel(e)
 }
 
-// JudgeContest decides a challenge from the panel's opened results. Two thirds with the
-// old result uphold it, and two thirds with another refute it. Otherwise, or with fewer
-// than three results, it stays undecided. killed holds results that hit a limit: these
-// never refute, because the machine may only have been slow. The order of panel does
-// not matter.
+// JudgeContest decides a challenge from the panel's revealed results. The old result is upheld if two thirds of the
+// panel have it, and refuted if two thirds share another result. Otherwise, or with fewer than three results, the
+// challenge is undecided. killed is the set of results whose runs hit a limit. These never refute, because the machine
+// may only have been slow. The order of panel does not matter.
 func JudgeContest(old ID, panel []ID, killed map[ID]bool) (verdict State, found ID) {
 	if len(panel) < 3 {
 		return Undecided, ID{}
@@ -188,7 +192,8 @@ func JudgeContest(old ID, panel []ID, killed map[ID]bool) (verdict State, found 
 	return Undecided, ID{}
 }
 
-// contestFinding judges a challenge by its opened panel.
+// contestFinding returns the verdict of a challenge and the result that its panel found, from the panel's revealed
+// results.
 func (b *Build) contestFinding() (verdict State, found ID) {
 	var panel []ID
 	killed := map[ID]bool{}
@@ -201,9 +206,9 @@ func (b *Build) contestFinding() (verdict State, found ID) {
 	return JudgeContest(b.Contest.Result, panel, killed)
 }
 
-// decideContest applies the panel's judgement. A seat whose result differs from that of
-// two thirds is slashed, as on any panel. Under RulesRepeat it is only fined, because a
-// seat builds once and so cannot show that it repeats its result.
+// decideContest ends a challenge with its panel's judgement. Under the first rules, a panel member whose result differs
+// from that of two thirds is slashed. Since RulesRepeat it is only fined, because it builds once and so has not
+// repeated its result.
 func (b *Build) decideContest(e *Env) {
 	verdict, found := b.contestFinding()
 	with, opened := 0, 0
@@ -229,10 +234,9 @@ func (b *Build) decideContest(e *Env) {
 	}
 }
 
-// settleBond decides about a challenge's bond after the fees were paid from escrow. If
-// the old result stands, the bond goes to the treasury. If it is refuted, the
-// challenger gets the bond back, and the treasury refunds the fees as far as it has
-// credits.
+// settleBond settles a challenge's bond, after the panel's fees were paid from escrow. If the old result is upheld, the
+// bond goes to the treasury. If the result is refuted, the challenger gets the bond back, and the treasury refunds the
+// fees as far as it has credits.
 func (b *Build) settleBond(e *Env, fees escrow.Credits) {
 	switch b.Verdict {
 	case Upheld:

@@ -9,23 +9,26 @@ import (
 // A direct answer is a result that an idle worker has signed before any build was submitted. That run then counts as the
 // builder's (RuleDirectBuilder), and a wrong answer can be refuted. docs/spec/PROTOCOL.md has the reasons, under provisional answers.
 
-// Answered says that an attempt is the builder's, and that its worker has given direct answers for the rows.
+// Answered reports whether a is the builder's attempt, and its worker has already given direct answers for the build's
+// actions.
 func (b *Build) Answered(a *Attempt) bool {
 	return a.Round == RoundFirst && a.Seat == 0 && a.Worker == b.Terms.Builder
 }
 
-// Undrawn says that an attempt is that of a builder whom the terms named and no draw chose.
+// Undrawn reports whether a is the attempt of a builder that was named in the terms, and not chosen by a draw.
 func (b *Build) Undrawn(a *Attempt) bool {
 	_, drawn := b.Draw(PurposeBuilder)
 	return b.Answered(a) && a.AssignedAt == b.SubmittedAt && (!drawn || a.State == AttemptSilent)
 }
 
-// answerPointsMost is as far as direct answers that the worker does not repeat can raise its penalty points. Such an
-// answer proves no guilt: the action may write the date, the requester chooses when it is built again, and the
-// signature has no time in it. So these points suspend nobody, not even together with one repeated result.
+// answerPointsMost is the level up to which refuted direct answers can raise a worker's penalty points, if the worker
+// does not repeat them. Such an answer proves no guilt: the action may write the date, the requester chooses when it is
+// built again, and the signature contains no time. So these points suspend nobody, not even together with one repeated
+// wrong result.
 const answerPointsMost = 4 * pointsOutvoted
 
-// Capped returns how many of the points that the build gives a worker count, if the worker has some already.
+// Capped returns how many of the given penalty points count for a worker that already has `has` points. Only points for
+// an outvoted direct answer are reduced, so that they do not raise the total above answerPointsMost.
 func (b *Build) Capped(worker ID, points int, has uint32) int {
 	if worker != b.Terms.Builder || points != pointsOutvoted {
 		return points
@@ -33,8 +36,9 @@ func (b *Build) Capped(worker ID, points int, has uint32) int {
 	return max(0, min(points, answerPointsMost-int(has)))
 }
 
-// Refute notes that the named builder has signed another result for a row than the farm verified. The caller has
-// checked the signature. points is 0 if the build counts against the worker already.
+// Refute records that the build's named builder signed a direct answer for one action (row) that differs from the
+// result the farm verified. It returns the penalty points for that worker, or 0 if the build already counts against it.
+// The caller has checked the signature.
 func (b *Build) Refute(m *RefuteAnswer) (points int, out Outcome) {
 	row := int(min(m.Row, MaxRows))
 	agreed, verified := b.AgreedRow(row)
@@ -58,7 +62,9 @@ func (b *Build) Refute(m *RefuteAnswer) (points int, out Outcome) {
 	return points, Outcome{Subject: b.ID}
 }
 
-// outvotes says that a row's digest stands as firmly as Points demands of a judged result.
+// outvotes reports whether a row's digest is confirmed well enough to penalise a worker that has another one. At least
+// two workers that are not suspended must have the digest, and no worker with that digest may have got a different one
+// in its recheck.
 func (b *Build) outvotes(row int, digest ID) bool {
 	trusted := 0
 	for _, a := range b.votes() {
@@ -73,17 +79,17 @@ func (b *Build) outvotes(row int, digest ID) bool {
 	return trusted >= 2
 }
 
-// TypeRefuteAnswer shows that a worker signed another direct answer than the farm has verified. It is signed,
-// by any account or coordinator; since RuleDirectBuilder.
+// TypeRefuteAnswer is the command that proves that a worker signed a direct answer which differs from the verified
+// result. Any account or coordinator may sign it. It exists since RuleDirectBuilder.
 const TypeRefuteAnswer Type = 50
 
-// RefuteAnswer is the payload of TypeRefuteAnswer. It carries its own proof.
+// RefuteAnswer is the payload of TypeRefuteAnswer. It contains the worker's own signature as proof.
 type RefuteAnswer struct {
 	Build  ID     // a settled shift whose terms name Worker as the builder
 	Row    uint32 // of the shift, from 0
 	Worker ID
-	// Action is the SHA-256 of the row's action. Signed and Delivered are those of two manifests: the
-	// one that Worker signed, and the row's as the farm verified it.
+	// Action is the SHA-256 of the row's action. Signed is the SHA-256 of the manifest that Worker signed. Delivered is the
+	// SHA-256 of the manifest that the farm verified for the row.
 	Action, Signed, Delivered ID
 	Signature                 []byte // Worker's, of its direct answer
 }
@@ -98,7 +104,8 @@ func (m *RefuteAnswer) Code(c *wire.Coder) {
 	c.Blob(&m.Signature, MaxSignatureBytes)
 }
 
-// AnswerBytes is what the worker has signed: the 32 bytes of H("direct answer" ‖ cluster ‖ worker ‖ action ‖ signed).
+// AnswerBytes returns the 32 bytes that the worker has signed as its direct answer: H("direct answer" ‖ cluster ‖
+// worker ‖ action ‖ signed).
 func (m *RefuteAnswer) AnswerBytes(cluster ID) []byte {
 	h := wire.NewHasher("direct answer").Fixed(cluster).Fixed(m.Worker).Fixed(m.Action).Fixed(m.Signed).Sum()
 	return h[:]

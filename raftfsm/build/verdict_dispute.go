@@ -133,11 +133,11 @@ func (b *Build) confirmed() bool {
 	return judged || alike(b.parties())
 }
 
-// Judge is JudgeRepeat under rules 1. It decides from the first results and the panel's opened results. If two thirds of
-// the panel have a result that is among the first, it is judged right. If two thirds
-// have a result that is not among them, or no two of the panel have the same, the build
-// is non-deterministic. In all other cases it depends on its environment. A panel with
-// fewer than three results decides nothing. The order of both lists does not matter.
+// Judge decides a dispute under rules 1, from the first results and the panel's revealed results. Later rules use
+// JudgeRepeat. If two thirds of the panel share one of the first results, that result is judged right. If two thirds
+// share another result, or no two panel members agree, the build is non-deterministic. In all other cases the build
+// depends on its environment. A panel with fewer than three results decides nothing. The order of both lists does not
+// matter.
 func Judge(first, panel []ID) Judgement {
 	if len(panel) < 3 {
 		return Judgement{Verdict: Unverified}
@@ -165,8 +165,9 @@ func Judge(first, panel []ID) Judgement {
 	return Judgement{Verdict: EnvironmentDependent}
 }
 
-// convictAll is convict under rules 1. It slashes each worker whose result differs from the judged one, unless its run hit
-// a limit. It returns the number of slashed workers, including those whose sealed result did not match their commitment.
+// convictAll slashes each worker whose result differs from the judged one, unless its run hit a limit. It is used under
+// rules 1; later rules use convict. It returns the number of slashed workers, including those whose sealed result did
+// not match their commitment.
 func (b *Build) convictAll(judged ID) (slashed int) {
 	for _, a := range append(b.parties(), b.firstPanel()...) {
 		if a.strays(judged) {

@@ -3,9 +3,9 @@ package build
 // A run that hit a limit, or was said to, is set aside if all other runs have one result (RuleLimitedRunsSetAside). Otherwise
 // everybody would have to build again, and a claimed timeout would cost the requester many fees and its author nothing.
 
-// firstLimits deals with first results of which some hit a limit and all others are equal. Another
-// name takes the seat of each such validator, and one more seat makes up for a builder. ok is false
-// if nobody is asked anew and nothing is decided.
+// firstLimits handles a first round in which some runs hit a limit and all other results are equal. Each validator that
+// hit a limit is replaced by the next drawn worker. If the builder hit a limit, one extra validator is added. ok is
+// false if no worker was asked and nothing was decided.
 func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 	if result, only := b.withoutBuilder(parties); only {
 		b.deliver(e, Judged, result, "the builder's run hit a limit, and one validator more than were asked for have one result")
@@ -43,9 +43,9 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 	return ok
 }
 
-// withoutBuilder is the result of one validator more than were asked for, if they have one and the
-// builder's run hit a limit. A builder that only claims so risks little, so it must take more
-// colluders to forge this result than to confirm a builder's.
+// withoutBuilder returns the result that all validators share, if the builder's run hit a limit. That needs one
+// validator more than were asked for. A builder risks little by falsely claiming a limit, so forging this result must
+// take more colluders than confirming a builder's own.
 func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 	if !b.Rules.Has(RuleLimitedRunsSetAside) || len(parties) < int(b.seats())+2 || !parties[0].limited() {
 		return ID{}, false
@@ -58,9 +58,9 @@ func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 	return parties[1].Result(), true
 }
 
-// passOn gives a seat to the next name: that of a validator whose run hit a limit, or the one that
-// makes up for the builder. That may happen once more than there are validators; a command that often
-// runs into its limits is left to a panel.
+// passOn gives a seat to the next drawn worker. The seat is that of a validator whose run hit a limit, or the extra
+// seat for a builder that did. A build with k validators may replace at most k+1 of them; a command that hits its
+// limits more often is left to a panel.
 func (b *Build) passOn(e *Env, seat uint32) bool {
 	at, before := -1, 0
 	for i := range b.Attempts {

@@ -11,8 +11,8 @@ import (
 // No result is delivered against a majority of the runs (RuleNeverContradicted). In a private pool that is too small for a
 // panel, the majority decides (RuleMajorityDecides). docs/spec/PROTOCOL.md, 8.4 and 8.5, has the reasons.
 
-// votes lists the runs that say something about the result: the opened ones that are no recheck and
-// hit no limit. Each is of another machine.
+// votes returns the attempts that count as votes on the result: those that are revealed, are not rechecks, and hit no
+// limit. Each vote comes from a different machine.
 func (b *Build) votes() (out []*Attempt) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Round != RoundRecheck && a.State == AttemptOpened && !a.limited() {
@@ -22,13 +22,13 @@ func (b *Build) votes() (out []*Attempt) {
 	return out
 }
 
-// repeated says that a worker's recheck has its first result.
+// repeated reports whether a worker got the same result in its recheck as in its first run.
 func (b *Build) repeated(a *Attempt) bool {
 	r := b.again(a.Worker)
 	return r != nil && r.Result() == a.Result()
 }
 
-// mostCommon returns the result that most runs have, of equally common ones the earliest.
+// mostCommon returns the most common result among runs, and its count. In a tie it returns the earliest result.
 func mostCommon(runs []*Attempt) (result ID, count int) {
 	counts := map[ID]int{}
 	for _, a := range runs {
@@ -42,15 +42,16 @@ func mostCommon(runs []*Attempt) (result ID, count int) {
 	return result, count
 }
 
-// contradicted says that readers would refuse a result, because too many machines agree on another.
+// contradicted reports whether clients would refuse a result, because too many machines agree on a different one.
 func (b *Build) contradicted(result ID) bool {
 	a := assurance.Assurance{Verdict: assurance.NotReproducible}
 	a.Confirmations, a.Contradictions = assurance.Tally(result, b.runs())
 	return a.Meets(assurance.Order{}) != nil
 }
 
-// deliverLargest ends a build whose verdict would deliver a contradicted result. A verdict that confirms
-// none delivers that of the largest group instead. A panel's judgement is never turned round.
+// deliverLargest ends a build whose verdict would deliver a result that too many machines contradict. If the verdict
+// confirms no result, it delivers the most common result instead. It never reverses a panel's judgement: such a build
+// ends as Unverified.
 func (b *Build) deliverLargest(e *Env, verdict State, reason string) {
 	largest, count := mostCommon(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Slashed || b.changes(a) }))
 	switch {
@@ -65,8 +66,8 @@ func (b *Build) deliverLargest(e *Env, verdict State, reason string) {
 	b.conclude(e, Unverified, "results differ, and at least as many machines agree on another result as on the one that would be delivered")
 }
 
-// displaced says that the builder's result was to be delivered and gave way to that of a larger group.
-// The builder is paid all the same, so that others gain nothing by agreeing against it.
+// displaced reports whether the builder's result would have been delivered, but was replaced by a result that more
+// workers share. The builder is still paid, so that other workers gain nothing by agreeing against it.
 func (b *Build) displaced(a *Attempt) bool {
 	if !b.Rules.Has(RuleNeverContradicted) || !b.contradicted(a.Result()) {
 		return false
@@ -75,13 +76,14 @@ func (b *Build) displaced(a *Attempt) bool {
 	return !ok || a.Result() == judged || a.among(b.confirmedOdd(judged))
 }
 
-// byMajority says that a majority decides the build if no panel can.
+// byMajority reports whether a simple majority may decide the build's dispute if no panel can. That is allowed only in
+// a private pool.
 func (b *Build) byMajority(e *Env) bool {
 	return b.Rules.Has(RuleMajorityDecides) && e.house() && b.Contest == nil
 }
 
-// majority returns the result of more than half of the votes, and of two at least. Builder and
-// validators count for it only if they have repeated it.
+// majority returns the result that has more than half of the votes, and at least two. The builder and the validators
+// count towards it only if they have repeated their result in the recheck.
 func (b *Build) majority() (result ID, ok bool) {
 	votes := b.votes()
 	all := len(votes)
@@ -89,7 +91,8 @@ func (b *Build) majority() (result ID, ok bool) {
 	return result, count > 1 && 2*count > all
 }
 
-// breaksTie says that a panel of one or two seats is asked, because the parties have no majority.
+// breaksTie reports whether a small panel with the given number of seats, one or two, should be called because the
+// results so far have no majority.
 func (b *Build) breaksTie(e *Env, seats int) bool {
 	if !b.byMajority(e) || seats < 1 || seats >= leastPanel {
 		return false

@@ -10,19 +10,20 @@ import (
 // Verdicts compare digests, which anybody can copy. So an opening also has a hash of the outputs' bytes behind a salt of its
 // own, and coordinators check that hash when they have the bytes (RuleSaltedOutputs).
 
-// Salt is what a worker hashes before the bytes of its outputs: H("salt" ‖ cluster ‖ build ‖ worker). It names no
-// round, so that a worker cannot tell whether it sits on a panel.
+// Salt returns the salt that a worker hashes before the bytes of its outputs, to prove that it has them: H("salt" ‖
+// cluster ‖ build ‖ worker). The salt does not include the round, so that a worker cannot tell whether it is on a
+// panel.
 func Salt(cluster, build, worker ID) ID {
 	return wire.NewHasher("salt").Fixed(cluster).Fixed(build).Fixed(worker).Sum()
 }
 
-// Salts reports whether an attempt's opening must have a salted digest, if its outputs have any bytes. A recheck
-// needs none: it has the salt of the worker's first run, and it confirms nothing.
+// Salts reports whether an attempt's worker must report a salted digest of its outputs, unless they are empty. A
+// recheck needs none, because it has the same salt as the worker's first run and confirms nothing.
 func (b *Build) Salts(a *Attempt, pool *Pool) bool {
 	return b.Rules.Has(RuleSaltedOutputs) && pool.Lane != LaneHouse && a.Round != RoundRecheck
 }
 
-// Salted lists the attempts whose salted digests are checked when the delivered result is stored, by index.
+// Salted returns the indexes of the attempts whose salted digests are checked when the delivered result is stored.
 func (b *Build) Salted(pool *Pool) (out []uint32) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; b.Delivers && b.Has(a) && b.Salts(a, pool) && a.Opening.Summary.OutputBytes > 0 {
@@ -32,14 +33,15 @@ func (b *Build) Salted(pool *Pool) (out []uint32) {
 	return out
 }
 
-// Checked is the payload of TypeStored under RuleSaltedOutputs. Where nothing was checked it is encoded and signed as
-// its Vouched.
+// Checked is the payload of TypeStored under RuleSaltedOutputs. It adds the result of checking the workers' salted
+// digests. If no digest was checked, it is encoded and signed exactly like its Vouched.
 type Checked struct {
 	Vouched
-	// Attempts is how many attempts the build had when the coordinators checked salted digests, or 0 if they checked
-	// none. A build that is validated after all gets more, and then an earlier check does not count.
+	// Attempts is how many attempts the build had when the coordinators checked the salted digests, or 0 if they checked
+	// none. If the build gets validators later, it has more attempts, and the earlier check no longer counts.
 	Attempts uint32
-	// Lacking are the attempts whose salted digests are wrong, by ascending index.
+	// Lacking lists the indexes of the attempts whose salted digests are wrong, in ascending order. Their workers did not
+	// have the output files.
 	Lacking []uint32
 }
 
@@ -56,7 +58,8 @@ func (m *Checked) Code(c *wire.Coder) {
 	}
 }
 
-// Finding is H("checked" ‖ digest ‖ attempts ‖ count ‖ lacking), or the digest alone if nothing was checked.
+// Finding returns the digest of the check's outcome: H("checked" ‖ digest ‖ attempts ‖ count ‖ lacking). If
+// nothing was checked, it returns m.Digest.
 func (m *Checked) Finding() ID {
 	if m.Attempts == 0 {
 		return m.Digest
@@ -68,12 +71,13 @@ func (m *Checked) Finding() ID {
 	return h.Sum()
 }
 
-// Signed is what a coordinator signs: VouchBytes, with the Finding as digest.
+// Signed returns the bytes that a coordinator signs for m. They are VouchBytes, with m.Finding() as the digest.
 func (m *Checked) Signed(cluster ID) []byte {
 	return VouchBytes(TypeStored, cluster, m.Build, m.Lease, m.Finding())
 }
 
-// StoredChecked is Stored that first notes who lacked the bytes. The caller has checked the signatures.
+// StoredChecked records that an attempt's outputs are stored, like Stored. It also marks the workers whose salted
+// digests show that they did not have the output files. The caller has checked the signatures.
 func (b *Build) StoredChecked(e *Env, m *Checked) Outcome {
 	if m.Attempts > 0 && b.State.Delivering() {
 		if out := b.fits(e, m); out.Code != Done {
@@ -83,8 +87,9 @@ func (b *Build) StoredChecked(e *Env, m *Checked) Outcome {
 	return b.stored(e, &m.Vouched, m.Lacking)
 }
 
-// fits refuses a check that is not about the build as it is now. The uploader's own digest must be right: that
-// shows that the coordinators read the right bytes, and it leaves the result one author at least.
+// fits refuses a check of salted digests that does not match the build's current attempts. The uploader's own digest
+// must be right. That shows that the coordinators read the right bytes, and ensures that at least one worker had the
+// result.
 func (b *Build) fits(e *Env, m *Checked) Outcome {
 	if int64(m.Attempts) != int64(len(b.Attempts)) {
 		return Refuse(CodeStale, "the coordinators checked %d attempts, but the build has %d", m.Attempts, len(b.Attempts))
@@ -101,17 +106,17 @@ func (b *Build) fits(e *Env, m *Checked) Outcome {
 	return Outcome{}
 }
 
-// Confirms says that an attempt has the delivered result, and that its worker was not found to lack the bytes.
+// Confirms reports whether an attempt has the delivered result, and its worker was not found to lack the output files.
 func (b *Build) Confirms(a *Attempt) bool { return b.Has(a) && !a.LackedBytes }
 
-// lackingFine is what a worker pays that lacked the bytes: the least fine for a wrong result, and no less
-// than for silence.
+// lackingFine returns the fine for a worker that reported the right digest without having the output files. It is the
+// smallest fine for a wrong result, but no less than the fine for falling silent.
 func (b *Build) lackingFine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(b.oddFine()*b.finedBy(e, a).ValidatorFee, b.lapseFine(e, a)))
 }
 
-// fineLacking adds the fines of seats that lacked the bytes. They began no dispute, so they share none. The
-// builder's fine is in payBuilder, because it may owe more.
+// fineLacking adds to losses the fines of validators and panel members that did not have the output files. They caused
+// no dispute, so they pay no share of one. payBuilder takes the builder's fine, because the builder may owe more.
 func (b *Build) fineLacking(e *Env, losses map[int]escrow.Credits) {
 	builder := b.Builder()
 	for i := range b.Attempts {
@@ -121,7 +126,7 @@ func (b *Build) fineLacking(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
-// codeStored codes Stored as bit 0 of a byte, and LackedBytes as bit 1.
+// codeStored encodes or decodes one byte, with Stored as bit 0 and LackedBytes as bit 1.
 func (a *Attempt) codeStored(c *wire.Coder) {
 	var flags uint8
 	if a.Stored {

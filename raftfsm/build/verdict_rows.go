@@ -13,23 +13,25 @@ import (
 // because coordinators compare them with its manifest before they sign that it is stored. docs/spec/PROTOCOL.md, 7.9, has the reasons.
 
 const (
-	// MaxRows is how many rows a shift can have. An opening with as many digests, sealed to nine coordinators,
-	// still fits into a command.
+	// MaxRows is the maximum number of actions (rows) in a shift, which is a build of many short actions. An Opening with
+	// that many digests, encrypted to nine coordinators, still fits into a command.
 	MaxRows = 200
-	// MaxShiftLodgedBytes is MaxLodgedBytes under RuleRowsCompared. The rest of a commit takes 304 bytes at most.
+	// MaxShiftLodgedBytes is the maximum size of a Commit's encrypted result under RuleRowsCompared, where it replaces
+	// MaxLodgedBytes. The rest of a Commit takes at most 304 bytes.
 	MaxShiftLodgedBytes = MaxPayloadBytes - 512
 )
 
-// RowDigest is H("row" ‖ the row's action digest ‖ SHA-256 of the row's manifest).
+// RowDigest returns the digest of one action (row) of a shift together with its result: H("row" ‖ the row's action
+// digest ‖ SHA-256 of the row's manifest).
 func RowDigest(action, manifest ID) ID {
 	return wire.NewHasher("row").Fixed(action).Fixed(manifest).Sum()
 }
 
-// RowPlan says what a worker does with the rows of a shift, with one letter for each row. A row without a
-// letter is run, so the empty plan runs all.
+// RowPlan tells a worker what to do with each action (row) of a shift, which is a build of many short actions. It has
+// one letter for each row. A row without a letter is run, so the empty plan runs all rows.
 type RowPlan string
 
-// The letters of a plan.
+// These are the letters of a RowPlan.
 const (
 	planRun     = '.'
 	planTimeout = 't' // left out: it hit its time limit on the builder, or the shift's time was over
@@ -58,7 +60,8 @@ func (p RowPlan) letter(row int) byte {
 	return p[row]
 }
 
-// LeftOut returns the status with which a row stands in the result without being run.
+// LeftOut reports whether the plan leaves out a row. If so, it returns the status that the result records for that row:
+// StatusTimeout or StatusOOM.
 func (p RowPlan) LeftOut(row int) (Status, bool) {
 	switch p.letter(row) {
 	case planTimeout:
@@ -69,10 +72,11 @@ func (p RowPlan) LeftOut(row int) (Status, bool) {
 	return 0, false
 }
 
-// Keeps reports whether a recheck keeps the worker's first result of a row.
+// Keeps reports whether a recheck reuses the worker's first result for a row, without running the row again.
 func (p RowPlan) Keeps(row int) bool { return p.letter(row) == planKeep }
 
-// Code is the canonical encoding of a plan that leaves rows out. Such a plan ends with a row that is left out.
+// Code encodes or decodes a plan that leaves rows out. In its canonical form, the plan's last letter is a row that is
+// left out.
 func (p *RowPlan) Code(c *wire.Coder) {
 	c.String((*string)(p), MaxRows)
 	if s := string(*p); c.Err() == nil && (strings.Trim(s, string([]byte{planRun, planTimeout, planOOM})) != "" || strings.HasSuffix(s, string(planRun))) {
@@ -80,7 +84,7 @@ func (p *RowPlan) Code(c *wire.Coder) {
 	}
 }
 
-// codeLast codes a plan at the end of a record. An empty plan takes no bytes.
+// codeLast encodes or decodes a plan as the last field of a record. An empty plan takes no bytes.
 func (p *RowPlan) codeLast(c *wire.Coder) {
 	if c.More(*p != "") {
 		p.Code(c)
@@ -90,13 +94,15 @@ func (p *RowPlan) codeLast(c *wire.Coder) {
 	}
 }
 
-// The bits of an opening's finding that say what follows the findings.
+// These are bits in the encoded Finding of an Opening. Each says that an optional part follows: the row digests, or the
+// side outputs.
 const (
 	flagRows  = 0x80
 	flagAnnex = 0x40
 )
 
-// codeFindingsAndRows codes the end of an opening. Without rows and annex it is the encoding of the findings.
+// codeFindingsAndRows encodes or decodes the end of an Opening: the findings, and the optional Rows, Annex, Work and
+// Warm. Without the optional fields, the encoding is just that of the findings.
 func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	first := uint8(o.Findings.Finding)
 	if len(o.Rows) > 0 {
@@ -131,7 +137,8 @@ func (o *Opening) codeFindingsAndRows(c *wire.Coder) {
 	}
 }
 
-// Unknown names what an opening has that these rules do not know, or returns "".
+// Unknown returns a description of a field that is set in the opening but not allowed under the rules r, or "" if there
+// is none.
 func (o *Opening) Unknown(r Rules) string {
 	switch {
 	case len(o.Rows) > 0 && !r.Has(RuleRowsCompared):
@@ -148,7 +155,8 @@ func (o *Opening) Unknown(r Rules) string {
 	return ""
 }
 
-// blindRows is the nonce of a commitment that also covers row digests: H("rows" ‖ nonce ‖ count ‖ digests).
+// blindRows mixes the row digests into a commitment's nonce, so that the commitment covers them too: H("rows" ‖ nonce
+// ‖ count ‖ digests). Without rows, it returns nonce unchanged.
 func blindRows(nonce ID, rows []ID) ID {
 	if len(rows) == 0 {
 		return nonce
@@ -160,22 +168,23 @@ func blindRows(nonce ID, rows []ID) ID {
 	return h.Sum()
 }
 
-// DecodeCommit decodes the payload of TypeCommit as a farm with these rules does.
+// DecodeCommit decodes the payload of TypeCommit in the format of the given rules.
 func DecodeCommit(payload []byte, r Rules) (*Commit, error) {
 	m := &Commit{beforeRows: !r.Has(RuleRowsCompared)}
 	return m, wire.Decode(payload, m)
 }
 
-// MayLeaveOut reports whether an attempt's worker may leave out rows that hit a limit. Only the builder of a private
-// pool may, because a builder that is paid would earn the price of rows that it did not run. One that gave direct
-// answers may not, because nothing could refute its answer for such a row.
+// MayLeaveOut reports whether an attempt's worker may leave out the actions (rows) of a shift that hit a limit. Only
+// the builder in a private pool may, because a paid builder would earn the price of rows that it did not run. A builder
+// that gave direct answers may not, because nothing could refute its answer for such a row.
 func (b *Build) MayLeaveOut(a *Attempt, pool *Pool) bool {
 	return b.Rules.Has(RuleRowsCompared) && pool.Lane == LaneHouse && a.Round == RoundFirst && a.Seat == 0 && !b.Answered(a)
 }
 
-// Plan returns what the worker of an attempt does with each row. Everybody leaves out the rows that the builder
-// left out. A recheck also keeps the rows that are not disputed, if its worker has first results of them. The only
-// voter keeps none: nobody can dispute its rows, and a panel may still judge against it.
+// Plan tells the worker of an attempt what to do with each action (row) of a shift. Every worker leaves out the rows
+// that the builder left out. A recheck also reuses its worker's first results for the rows that are not disputed. If
+// that worker has the only valid first result, it runs all rows again: nobody can dispute them, and a panel may still
+// judge against it.
 func (b *Build) Plan(a *Attempt) RowPlan {
 	if a.Round != RoundRecheck {
 		return b.LeftOut
@@ -194,12 +203,12 @@ func (b *Build) Plan(a *Attempt) RowPlan {
 	return RowPlan(plan)
 }
 
-// voters are the builder and the validators whose first runs are opened and hit no limit.
+// voters returns the first attempts of the builder and the validators that are revealed and hit no limit.
 func (b *Build) voters() []*Attempt {
 	return slices.DeleteFunc(b.parties(), func(a *Attempt) bool { return a.State != AttemptOpened || a.limited() })
 }
 
-// row returns the digest that an attempt claims for a row, or zeros if it claims none.
+// row returns the digest that an attempt reports for action (row) i of a shift, or zero if it reports none.
 func (a *Attempt) row(i int) ID {
 	if i >= len(a.Opening.Rows) {
 		return ID{}
@@ -207,27 +216,27 @@ func (a *Attempt) row(i int) ID {
 	return a.Opening.Rows[i]
 }
 
-// disputed says that some of the attempts claim different digests for a row.
+// disputed reports whether some of the attempts have different digests for one action (row) of a shift.
 func disputed(among []*Attempt, row int) bool {
 	return slices.ContainsFunc(among, func(a *Attempt) bool { return a.row(row) != among[0].row(row) })
 }
 
-// wavers says that a worker's recheck has another digest for a row than its first run.
+// wavers reports whether a worker's recheck has a different digest for one action (row) than its first run.
 func (b *Build) wavers(a *Attempt, row int) bool {
 	r := b.again(a.Worker)
 	return r != nil && !r.limited() && r.row(row) != a.row(row)
 }
 
-// rowsBelied says that two runs with one result claim different row digests, so one of them lies. The lie may
-// have kept a flaky row out of the rechecks, and then a repeated result proves no guilt.
+// rowsBelied reports whether two runs with the given result have different row digests, so that one of them lies. The
+// lie may have kept a flaky row out of the rechecks, so a repeated result then proves no guilt.
 func (b *Build) rowsBelied(result ID) bool {
 	with := slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != result })
 	return slices.ContainsFunc(with, func(a *Attempt) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// skimps says that the validators of a shift, two at least, all have one other digest for some row than the
-// builder, none of them wavers in it, and no other machine has the builder's. One flaky row would otherwise earn a
-// builder the price of rows that it did not run.
+// skimps reports whether the builder of a shift has evidently not run some action (row). That is so if all validators,
+// at least two, share a digest for the row, repeat it in their rechecks, and no other machine has the builder's digest.
+// Without this check, one flaky row would earn a builder the price of rows that it did not run.
 func (b *Build) skimps(builder *Attempt) bool {
 	validators := slices.DeleteFunc(b.voters(), func(a *Attempt) bool { return a == builder })
 	if len(validators) < max(2, int(b.Terms.Validators)) {
@@ -263,14 +272,15 @@ func (b *Build) AgreedRow(row int) (digest ID, ok bool) {
 	return rows[row], true
 }
 
-// RowsDiffer reports whether RowAssurance of some row may differ from Assurance.
+// RowsDiffer reports whether single actions (rows) of a shift may be checked better or worse than the whole result. If
+// it returns false, RowAssurance equals Assurance for every row.
 func (b *Build) RowsDiffer() bool {
 	return b.Rules.Has(RuleRowsCompared) && b.Delivers && (b.LeftOut != "" || b.Verdict.Assured() == assurance.NotReproducible)
 }
 
-// RowAssurance returns how well one row of a shift's delivered result was checked. Row -1 stands for the whole
-// result. A row is Undecided, and needs a build of its own, if it was left out, or if it is disputed and the
-// shift does not show that the row itself fails to reproduce.
+// RowAssurance returns how well one action (row) of a shift's delivered result was checked. Row -1 means the whole
+// result. A row is Undecided, and needs a build of its own, if it was left out. It is also Undecided if workers
+// disagree about it and the shift does not show that the row itself is flaky.
 func (b *Build) RowAssurance(row int) assurance.Assurance {
 	a := b.Assurance()
 	if row < 0 || !b.RowsDiffer() {
@@ -296,8 +306,9 @@ func (b *Build) RowAssurance(row int) assurance.Assurance {
 	return a
 }
 
-// showsFlaky says that a row would not be reproducible alone either: it is the only disputed one, so the verdict
-// is about it, or every party wavers in it. So a forged row cannot hide behind a flaky one.
+// showsFlaky reports whether a disputed action (row) of a shift would not be reproducible in a build of its own either.
+// That is so if it is the only disputed row, or if every worker got a different digest for it in its recheck. These
+// conditions keep a forged row from hiding behind a flaky one.
 func (b *Build) showsFlaky(voters []*Attempt, row, rows int) bool {
 	if !disputed(voters, row) {
 		return false

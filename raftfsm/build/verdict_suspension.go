@@ -9,15 +9,19 @@ import (
 // A private pool has no stake, so a worker that sends wrong results loses its work instead (RuleSuspension).
 // docs/spec/PROTOCOL.md, 8.5, has the odds for an honest worker.
 
-// The penalty points that a build gives a worker.
+// These are the penalty points that a build in a private pool can give a worker.
 const (
-	// SuspensionPoints suspend a worker. A guilty verdict gives as many.
+	// SuspensionPoints is the number of penalty points at which a worker is suspended. A guilty verdict gives that many at
+	// once.
 	SuspensionPoints = 25
-	// pointsRepeated are for an outvoted result that the worker repeated, which chance hardly ever does.
+	// pointsRepeated is the penalty for an outvoted result that the worker repeated in its recheck. That hardly ever
+	// happens by chance.
 	pointsRepeated = 10
-	// pointsOutvoted are for any other outvoted result. A flaky build gives an honest worker one in about 15 builds.
+	// pointsOutvoted is the penalty for an outvoted result that the worker did not repeat. With a flaky build, an honest
+	// worker has such a result in about one of 15 builds.
 	pointsOutvoted = 3
-	// pointsConfirmed are for a result that others confirmed. They keep bad luck from adding up.
+	// pointsConfirmed is the (negative) penalty for a result that other workers confirmed. It keeps points from bad luck
+	// from adding up.
 	pointsConfirmed = -1
 )
 
@@ -76,7 +80,7 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 	}
 }
 
-// suspended says that a worker is suspended from the pool's work now.
+// suspended reports whether a worker is currently suspended from the pool's work.
 func (e *Env) suspended(worker ID) bool {
 	return e.house() && e.Suspended != nil && e.Suspended(worker)
 }
@@ -91,10 +95,10 @@ func (b *Build) noteSuspended(e *Env) {
 	}
 }
 
-// standsBy says that a worker was suspended when the eligible set was fixed. It then builds,
+// standsBy reports whether a worker was suspended when the build's eligible workers were fixed. Such a worker builds,
 // validates or breaks a tie only if no other worker can.
 func (b *Build) standsBy(c Candidate) bool { return slices.Contains(b.Suspended, c.Worker) }
 
-// lastResort says that a suspended worker may take the panel's next seat: the parties have no majority, and
-// nobody else took one. So it sits alone, and a panel of one finds nobody guilty.
+// lastResort reports whether a suspended worker may join the panel. It may if the results so far have no majority, and
+// the panel is still empty. The worker is then the panel's only member, and a panel of one finds nobody guilty.
 func (b *Build) lastResort(e *Env) bool { return len(b.Round(RoundPanel)) == 0 && b.breaksTie(e, 1) }

@@ -15,8 +15,8 @@ func (b *Build) conclude(e *Env, verdict State, reason string) {
 	b.settle(e)
 }
 
-// deliverUnconfirmed delivers the builder's own first result, if it opened one, under a
-// verdict that confirms none.
+// deliverUnconfirmed ends a build with a verdict that confirms no result. It delivers the builder's own first result,
+// unless the builder has revealed none or is slashed.
 func (b *Build) deliverUnconfirmed(e *Env, verdict State, reason string) {
 	a := b.parties()[0]
 	if a.State != AttemptOpened || a.Slashed {
@@ -26,7 +26,8 @@ func (b *Build) deliverUnconfirmed(e *Env, verdict State, reason string) {
 	b.deliver(e, verdict, a.Result(), reason)
 }
 
-// deliver ends the rounds with a verdict that delivers a result. Every such verdict comes through here.
+// deliver ends the build's rounds with a verdict that delivers a result. Every such verdict must go through deliver,
+// which first checks whether too many machines contradict the result.
 func (b *Build) deliver(e *Env, verdict State, result ID, reason string) {
 	if verdict != Agreed && verdict != Unsampled && b.Rules.Has(RuleNeverContradicted) && b.contradicted(result) {
 		b.deliverLargest(e, verdict, reason)
@@ -42,8 +43,8 @@ func (b *Build) handOut(e *Env, verdict State, result ID, reason string) {
 	b.nextUploader(e)
 }
 
-// maxDelivered is the size up to which larger outputs get more time for the upload: 4
-// GiB, which takes over an hour at a second per MB.
+// maxDelivered is the largest output size that counts towards the time allowed for an upload. It is 4 GiB, which gives
+// over an hour at one second per MB.
 const maxDelivered = 4 << 30
 
 // nextUploader asks the next worker that has the result to upload it. If none is left,
@@ -79,11 +80,12 @@ func (b *Build) nextUploader(e *Env) {
 	b.conclude(e, Failed, reason)
 }
 
-// Stored records that t coordinators have stored the outputs of an attempt. If these
-// are the delivered result, the build settles. The caller has checked the signatures.
+// Stored records that a threshold of coordinators have stored the outputs of an attempt. If these outputs are the
+// delivered result, the build settles. The caller has checked the signatures.
 func (b *Build) Stored(e *Env, m *Vouched) Outcome { return b.stored(e, m, nil) }
 
-// stored is Stored with the attempts that lacked the bytes of the delivered result.
+// stored records that an attempt's outputs are stored, and settles the build if they are the delivered result. lacking
+// lists the attempts whose workers did not have the output files.
 func (b *Build) stored(e *Env, m *Vouched, lacking []uint32) Outcome {
 	a := b.Attempt(m.Lease)
 	if a == nil || a.Round == RoundRecheck || a.State != AttemptOpened || b.Verdict == 0 {
@@ -116,16 +118,16 @@ func (b *Build) stored(e *Env, m *Vouched, lacking []uint32) Outcome {
 // the classes of machines on which the result came out (Claim). These three sets differ
 // on purpose.
 
-// Has says that an attempt opened the delivered result. For a build that failed because
-// nobody delivered, it is the result that should have been delivered. Rechecks count
-// too, and so do attempts whose worker is slashed.
+// Has reports whether an attempt has revealed the delivered result. If the build failed because nobody uploaded, it
+// compares with the result that should have been delivered. Rechecks count too, and so do attempts whose worker is
+// slashed.
 func (b *Build) Has(a *Attempt) bool {
 	return a.State == AttemptOpened && a.Result() == b.Delivered
 }
 
-// Agreeing lists the indexes of the attempts whose opened result is the delivered one,
-// in order. The worker of each must have signed a provenance statement. Rechecks are
-// left out, because they make no statement, and so are those that lacked the bytes.
+// Agreeing returns the indexes of the attempts that revealed the delivered result, in order. Each of their workers must
+// have signed a provenance statement. Rechecks are left out, because they make no statement. So are attempts whose
+// workers did not have the output files.
 func (b *Build) Agreeing() []int {
 	if !b.Delivers {
 		return nil
@@ -139,9 +141,9 @@ func (b *Build) Agreeing() []int {
 	return out
 }
 
-// holders lists the indexes of the attempts that may be asked to upload the delivered
-// result, in the order in which they are asked: builder, validators, panel, but see confirmedFirst. Workers
-// that are slashed are left out.
+// holders returns the indexes of the attempts that may be asked to upload the delivered result, in the order in which
+// they are asked. That order is the builder, the validators and the panel, unless confirmedFirst changes it. Slashed
+// workers are left out.
 func (b *Build) holders() []int {
 	var out []int
 	for _, round := range []Round{RoundFirst, RoundPanel} {
@@ -159,8 +161,8 @@ func (b *Build) holders() []int {
 // A builder cannot make an unsampled build fail by keeping its outputs back, because validators are then drawn after all.
 // docs/spec/PROTOCOL.md, 8.2, has the reasons.
 
-// validateAfterAll takes the verdict Unsampled back after the builder has not delivered. Validators
-// are drawn, so that others have the outputs too. It returns false for all other builds.
+// validateAfterAll withdraws the verdict Unsampled if the builder has not uploaded its outputs. Validators are then
+// drawn, so that other workers have the outputs too. It returns false for all other builds.
 func (b *Build) validateAfterAll(e *Env) bool {
 	if !b.mayValidateAfterAll(e) {
 		return false
@@ -177,8 +179,9 @@ func (b *Build) mayValidateAfterAll(e *Env) bool {
 	return b.Rules.Has(RuleKeptBackValidated) && !e.house() && b.Verdict == Unsampled && !b.Terms.once()
 }
 
-// keptBackCosts is what the builder's price is lower by, because validators were drawn for its sake.
-// If they could not deliver either, the farm's store was at fault.
+// keptBackCosts returns the amount that is deducted from the builder's price if validators were drawn only because it
+// did not upload its outputs. It is 0 if the validators could not upload either, because the farm's store was then at
+// fault.
 func (b *Build) keptBackCosts(e *Env) escrow.Credits {
 	if !b.KeptBack || !b.Delivers {
 		return 0
@@ -186,7 +189,8 @@ func (b *Build) keptBackCosts(e *Env) escrow.Credits {
 	return b.validatorsFees(e)
 }
 
-// validatorsFees is what the k validators of the first round earn together, in a rate pool for the builder's time.
+// validatorsFees returns the total fees of the first round's validators. In a rate pool they are computed from the
+// builder's paid time.
 func (b *Build) validatorsFees(e *Env) escrow.Credits {
 	return escrow.Credits(b.Terms.Validators) * b.seatRuns(RoundFirst, 1) * b.fee(e, b.Builder())
 }

@@ -32,7 +32,7 @@ import (
 //	name 3 of one draw: worker 6 of cogs
 //	first seats in 30000 draws: acme 9870, bolt 9974, cogs 10156
 
-// Candidate is an eligible worker and its independence domain.
+// Candidate is an eligible worker, with the independent party (domain) that it belongs to: its operator or its machine.
 type Candidate struct {
 	Domain string
 	Worker [32]byte

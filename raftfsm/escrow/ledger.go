@@ -56,7 +56,8 @@ type Account struct {
 	Stake     Credits // deposited as stake and not held
 }
 
-// row is an Account plus a counter. The counter is not encoded.
+// row is the ledger's record of an account: the Account plus a count of its pending transfers. The count is not
+// encoded.
 type row struct {
 	Account
 	// pendings counts the account's pending transfers. An account with a pending transfer must not be closed.

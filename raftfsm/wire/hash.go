@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-// Hasher computes H = SHA-256(tag ‖ 0x00 ‖ fields): integers as 8 bytes
-// big-endian, fixed fields as they are, variable ones behind a u32 length.
-// The tags are listed with vectors in docs/spec/PROTOCOL.md.
+// Hasher computes the protocol's hash H = SHA-256(tag ‖ 0x00 ‖ fields). Integers are hashed as 8 big-endian bytes,
+// and fixed-size fields as they are. Each variable-length field is prefixed with its length as a u32.
+// docs/spec/PROTOCOL.md lists the tags, with test vectors.
 type Hasher struct{ buf []byte }
 
-// NewHasher starts a hash under "gavel/v1/"+tag.
+// NewHasher returns a Hasher with the domain separation tag "gavel/v1/"+tag.
 func NewHasher(tag string) *Hasher {
 	buf := make([]byte, 0, 192) // two or three keys and some integers
 	return &Hasher{buf: append(append(append(buf, "gavel/v1/"...), tag...), 0)}
@@ -33,7 +33,7 @@ func (h *Hasher) Fixed(v [32]byte) *Hasher {
 	return h
 }
 
-// Var appends a variable field behind its u32 length.
+// Var appends a variable-length field, prefixed with its length as a u32.
 func (h *Hasher) Var(v []byte) *Hasher {
 	h.buf = binary.BigEndian.AppendUint32(h.buf, uint32(len(v)))
 	h.buf = append(h.buf, v...)

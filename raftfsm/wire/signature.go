@@ -12,17 +12,16 @@ import (
 	"slices"
 )
 
-// VerifySignature wraps one of these. ErrBadKey means that no signature can pass under
-// this key. ErrBadSignature means that only this signature is wrong.
+// These are the errors that VerifySignature wraps. ErrBadKey means that no signature can pass under this key.
+// ErrBadSignature means that only this signature is wrong.
 var (
 	ErrBadKey       = errors.New("not an Ed25519 or ECDSA P-256 public key in PKIX DER")
 	ErrBadSignature = errors.New("signature does not match")
 )
 
-// The DER of a SubjectPublicKeyInfo up to the key itself (RFC 8410 section 4, RFC 5480
-// section 2). Both have a fixed length, so comparing bytes refuses every other
-// encoding. No X.509 parser is used, because replicas with different versions of it
-// could decide differently.
+// These are the DER prefixes of a SubjectPublicKeyInfo, up to the key's own bytes (RFC 8410 section 4, RFC 5480 section
+// 2). Both have a fixed length, so comparing bytes refuses every other encoding. No X.509 parser is used, because
+// replicas with different parser versions could decide differently.
 var (
 	ed25519Prefix = mustHex("302a300506032b6570032100")
 	p256Prefix    = mustHex("3059301306072a8648ce3d020106082a8648ce3d030107034200")

@@ -44,7 +44,7 @@ func Encode(r Record) []byte {
 	return Append(make([]byte, 0, 1024), r) // most records fit; growing would copy
 }
 
-// Append appends r's canonical encoding to b. So a caller can use its memory again.
+// Append appends r's canonical encoding to b, so that a caller can reuse a buffer.
 func Append(b []byte, r Record) []byte {
 	c := Coder{buf: b}
 	r.Code(&c)
@@ -68,12 +68,12 @@ func Decode(b []byte, r Record) error {
 	return nil
 }
 
-// Decoding tells a Code method whether it decodes. Only a record whose shape depends on
-// a field already read needs to know.
+// Decoding reports whether the Coder decodes rather than encodes. Only a record whose shape depends on a field that was
+// already read needs to know.
 func (c *Coder) Decoding() bool { return c.decoding }
 
-// More reports whether an optional last part of a message is there. An encoder says so by present. A
-// decoder finds it if bytes are left, so the record must not lie within another.
+// More reports whether the optional last part of a message is present. When encoding, it returns the argument present.
+// When decoding, it reports whether any input is left, so the record must not be nested in another record.
 func (c *Coder) More(present bool) bool {
 	if c.decoding {
 		return c.err == nil && len(c.buf) > 0
@@ -81,7 +81,7 @@ func (c *Coder) More(present bool) bool {
 	return present
 }
 
-// Err is the first error met.
+// Err returns the first error that the Coder has met, or nil.
 func (c *Coder) Err() error { return c.err }
 
 // Refuse marks the input as not canonical. Code methods call it for checks of their
@@ -108,7 +108,7 @@ func (c *Coder) take(n int) []byte {
 	return b
 }
 
-// U8 codes one byte.
+// U8 encodes or decodes one byte.
 func (c *Coder) U8(v *uint8) {
 	if !c.decoding {
 		c.buf = append(c.buf, *v)
@@ -119,7 +119,7 @@ func (c *Coder) U8(v *uint8) {
 	}
 }
 
-// U16 codes two bytes, big-endian.
+// U16 encodes or decodes two bytes, big-endian.
 func (c *Coder) U16(v *uint16) {
 	if !c.decoding {
 		c.buf = binary.BigEndian.AppendUint16(c.buf, *v)
@@ -130,7 +130,7 @@ func (c *Coder) U16(v *uint16) {
 	}
 }
 
-// U32 codes four bytes, big-endian.
+// U32 encodes or decodes four bytes, big-endian.
 func (c *Coder) U32(v *uint32) {
 	if !c.decoding {
 		c.buf = binary.BigEndian.AppendUint32(c.buf, *v)
@@ -141,7 +141,7 @@ func (c *Coder) U32(v *uint32) {
 	}
 }
 
-// U64 codes eight bytes, big-endian.
+// U64 encodes or decodes eight bytes, big-endian.
 func (c *Coder) U64(v *uint64) {
 	if !c.decoding {
 		c.buf = binary.BigEndian.AppendUint64(c.buf, *v)
@@ -152,7 +152,7 @@ func (c *Coder) U64(v *uint64) {
 	}
 }
 
-// I64 codes a two's complement integer in eight bytes, big-endian.
+// I64 encodes or decodes a two's complement integer as eight bytes, big-endian.
 func (c *Coder) I64(v *int64) {
 	u := uint64(*v)
 	c.U64(&u)
@@ -161,7 +161,7 @@ func (c *Coder) I64(v *int64) {
 	}
 }
 
-// Bool codes 0 or 1; any other byte is refused.
+// Bool encodes or decodes a boolean as the byte 0 or 1. Any other byte is refused.
 func (c *Coder) Bool(v *bool) {
 	var b uint8
 	if *v {
@@ -176,10 +176,10 @@ func (c *Coder) Bool(v *bool) {
 	}
 }
 
-// Bytes16 codes 16 bytes as they are.
+// Bytes16 encodes or decodes 16 bytes, without a length prefix.
 func (c *Coder) Bytes16(v *[16]byte) { c.fixed(v[:]) }
 
-// Bytes32 codes 32 bytes as they are.
+// Bytes32 encodes or decodes 32 bytes, without a length prefix.
 func (c *Coder) Bytes32(v *[32]byte) { c.fixed(v[:]) }
 
 func (c *Coder) fixed(v []byte) {
@@ -192,7 +192,8 @@ func (c *Coder) fixed(v []byte) {
 	}
 }
 
-// put appends bytes. A full buffer is doubled: append adds only a quarter to a large one, and would copy a snapshot five times.
+// put appends bytes to the buffer, and doubles the buffer if it is full. The built-in append grows a large slice by
+// only a quarter, and would copy a snapshot five times.
 func (c *Coder) put(v []byte) {
 	if len(v) > cap(c.buf)-len(c.buf) {
 		c.buf = slices.Grow(c.buf, len(v)+len(c.buf))
@@ -200,8 +201,8 @@ func (c *Coder) put(v []byte) {
 	c.buf = append(c.buf, v...)
 }
 
-// Blob codes at most limit bytes behind their u32 length. Decoding copies, and
-// an empty blob decodes as nil.
+// Blob encodes or decodes at most limit bytes, prefixed with their length as a u32. Decoding copies the bytes, and an
+// empty blob decodes as nil.
 func (c *Coder) Blob(v *[]byte, limit int) {
 	n := c.length(len(*v), limit)
 	if !c.decoding {
@@ -214,7 +215,7 @@ func (c *Coder) Blob(v *[]byte, limit int) {
 	}
 }
 
-// View is Blob, but a decoded value shares the memory of the input.
+// View is like Blob, but a decoded value shares the memory of the input.
 func (c *Coder) View(v *[]byte, limit int) {
 	if !c.decoding {
 		c.Blob(v, limit)
@@ -225,8 +226,8 @@ func (c *Coder) View(v *[]byte, limit int) {
 	}
 }
 
-// String codes at most limit bytes of text behind their u32 length. It refuses NUL,
-// because C programs would cut the text there.
+// String encodes or decodes at most limit bytes of text, prefixed with their length as a u32. It refuses NUL, because C
+// programs would cut the text there.
 func (c *Coder) String(v *string, limit int) {
 	n := c.length(len(*v), limit)
 	if !c.decoding {
@@ -243,7 +244,7 @@ func (c *Coder) String(v *string, limit int) {
 	*v = string(b)
 }
 
-// length codes a u32 count and refuses one above limit.
+// length encodes or decodes a count as a u32, and refuses a count above limit.
 func (c *Coder) length(n, limit int) int {
 	u := uint32(n)
 	if n > limit {
@@ -258,13 +259,14 @@ func (c *Coder) length(n, limit int) int {
 	return int(u)
 }
 
-// Strings codes a list of at most limit strings of at most each bytes.
+// Strings encodes or decodes a list of at most limit strings. The parameter each is the maximum length of one string,
+// in bytes.
 func (c *Coder) Strings(v *[]string, limit, each int) {
 	List(c, v, limit, func(c *Coder, s *string) { c.String(s, each) })
 }
 
-// List codes at most limit elements behind their u32 count, in the order given.
-// An empty list decodes as nil.
+// List encodes or decodes at most limit elements in the given order, prefixed with their count as a u32. An empty list
+// decodes as nil.
 func List[T any](c *Coder, v *[]T, limit int, code func(*Coder, *T)) {
 	n := c.length(len(*v), limit)
 	if !c.decoding {
@@ -287,7 +289,7 @@ func List[T any](c *Coder, v *[]T, limit int, code func(*Coder, *T)) {
 	}
 }
 
-// Records codes at most limit records behind their u32 count.
+// Records encodes or decodes at most limit records, prefixed with their count as a u32.
 func Records[T any, P interface {
 	*T
 	Record
@@ -295,8 +297,8 @@ func Records[T any, P interface {
 	List(c, v, limit, func(c *Coder, e *T) { P(e).Code(c) })
 }
 
-// SortedMap codes a map as a list of strictly ascending keys with their values. compare
-// must be a strict order of keys. Decoding refuses repeated keys and keys out of order.
+// SortedMap encodes or decodes a map as a list of keys and values, in strictly ascending order of keys. compare must be
+// a strict order of keys. Decoding refuses repeated keys and keys out of order.
 func SortedMap[K comparable, V any](c *Coder, m *map[K]V, limit int, compare func(a, b K) int, key func(*Coder, *K), value func(*Coder, *V)) {
 	n := c.length(len(*m), limit)
 	if !c.decoding {
@@ -322,5 +324,6 @@ func SortedMap[K comparable, V any](c *Coder, m *map[K]V, limit int, compare fun
 	}
 }
 
-// Fixed48 codes 48 bytes as they are: a compressed point of BLS12-381's G1.
+// Fixed48 encodes or decodes 48 bytes without a length prefix. That is the size of a compressed point of BLS12-381's
+// G1.
 func Fixed48(c *Coder, v *[48]byte) { c.fixed(v[:]) }
