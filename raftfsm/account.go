@@ -87,15 +87,15 @@ func (ps *participants) checkOpen(id ID, key []byte, name string, role escrow.Ro
 		}
 		return build.Refuse(build.CodeExists, "this key already has the account %q, with the role %v", a.Name, a.Role)
 	}
-	if out := ps.mayOpen(id, key, name, ID{}); out.Code != build.Done {
+	if out := ps.checkKeyAndName(id, key, name, ID{}); out.Code != build.Done {
 		return out
 	}
 	return build.Outcome{Subject: id}
 }
 
-// mayOpen checks the key and name of a new account. The parameter yielding is zero, or the id of an account that is
+// checkKeyAndName checks the key and name of a new account. The parameter yielding is zero, or the id of an account that is
 // about to be renamed. That account's current name counts as free.
-func (ps *participants) mayOpen(id ID, key []byte, name string, yielding ID) build.Outcome {
+func (ps *participants) checkKeyAndName(id ID, key []byte, name string, yielding ID) build.Outcome {
 	if owner, ok := ps.keyrings.owner(build.AccountID(key)); ok {
 		return build.Refuse(build.CodeExists, "this key belongs or once belonged to %s", ps.keyName(owner))
 	}
@@ -111,7 +111,7 @@ func (ps *participants) mayOpen(id ID, key []byte, name string, yielding ID) bui
 	if a := ps.named(name); a != nil && a.ID != yielding {
 		return build.Refuse(build.CodeExists, "the name %q is taken", name)
 	}
-	if ps.books.reserves(name, id) {
+	if ps.books.reservedForDebtor(name, id) {
 		return build.Refuse(build.CodeExists, "the name %q belongs to an account that a restore has lost, and that has a debt: use that account's key, or another name", name)
 	}
 	if len(ps.accounts) >= MaxAccounts {

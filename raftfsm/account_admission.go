@@ -41,7 +41,7 @@ func (s *State) Admission(account ID) Admission {
 func (s *State) isMember(account ID) bool {
 	a, opened := s.participants.account(account)
 	if !opened {
-		return s.insider(account)
+		return s.mayUsePrivatePools(account)
 	}
 	switch a.Role {
 	case escrow.Admin:
@@ -50,7 +50,7 @@ func (s *State) isMember(account ID) bool {
 		return s.ShareIndex(account) != 0 || s.membership.find(account) != nil
 	}
 	_, registered := s.participants.worker(account)
-	return registered || account == s.books.treasurer() || s.insider(account)
+	return registered || account == s.books.treasurer() || s.mayUsePrivatePools(account)
 }
 
 // isCustomer reports whether an account can buy build time, or still has credits. Credits count only on a farm with
@@ -71,7 +71,7 @@ func (s *State) isCustomer(account ID) bool {
 // ServesCustomers reports whether anybody can become a customer by opening an account. That is so while the farm has an
 // open pool with prices, and on a farm without any private pool.
 func (s *State) ServesCustomers() bool {
-	sells := func(p *build.Pool) bool { return hasPrices(p) && !s.markets.change(p.Name).Closed }
+	sells := func(p *build.Pool) bool { return hasPrices(p) && !s.markets.changesOf(p.Name).Closed }
 	return s.markets.hasPool(sells) || !s.markets.hasPool(isPrivate)
 }
 

@@ -73,16 +73,16 @@ func (js *jobs) removeRule(id ID) {
 // maxSkewMillis is how far an issuer's clock may be ahead of the leader's.
 const maxSkewMillis = 300_000
 
-// timely refuses a token that has expired, or whose expiry is too far in the future. It also refuses the token if the
+// checkTokenExpiry refuses a token that has expired, or whose expiry is too far in the future. It also refuses the token if the
 // given table of used tokens is full.
-func (js *jobs) timely(in *spentPasses, u *build.TokenUse) build.Outcome {
+func (js *jobs) checkTokenExpiry(in *spentPasses, u *build.TokenUse) build.Outcome {
 	if in.expired(u.ExpiresWallMillis) {
 		return build.Refuse(build.CodeNotAllowed, "the token has expired, or is older than an hour")
 	}
 	if u.ExpiresWallMillis > js.wall+build.MaxTokenMillis+maxSkewMillis {
 		return build.Refuse(build.CodeNotAllowed, "the token's expiry is too far in the future: check the coordinators' clocks")
 	}
-	return in.room("tokens")
+	return in.checkCapacity("tokens")
 }
 
 // tokenUsed returns the refusal for a token that is used a second time.
@@ -98,14 +98,14 @@ func reservationID(u *build.TokenUse) ID {
 // dishonest coordinator that later sees the token then cannot redeem it with another key. Only GitLab
 // needs this step, because a GitHub token already names the key.
 func (js *jobs) reserve(sender ID, u *build.TokenUse) build.Outcome {
-	by, taken := js.reserved.user(reservationID(u))
+	by, taken := js.reserved.usedBy(reservationID(u))
 	switch {
 	case !js.knowsGitLab():
 		return build.Refuse(build.CodeNotAllowed, "the farm has no rule for GitLab jobs: the admin can add one with gavel ci add")
 	case taken && by != sender:
 		return tokenUsed()
 	}
-	out := js.timely(&js.reserved, u)
+	out := js.checkTokenExpiry(&js.reserved, u)
 	if out.Code == build.Done {
 		js.reserved.add(reservationID(u), sender, u.ExpiresWallMillis)
 	}
@@ -125,6 +125,6 @@ func (js *jobs) knowsGitLab() bool {
 func (s *State) TokenReserved(u *build.TokenUse) bool { return s.jobs.isReserved(u) }
 
 func (js *jobs) isReserved(u *build.TokenUse) bool {
-	by, ok := js.reserved.user(reservationID(u))
+	by, ok := js.reserved.usedBy(reservationID(u))
 	return ok && by == build.AccountID(u.Key)
 }

@@ -44,15 +44,15 @@ func (s *State) newcomerKey(m *build.Command) (key []byte, ok bool) {
 	return key, key != nil && build.AccountID(key) == m.Sender
 }
 
-// notProven refuses a command that needs build.RuleJobsProven while the farm runs older rules. It returns
+// refuseJobsProven refuses a command that needs build.RuleJobsProven while the farm runs older rules. It returns
 // CodeMalformed, because older releases cannot decode such a command and answer with that code.
-func notProven(what string) build.Outcome {
+func refuseJobsProven(what string) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "%s need rules %d or newer (gavel cluster rules)", what, build.RuleJobsProven.Since())
 }
 
 func (s *State) changeCIRule(sender ID, m *build.ChangeCIRule) build.Outcome {
 	if m.Rule.Demands != (build.CIDemands{}) && !s.Rules().Has(build.RuleJobsProven) {
-		return notProven("the demands of a CI rule")
+		return refuseJobsProven("the demands of a CI rule")
 	}
 	return s.jobs.changeRule(sender, m)
 }
@@ -60,9 +60,9 @@ func (s *State) changeCIRule(sender ID, m *build.ChangeCIRule) build.Outcome {
 // startJob opens a job's account if a threshold of coordinators have each checked the job's token.
 func (s *State) startJob(m *build.StartJob) build.Outcome {
 	if m.Run != (ID{}) && !s.Rules().Has(build.RuleJobsProven) {
-		return notProven("the claims of a CI job")
+		return refuseJobsProven("the claims of a CI job")
 	}
-	if out := s.keyrings.quorum(s.membership.present(), m.VouchBytes(s.cluster), m.Vouches); out.Code != build.Done {
+	if out := s.keyrings.checkQuorum(s.membership.currentMembers(), m.VouchBytes(s.cluster), m.Vouches); out.Code != build.Done {
 		return out
 	}
 	return s.jobs.start(m)
@@ -90,12 +90,12 @@ func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newc
 	case s.invitations.expired(v.ExpiresWallMillis):
 		return build.Refuse(build.CodeNotAllowed, "the invitation has expired"+askAgain)
 	}
-	if by, used := s.invitations.user(v.ID()); used && by == s.adminID() {
+	if by, used := s.invitations.usedBy(v.ID()); used && by == s.adminID() {
 		return build.Refuse(build.CodeNotAllowed, "the invitation was revoked"+askAgain)
 	} else if used {
 		return build.Refuse(build.CodeNotAllowed, "the invitation was used already, and it works only once"+askAgain)
 	}
-	return s.invitations.room("invitations")
+	return s.invitations.checkCapacity("invitations")
 }
 
 // withInvitation runs join if the invitation lets the account join in the role. The invitation is used up
@@ -163,16 +163,16 @@ func (p *spentPasses) expiredAt(wall, expiresWallMillis int64) bool {
 	return expiresWallMillis <= max(wall, int64(p.forgotten))
 }
 
-// user returns the account that has used a single-use credential (a pass).
-func (p *spentPasses) user(pass ID) (account ID, used bool) {
+// usedBy returns the account that has used a single-use credential (a pass).
+func (p *spentPasses) usedBy(pass ID) (account ID, used bool) {
 	if u := p.uses[pass]; u != nil {
 		return u.By, true
 	}
 	return ID{}, false
 }
 
-// room returns a refusal if the table already contains maxSpent used credentials.
-func (p *spentPasses) room(what string) build.Outcome {
+// checkCapacity returns a refusal if the table already contains maxSpent used credentials.
+func (p *spentPasses) checkCapacity(what string) build.Outcome {
 	if len(p.uses) >= maxSpent {
 		return build.Refuse(build.CodeBusy, "the farm remembers %d used %s until they expire, which is the limit: try again later", len(p.uses), what)
 	}
@@ -188,8 +188,8 @@ func (p *spentPasses) add(pass, by ID, expiresWallMillis int64) {
 	}
 }
 
-// forget removes the used credentials whose expiry is at or before the given wall time.
-func (p *spentPasses) forget(passed int64) {
+// dropExpired removes the used credentials whose expiry is at or before the given wall time.
+func (p *spentPasses) dropExpired(passed int64) {
 	for len(p.expiry) > 0 && p.expiry[0].at <= passed {
 		e := heap.Pop(&p.expiry).(deadlineEntry)
 		delete(p.uses, e.id)

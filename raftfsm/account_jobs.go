@@ -92,7 +92,7 @@ func (js *jobs) principal(account ID) ID {
 // coordinators' signatures.
 func (js *jobs) start(m *build.StartJob) build.Outcome {
 	id, token, r := build.AccountID(m.Key), wire.NewHasher("token-use").Fixed(m.Token).Sum(), js.rules[m.Rule]
-	switch by, used := js.used.user(token); {
+	switch by, used := js.used.usedBy(token); {
 	case used && by == id && js.byAccount[id] != nil:
 		return build.Outcome{Subject: id}
 	case used:
@@ -102,7 +102,7 @@ func (js *jobs) start(m *build.StartJob) build.Outcome {
 	case !js.keyrings.freshKey(m.Key):
 		return build.Refuse(build.CodeExists, "this key has an account already, but a CI job needs a new key")
 	}
-	if out := cmp.Or(js.timely(&js.used, &m.TokenUse), js.affordable(r, m)); out.Code != build.Done {
+	if out := cmp.Or(js.checkTokenExpiry(&js.used, &m.TokenUse), js.checkLimitsAndFunds(r, m)); out.Code != build.Done {
 		return out
 	}
 	out := js.participants.open(id, m.Key, fmt.Sprintf("ci-%s-%x", r.Name, id[:6]), js.participants.operatorOf(r.Payer), escrow.Requester)
@@ -120,8 +120,8 @@ func (js *jobs) start(m *build.StartJob) build.Outcome {
 	return out
 }
 
-// affordable refuses a job if a limit on jobs is reached or the payer has too few credits.
-func (js *jobs) affordable(r *build.CIRule, m *build.StartJob) build.Outcome {
+// checkLimitsAndFunds refuses a job if a limit on jobs is reached or the payer has too few credits.
+func (js *jobs) checkLimitsAndFunds(r *build.CIRule, m *build.StartJob) build.Outcome {
 	alike := 0
 	for _, j := range js.byAccount { // the loop only counts, so the order does not matter
 		if j.Rule == m.Rule && j.Isolated == m.Isolated {
@@ -143,9 +143,9 @@ func (js *jobs) dueIn(j *Job, millis int64) {
 	js.touch(kindJob, j.Account)
 }
 
-// allows restricts the commands that a CI job's key may sign. Any other command could move the job's
+// checkCommandAllowed restricts the commands that a CI job's key may sign. Any other command could move the job's
 // credits elsewhere, or keep the key usable after the job has ended.
-func (js *jobs) allows(m *build.Command, rules build.Rules) build.Outcome {
+func (js *jobs) checkCommandAllowed(m *build.Command, rules build.Rules) build.Outcome {
 	if rules.Has(build.RuleStandingOrders) && (m.Type == build.TypeOpenOrder || m.Type == build.TypeRevokeOrder) {
 		return build.Outcome{} // a job's orders end with the job
 	}
@@ -155,8 +155,8 @@ func (js *jobs) allows(m *build.Command, rules build.Rules) build.Outcome {
 	return build.Refuse(build.CodeNotAllowed, "the key of a CI job can only submit and cancel builds")
 }
 
-// submitted counts a job's new build, and copies the job's Isolated and Run fields to the build.
-func (js *jobs) submitted(b *build.Build) {
+// recordSubmitted counts a job's new build, and copies the job's Isolated and Run fields to the build.
+func (js *jobs) recordSubmitted(b *build.Build) {
 	if j := js.byAccount[b.Requester]; j != nil {
 		j.Builds++
 		b.Isolated, b.Job = j.Isolated, j.Run
@@ -164,9 +164,9 @@ func (js *jobs) submitted(b *build.Build) {
 	}
 }
 
-// settled records that a job's build is over. If the job has ended, its
+// recordSettled records that a job's build is over. If the job has ended, its
 // remaining credits go back to the payer.
-func (js *jobs) settled(b *build.Build) {
+func (js *jobs) recordSettled(b *build.Build) {
 	j := js.byAccount[b.Requester]
 	if j == nil {
 		return
@@ -210,8 +210,8 @@ func (js *jobs) giveBack(j *Job) {
 
 // expire ends the jobs that have timed out, closes their accounts after the grace period, and forgets old tokens.
 func (js *jobs) expire(passed int64) {
-	js.reserved.forget(passed)
-	js.used.forget(passed)
+	js.reserved.dropExpired(passed)
+	js.used.dropExpired(passed)
 	if passed < js.nextWall {
 		return
 	}

@@ -27,10 +27,10 @@ func (ks *keyrings) revoke(sender ID, m *build.Revoke) build.Outcome {
 	case m.Account == ks.adminID():
 		return build.Refuse(build.CodeNotAllowed, "the admin's key cannot be revoked, only replaced (gavel keys rotate): the key is needed to recover the farm")
 	}
-	if out := ks.mayLose(m.Account); out.Code != build.Done {
+	if out := ks.checkRosterKeepsQuorum(m.Account); out.Code != build.Done {
 		return out
 	}
-	ks.change(m.Account, role, KeyEvent{OldKey: slices.Clone(key), Revoked: true, Reason: m.Reason, By: sender})
+	ks.recordChange(m.Account, role, KeyEvent{OldKey: slices.Clone(key), Revoked: true, Reason: m.Reason, By: sender})
 	if w, ok := ks.participants.worker(m.Account); ok {
 		ks.participants.setAbsent(w, true) // the worker is absent until it sends a command with a new key
 	}
@@ -44,7 +44,7 @@ func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	if !ok {
 		return build.Refuse(build.CodeUnknownAccount, "there is no such account")
 	}
-	if ks.rotated(m, old) {
+	if ks.isLastRotation(m, old) {
 		return build.Outcome{Subject: m.Account}
 	}
 	switch {
@@ -64,12 +64,12 @@ func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	if out := ks.mayRotate(sender, m, old, role, msg); out.Code != build.Done {
 		return out
 	}
-	ks.change(m.Account, role, KeyEvent{OldKey: slices.Clone(old), NewKey: slices.Clone(m.NewKey), Reason: m.Reason, By: sender})
+	ks.recordChange(m.Account, role, KeyEvent{OldKey: slices.Clone(old), NewKey: slices.Clone(m.NewKey), Reason: m.Reason, By: sender})
 	return build.Outcome{Subject: m.Account}
 }
 
-// rotated reports whether exactly this rotation was the account's last key change.
-func (ks *keyrings) rotated(m *build.Rotate, now []byte) bool {
+// isLastRotation reports whether exactly this rotation was the account's last key change.
+func (ks *keyrings) isLastRotation(m *build.Rotate, now []byte) bool {
 	k := ks.rings[m.Account]
 	if k == nil || k.Revoked || len(k.Events) == 0 || !bytes.Equal(now, m.NewKey) {
 		return false
@@ -77,11 +77,11 @@ func (ks *keyrings) rotated(m *build.Rotate, now []byte) bool {
 	return build.AccountID(k.Events[len(k.Events)-1].OldKey) == m.OldKey
 }
 
-// replaced detects a rotation that was already applied and is sent again. It returns
+// signerOfRepeatedRotation detects a rotation that was already applied and is sent again. It returns
 // the old key, which signed that rotation.
-func (ks *keyrings) replaced(m *build.Command, now []byte) (key []byte, ok bool) {
+func (ks *keyrings) signerOfRepeatedRotation(m *build.Command, now []byte) (key []byte, ok bool) {
 	var p build.Rotate
-	if m.Type != build.TypeRotate || wire.Decode(m.Payload, &p) != nil || p.Account != m.Sender || !ks.rotated(&p, now) {
+	if m.Type != build.TypeRotate || wire.Decode(m.Payload, &p) != nil || p.Account != m.Sender || !ks.isLastRotation(&p, now) {
 		return nil, false
 	}
 	events := ks.rings[m.Sender].Events
@@ -94,7 +94,7 @@ func (ks *keyrings) replaced(m *build.Command, now []byte) (key []byte, ok bool)
 // must both approve instead. If the admin's key is lost, a threshold of coordinators can replace it.
 func (ks *keyrings) mayRotate(sender ID, m *build.Rotate, old []byte, role string, msg []byte) build.Outcome {
 	admin, revoked := sender == ks.adminID(), ks.revoked(m.Account)
-	byCoordinators := func() build.Outcome { return ks.quorum(ks.membership.present(), msg, m.Vouches) }
+	byCoordinators := func() build.Outcome { return ks.checkQuorum(ks.membership.currentMembers(), msg, m.Vouches) }
 	switch {
 	case role == RoleCluster && revoked:
 		if !admin {
@@ -112,7 +112,7 @@ func (ks *keyrings) mayRotate(sender ID, m *build.Rotate, old []byte, role strin
 	case role == escrow.Admin.String() && !admin:
 		return byCoordinators()
 	case sender == m.Account:
-		return ks.unengaged(m.Account)
+		return ks.checkNoLiveBuilds(m.Account)
 	case !admin:
 		return build.Refuse(build.CodeNotAllowed, "only the key's owner may replace a key; the admin may replace a revoked key")
 	case !revoked:
@@ -121,20 +121,20 @@ func (ks *keyrings) mayRotate(sender ID, m *build.Rotate, old []byte, role strin
 	return build.Outcome{}
 }
 
-// unengaged refuses to replace a worker's key while the worker takes part in unsettled builds. The
+// checkNoLiveBuilds refuses to replace a worker's key while the worker takes part in unsettled builds. The
 // worker's statements were signed with the old key, and would be checked against the new key.
-func (ks *keyrings) unengaged(account ID) build.Outcome {
+func (ks *keyrings) checkNoLiveBuilds(account ID) build.Outcome {
 	if _, ok := ks.participants.worker(account); !ok {
 		return build.Outcome{}
 	}
-	if n := ks.builds.engaging(account); n > 0 {
+	if n := ks.builds.countWithWorker(account); n > 0 {
 		return build.Refuse(build.CodeBusy, "this worker takes part in %d running builds: drain the worker first", n)
 	}
 	return build.Outcome{}
 }
 
-// change records a key change, updates the account and adds an item for the log.
-func (ks *keyrings) change(account ID, role string, e KeyEvent) {
+// recordChange records a key change, updates the account and adds an item for the log.
+func (ks *keyrings) recordChange(account ID, role string, e KeyEvent) {
 	k := ks.rings[account]
 	if k == nil {
 		k = &Keyring{Account: account}
@@ -155,13 +155,13 @@ func (ks *keyrings) change(account ID, role string, e KeyEvent) {
 	if role != RoleCluster {
 		ks.participants.setKey(account, k.Key)
 	}
-	ks.evidence.leave(Item{Key: &KeyItem{Account: account, Role: role, KeyEvent: e}})
+	ks.evidence.addItem(Item{Key: &KeyItem{Account: account, Role: role, KeyEvent: e}})
 }
 
-// mayLose refuses to revoke a coordinator's key if the current or the next roster would be left
+// checkRosterKeepsQuorum refuses to revoke a coordinator's key if the current or the next roster would be left
 // with fewer unrevoked keys than its signing threshold. The farm could then sign nothing.
-func (ks *keyrings) mayLose(account ID) build.Outcome {
-	for _, roster := range [][]build.Coordinator{ks.membership.present(), ks.membership.coming()} {
+func (ks *keyrings) checkRosterKeepsQuorum(account ID) build.Outcome {
+	for _, roster := range [][]build.Coordinator{ks.membership.currentMembers(), ks.membership.nextMembers()} {
 		left := count(roster, func(m build.Coordinator) bool { return m.ID != account && !ks.revoked(m.ID) })
 		if t := beacon.Threshold(len(roster)); shareIndex(roster, account) != 0 && left < t {
 			return build.Refuse(build.CodeQuorum, "revoking this key would leave %d coordinators, but %d are needed: the farm would stop", left, t)
@@ -170,9 +170,9 @@ func (ks *keyrings) mayLose(account ID) build.Outcome {
 	return build.Outcome{}
 }
 
-// quorum checks that enough of the roster's members have signed msg to reach the signing threshold. Revoked keys do not
+// checkQuorum checks that enough of the roster's members have signed msg to reach the signing threshold. Revoked keys do not
 // count.
-func (ks *keyrings) quorum(roster []build.Coordinator, msg []byte, vouches []build.Vouch) build.Outcome {
+func (ks *keyrings) checkQuorum(roster []build.Coordinator, msg []byte, vouches []build.Vouch) build.Outcome {
 	good := 0
 	for i := range vouches {
 		v := &vouches[i]

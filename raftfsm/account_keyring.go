@@ -111,9 +111,9 @@ func (ks *keyrings) owner(key ID) (account ID, ok bool) {
 	return account, ok
 }
 
-// inUse returns the account to which a key belongs or belonged. The argument is build.AccountID of the
+// lookUpKey returns the account to which a key belongs or belonged. The argument is build.AccountID of the
 // key. The result `current` is true if the account still uses the key and the key is not revoked.
-func (ks *keyrings) inUse(key ID) (account ID, current, known bool) {
+func (ks *keyrings) lookUpKey(key ID) (account ID, current, known bool) {
 	account = key
 	if _, known = ks.participants.account(key); !known {
 		account, known = ks.owners[key]
@@ -161,7 +161,7 @@ func (ks *keyrings) keyOf(account ID) (key []byte, role string, ok bool) {
 // freshKey reports whether a key has never been used, as far as the state remembers.
 func (ks *keyrings) freshKey(key []byte) bool {
 	id := build.AccountID(key)
-	_, _, known := ks.inUse(id)
+	_, _, known := ks.lookUpKey(id)
 	return !known && id != build.AccountID(ks.genesis.ClusterKey)
 }
 

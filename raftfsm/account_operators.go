@@ -108,8 +108,8 @@ func (ps *participants) machineOwner(machine string) string { return ps.owners.m
 // isPrivate reports whether p is a private pool.
 func isPrivate(p *build.Pool) bool { return p.Lane == build.LaneHouse }
 
-// sells reports whether a priced pool shares the workers of a private pool. If so, those workers need stake.
-func (ms *markets) sells(private *build.Pool) bool {
+// sharedWithPricedPool reports whether a priced pool shares the workers of a private pool. If so, those workers need stake.
+func (ms *markets) sharedWithPricedPool(private *build.Pool) bool {
 	return slices.ContainsFunc(ms.all(), func(p *build.Pool) bool { return p.Shares == private.Name && !isPrivate(p) })
 }
 
@@ -119,9 +119,9 @@ func (ps *participants) outside(operator string) bool {
 	return a != nil && a.Outside
 }
 
-// keepsOut returns a refusal if the pool is private and the operator was admitted as an outsider. An outsider's workers
+// refuseOutsider returns a refusal if the pool is private and the operator was admitted as an outsider. An outsider's workers
 // may join only pools with prices.
-func (ps *participants) keepsOut(pool *build.Pool, operator string) build.Outcome {
+func (ps *participants) refuseOutsider(pool *build.Pool, operator string) build.Outcome {
 	if isPrivate(pool) && ps.outside(operator) {
 		return build.Refuse(build.CodeNotAllowed, "pool %q is private, and operator %q is an outsider: its workers can join only pools with prices (--pool)", pool.Name, operator)
 	}
@@ -156,9 +156,9 @@ func (ps *participants) admitUnder(rules build.Rules, m *build.Admit) build.Outc
 	return ps.admit(m)
 }
 
-// insider reports whether an account may use private pools. The account must be a founder or listed under
+// mayUsePrivatePools reports whether an account may use private pools. The account must be a founder or listed under
 // an operator, and that operator must not be an outsider.
-func (s *State) insider(account ID) bool {
+func (s *State) mayUsePrivatePools(account ID) bool {
 	a, ok := s.participants.account(s.jobs.principal(account))
 	operator := s.participants.operatorOf(account)
 	return (ok && a.Founder || operator != "") && !s.participants.outside(operator)
@@ -169,13 +169,13 @@ func (s *State) privateRefusal(account ID, as string) build.Outcome {
 	if operator := s.participants.operatorOf(account); operator != "" {
 		return build.Refuse(build.CodeNotAllowed, "this pool is private, and operator %q is an outsider: choose a pool with prices (--pool; gavel pool list shows them)", operator)
 	}
-	if s.trades() {
+	if s.addedPricedPool() {
 		return build.Refuse(build.CodeNotAllowed, "this pool is private: choose a pool with prices (--pool; gavel pool list shows them), or the admin must list the %s under an operator (gavel account admit)", as)
 	}
 	return build.Refuse(build.CodeNotAllowed, "this pool is private: the admin must list the %s under an operator (gavel account admit)", as)
 }
 
-// trades reports whether the farm started as a private farm and has since added a priced pool.
-func (s *State) trades() bool {
+// addedPricedPool reports whether the farm started as a private farm and has since added a priced pool.
+func (s *State) addedPricedPool() bool {
 	return s.Rules().Has(build.RuleSpareCapacity) && isPrivate(&s.genesis.Pools[0]) && slices.ContainsFunc(s.markets.all(), func(p *build.Pool) bool { return !isPrivate(p) })
 }

@@ -67,11 +67,11 @@ func (ps *participants) operatorNames() []string { return slices.Collect(maps.Ke
 
 func (js *jobs) rule(id ID) *build.CIRule { return js.rules[id] }
 
-// byDefault reports whether each operator's accounts form a team automatically, unless the admin defines
+// operatorsAreTeams reports whether each operator's accounts form a team automatically, unless the admin defines
 // that team differently. This is so only if the genesis has no priced pool and its rules already include
 // build.RuleTeams. In any other farm, accounts may rely on having separate caches, so sharing must be set
 // up explicitly.
-func (ts *teams) byDefault() bool {
+func (ts *teams) operatorsAreTeams() bool {
 	priced := func(p build.Pool) bool { return p.Lane != build.LaneHouse }
 	return ts.genesis.Rules.Has(build.RuleTeams) && !slices.ContainsFunc(ts.genesis.Pools, priced)
 }
@@ -81,7 +81,7 @@ func (ts *teams) named(name string) *Team {
 	if t := ts.byID[teamID(name)]; t != nil {
 		return t
 	}
-	if ts.byDefault() && ts.participants.isOperator(name) {
+	if ts.operatorsAreTeams() && ts.participants.isOperator(name) {
 		return &Team{Name: name, Members: build.TeamMembers{Operator: true}, Logs: ts.genesis.Rules.Has(build.RuleTeamLogs)}
 	}
 	return nil
@@ -138,10 +138,10 @@ func (m Teammate) SharesUploads(other Teammate) bool { return m.Reads(other) && 
 // team, even if a team lists it. For a CI job's account, pass the Teammate.Rule from an earlier call as `rule`, so that
 // the team can still be found after the job's record is deleted. Otherwise pass "".
 func (s *State) Teammate(account ID, rule string) Teammate {
-	m := Teammate{Name: s.Name(account), Rule: rule, Outsider: !s.insider(account) && s.trades()}
+	m := Teammate{Name: s.Name(account), Rule: rule, Outsider: !s.mayUsePrivatePools(account) && s.addedPricedPool()}
 	job, _ := s.jobs.job(account)
 	m.Isolated = job.Isolated
-	t, r := s.teams.listing(account, rule)
+	t, r := s.teams.teamAndRule(account, rule)
 	if r != nil {
 		m.Rule, account = r.Name, r.Payer
 	}
@@ -156,14 +156,14 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 // ListedTeam returns the name of the team that the admin has put an account into, or "". Unlike Teammate, it also
 // returns the team of an account that has no access to the farm. Do not use the result to grant access.
 func (s *State) ListedTeam(account ID) string {
-	if t, _ := s.teams.listing(account, ""); t != nil {
+	if t, _ := s.teams.teamAndRule(account, ""); t != nil {
 		return t.Name
 	}
 	return ""
 }
 
-// listing returns the team that includes an account, and the CI rule that admitted the account. Each may be nil.
-func (ts *teams) listing(account ID, rule string) (*Team, *build.CIRule) {
+// teamAndRule returns the team that includes an account, and the CI rule that admitted the account. Each may be nil.
+func (ts *teams) teamAndRule(account ID, rule string) (*Team, *build.CIRule) {
 	var r *build.CIRule
 	if j, ok := ts.jobs.job(account); ok {
 		r = ts.jobs.rule(j.Rule)

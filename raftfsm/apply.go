@@ -24,31 +24,31 @@ func (s *State) applyEntry(index uint64, data []byte) Applied {
 	s.concerned.reset()
 	var batch build.Batch
 	if err := wire.Decode(data, &batch); err != nil {
-		return s.conclude(index, data, []build.Outcome{build.Refuse(build.CodeMalformed, "%v", err)})
+		return s.finishEntry(index, data, []build.Outcome{build.Refuse(build.CodeMalformed, "%v", err)})
 	}
 	proven := s.groupKeys.proveBeacons(batch.Commands)
 	outcomes := make([]build.Outcome, len(batch.Commands))
 	for i := range batch.Commands {
 		outcomes[i] = s.apply(&batch.Commands[i], proven)
-		must(s.books.balanced())
+		must(s.books.checkBalanced())
 	}
-	s.callRebuilds()
-	s.relieveGone()
+	s.activateDueRebuilds()
+	s.stopWaitingForGone()
 	s.dispatch()
 	s.watchOldGroups()
 	s.groupKeys.changeMembers()
 	s.builds.forgetSettled()
-	s.participants.collect(s.Rules())
+	s.participants.collectDebts(s.Rules())
 	s.participants.spendIncome()
 	s.participants.repayLoans()
 	s.books.recoverOverpaid()
-	must(s.books.balanced())
-	return s.conclude(index, data, outcomes)
+	must(s.books.checkBalanced())
+	return s.finishEntry(index, data, outcomes)
 }
 
-// conclude finishes applying an entry. It adds the entry's record to the hash chain, updates the state
+// finishEntry finishes applying an entry. It adds the entry's record to the hash chain, updates the state
 // hash, and ends the epoch if the epoch has reached a limit.
-func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Applied {
+func (s *State) finishEntry(index uint64, data []byte, outcomes []build.Outcome) Applied {
 	debts := s.participants.takeIncurred()
 	if s.rehearsed {
 		s.evidence.certifyNext()
@@ -56,13 +56,13 @@ func (s *State) conclude(index uint64, data []byte, outcomes []build.Outcome) Ap
 		return Applied{Index: index, Outcomes: outcomes}
 	}
 	record := wire.Encode(entryOf(s.ledger, index, data, outcomes))
-	ended, bookings := s.evidence.bind(index, record), s.ledger.Bookings()
+	ended, bookings := s.evidence.chainEntry(index, record), s.ledger.Bookings()
 	s.rehash()
 	if ended != nil {
 		ended.State, ended.Secrets = s.root, s.secrets()
-		s.evidence.leave(Item{Epoch: ended})
+		s.evidence.addItem(Item{Epoch: ended})
 	}
-	out := s.evidence.take(index, record, outcomes)
+	out := s.evidence.takeOutput(index, record, outcomes)
 	out.Bookings, out.WallMillis, out.Debts = bookings, s.wall, debts
 	return out
 }
@@ -78,10 +78,10 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	if !m.Type.Signed() {
 		return s.applyProven(m, proven)
 	}
-	if out := s.admissible(m); out.Code != build.Done {
+	if out := s.checkExpiryAndSignature(m); out.Code != build.Done {
 		return out
 	}
-	if out := s.mayUse(m); out.Code != build.Done {
+	if out := s.checkSenderAllowed(m); out.Code != build.Done {
 		return out
 	}
 	if !needsDeduplication(m.Type, s.Rules()) {
@@ -90,7 +90,7 @@ func (s *State) apply(m *build.Command, proven proofs) build.Outcome {
 	asked := *m
 	asked.Sender = s.OnBehalf(m)
 	key := requestKey(&asked)
-	if out, ok := s.requests.answered(key); ok {
+	if out, ok := s.requests.outcomeOf(key); ok {
 		return out
 	}
 	if out := s.requests.makeRoom(asked.Sender, s.Rules()); out.Code != build.Done {
@@ -117,8 +117,8 @@ func (s *State) CheckAhead(m *build.Command, now int64) build.Outcome {
 	return build.Outcome{}
 }
 
-// admissible checks a signed command's expiry and signature.
-func (s *State) admissible(m *build.Command) build.Outcome {
+// checkExpiryAndSignature checks a signed command's expiry and signature.
+func (s *State) checkExpiryAndSignature(m *build.Command) build.Outcome {
 	if m.ValidUntilMillis < s.now {
 		return build.Refuse(build.CodeStale, "the command expired at farm time %d ms; the current farm time is %d ms", m.ValidUntilMillis, s.now)
 	}
@@ -140,7 +140,7 @@ func (s *State) admissible(m *build.Command) build.Outcome {
 // applied, SenderKey returns the old key, because the old key signed the command.
 func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 	if a, ok := s.participants.account(m.Sender); ok {
-		if old, again := s.keyrings.replaced(m, a.Key); again {
+		if old, again := s.keyrings.signerOfRepeatedRotation(m, a.Key); again {
 			return old, build.Outcome{}
 		}
 		return a.Key, build.Outcome{}
@@ -180,14 +180,14 @@ func (s *State) SenderKey(m *build.Command) ([]byte, build.Outcome) {
 	return key, build.Outcome{}
 }
 
-// mayUse refuses a command that is signed with a revoked key, or that a CI job may not send. A revoked key may still
+// checkSenderAllowed refuses a command that is signed with a revoked key, or that a CI job may not send. A revoked key may still
 // send a revocation, which changes nothing.
-func (s *State) mayUse(m *build.Command) build.Outcome {
+func (s *State) checkSenderAllowed(m *build.Command) build.Outcome {
 	if m.Type != build.TypeRevoke && s.keyrings.revoked(m.Sender) {
 		return build.Refuse(build.CodeNotAllowed, "the key of %s was revoked: the admin can replace the key (gavel keys rotate)", s.participants.name(m.Sender))
 	}
 	if m.Type == build.TypeHurry && s.Rules().Has(build.RuleIdleRebuilds) {
 		return build.Outcome{} // allowed for CI jobs too
 	}
-	return s.jobs.allows(m, s.Rules())
+	return s.jobs.checkCommandAllowed(m, s.Rules())
 }

@@ -30,7 +30,7 @@ func (s *State) tick(m *build.Tick) build.Outcome {
 	s.groupKeys.expire()
 	s.expireOldGroups()
 	s.participants.payUnbonded()
-	s.invitations.forget(passed)
+	s.invitations.dropExpired(passed)
 	s.jobs.expire(s.wall - m.RecentDoubtMillis)
 	s.orders.expire(passed)
 	return build.Outcome{}
@@ -46,13 +46,13 @@ func (s *State) expireBuilds() {
 		b.Expire(e)
 		s.changed(b)
 		done()
-		s.relieve(b)
+		s.reassignFromAbsent(b)
 	}
 }
 
 func (s *State) expireMarkets() {
 	for {
-		k, at := s.markets.next()
+		k, at := s.markets.nextDue()
 		if k == nil || at > s.now {
 			return
 		}

@@ -65,7 +65,7 @@ func TestAnExpiryMayRestOnLostTime(t *testing.T) {
 			m := f.command(f.admin, build.TypeStake, &build.Stake{Amount: credit})
 			m.ValidUntilMillis = f.state().Now() + hours*3_600_000 + int64(late)
 			m.Signature = f.sign(f.admin, m.SigningBytes(f.state().Cluster()))
-			if out := f.state().admissible(&m); out.Code != want {
+			if out := f.state().checkExpiryAndSignature(&m); out.Code != want {
 				t.Errorf("rules %d, %d ms over the limit: %+v", rules, late, out)
 			}
 		}

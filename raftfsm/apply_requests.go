@@ -108,8 +108,8 @@ func requestKey(m *build.Command) ID {
 	return wire.NewHasher("request").Fixed(m.Sender).Var(m.Request[:]).Sum()
 }
 
-// answered returns the outcome of a command that was already applied.
-func (rs *requests) answered(key ID) (out build.Outcome, ok bool) {
+// outcomeOf returns the outcome of a command that was already applied.
+func (rs *requests) outcomeOf(key ID) (out build.Outcome, ok bool) {
 	if r := rs.byKey[key]; r != nil {
 		return r.Outcome, true
 	}

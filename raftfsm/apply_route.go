@@ -75,7 +75,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		}
 	case build.TypeRetain:
 		if s.Rules().Has(build.RuleRetention) {
-			return decoded(m, func(p *build.Retain) build.Outcome { return s.retain(sender, p) })
+			return decoded(m, func(p *build.Retain) build.Outcome { return s.reportRetention(sender, p) })
 		}
 	case build.TypeRules:
 		return s.setRules(m)
@@ -85,7 +85,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 			if out.Code == build.Done {
 				s.orders.endAll(p.Account)
 				s.markets.withdrawOffers(p.Account)
-				s.revoked(p.Account)
+				s.markRevokedGone(p.Account)
 			}
 			return out
 		})
@@ -100,7 +100,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 		if err != nil {
 			return build.Refuse(build.CodeMalformed, "%v", err)
 		}
-		return s.declare(sender, p)
+		return s.registerOrChangeOffer(sender, p)
 	case build.TypeStake:
 		return decoded(m, func(p *build.Stake) build.Outcome { return s.stake(requestKey(m), sender, p.Amount) })
 	case build.TypeSubmit:
@@ -130,7 +130,7 @@ func (s *State) applySigned(m *build.Command) build.Outcome {
 func (s *State) applyMember(m *build.Command) build.Outcome {
 	// The key generation commands may come only from members of the next roster. TypeAuctioneer may come from
 	// any known coordinator, because a build's auctioneer may belong to an older roster.
-	if s.membership.find(m.Sender) == nil || m.Type != build.TypeAuctioneer && shareIndex(s.membership.coming(), m.Sender) == 0 {
+	if s.membership.find(m.Sender) == nil || m.Type != build.TypeAuctioneer && shareIndex(s.membership.nextMembers(), m.Sender) == 0 {
 		return build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
 	}
 	switch m.Type {
@@ -169,7 +169,7 @@ func (s *State) applyAdmin(m *build.Command) build.Outcome {
 	case build.TypeTeamUploads:
 		return decoded(m, s.teams.setUploads)
 	case build.TypePool:
-		defer s.followFirstWorkers(false) // the new pool may share workers
+		defer s.adaptPoolProfiles(false) // the new pool may share workers
 		return decoded(m, func(p *build.MakePool) build.Outcome { return s.markets.add(p, s.Rules()) })
 	case build.TypeSetPool:
 		p, err := build.DecodeSetPool(m.Payload, s.Rules())
@@ -217,16 +217,16 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 		return out
 	}
 	s.participants.setAbsent(w, false)
-	s.attendance.heard(w.ID, false)
+	s.attendance.markPresent(w.ID, false)
 	switch m.Type {
 	case build.TypeUpdate:
 		return decoded(m, func(p *build.Update) build.Outcome {
-			return s.changeOffer(w, func() build.Outcome { return s.update(w, p) })
+			return s.changeOffer(w, func() build.Outcome { return s.updateOffer(w, p) })
 		})
 	case build.TypeLimit:
 		if s.Rules().Has(build.RuleStakeLimit) { // under older rules the command is unknown, as it is to older releases
 			return decoded(m, func(p *build.Limit) build.Outcome {
-				return s.changeOffer(w, func() build.Outcome { return s.participants.limit(w, p) })
+				return s.changeOffer(w, func() build.Outcome { return s.participants.setStakeLimit(w, p) })
 			})
 		}
 	case build.TypeHealth:
@@ -288,19 +288,19 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 			if what := p.Opening.Unknown(s.Rules()); what != "" { // older releases cannot decode such an opening
 				return build.Refuse(build.CodeMalformed, "the revealed result has %s, which the farm's rules do not allow", what)
 			}
-			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return s.opened(b, b.Open(e, p)) })
+			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome { return s.recordOpeningResponse(b, b.Open(e, p)) })
 		})
 	case build.TypeMismatch, build.TypeStored:
 		if m.Type == build.TypeStored && s.Rules().Has(build.RuleSaltedOutputs) {
 			return decoded(m, s.storedChecked)
 		}
 		return decoded(m, func(p *build.Vouched) build.Outcome {
-			if out := s.vouched(m.Type, p); out.Code != build.Done {
+			if out := s.checkVouches(m.Type, p); out.Code != build.Done {
 				return out
 			}
 			return s.onBuild(p.Build, func(e *build.Env, b *build.Build) build.Outcome {
 				if m.Type == build.TypeMismatch {
-					return s.opened(b, b.Mismatch(e, p))
+					return s.recordOpeningResponse(b, b.Mismatch(e, p))
 				}
 				return b.Stored(e, p)
 			})
@@ -312,19 +312,19 @@ func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 // storedChecked applies a TypeStored command under build.RuleSaltedOutputs. In that command the coordinators confirm
 // that a build's outputs are stored, and report whether the outputs match their salted digests.
 func (s *State) storedChecked(m *build.Checked) build.Outcome {
-	if out := s.keyrings.quorum(s.membership.present(), m.Signed(s.cluster), m.Vouches); out.Code != build.Done {
+	if out := s.keyrings.checkQuorum(s.membership.currentMembers(), m.Signed(s.cluster), m.Vouches); out.Code != build.Done {
 		return out
 	}
 	return s.onBuild(m.Build, func(e *build.Env, b *build.Build) build.Outcome { return b.StoredChecked(e, m) })
 }
 
-// vouched checks that enough coordinators have signed m. Which roster must sign depends on t. For
+// checkVouches checks that enough coordinators have signed m. Which roster must sign depends on t. For
 // TypeStored it is the current roster, because its members store the outputs. For TypeMismatch it is the
 // build's own roster, because only its members can decrypt the workers' openings.
-func (s *State) vouched(t build.Type, m *build.Vouched) build.Outcome {
-	roster := s.membership.present()
+func (s *State) checkVouches(t build.Type, m *build.Vouched) build.Outcome {
+	roster := s.membership.currentMembers()
 	if t == build.TypeMismatch {
 		_, roster = s.RosterOf(m.Build)
 	}
-	return s.keyrings.quorum(roster, build.VouchBytes(t, s.cluster, m.Build, m.Lease, m.Digest), m.Vouches)
+	return s.keyrings.checkQuorum(roster, build.VouchBytes(t, s.cluster, m.Build, m.Lease, m.Digest), m.Vouches)
 }

@@ -15,7 +15,7 @@ func Rehearse(g *Genesis, snapshot []byte) (*Replay, error) {
 		if err := g.Validate(); err != nil {
 			return nil, err
 		}
-		s, err := foundState(g, rehearsing{})
+		s, err := initialState(g, rehearsing{})
 		return &Replay{s, &deferred{}}, err
 	}
 	s, err := restore(g, rehearsing{}, bytes.NewReader(snapshot))

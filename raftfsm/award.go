@@ -15,7 +15,7 @@ func (s *State) dispatch() {
 	pools := s.markets.all()
 	for _, pool := range pools {
 		if s.groupKeys.draining() { // while the coordinators hand over their group key, no new build starts
-			s.seal(pool)
+			s.requestBatchDraw(pool)
 		} else if pool.Lane != build.LaneRate {
 			s.dispatchPool(pool)
 		}
@@ -47,9 +47,9 @@ func (s *State) dispatchRates(pool *build.Pool, pools []*build.Pool) {
 	done() // updates the queue; this must come after Award, which iterates over the queue
 }
 
-// seal requests one beacon signature for all builds of a batch pool whose builders have committed to a result. The
+// requestBatchDraw requests one beacon signature for all builds of a batch pool whose builders have committed to a result. The
 // validators of all these builds are drawn from that signature.
-func (s *State) seal(pool *build.Pool) {
+func (s *State) requestBatchDraw(pool *build.Pool) {
 	if committed := s.builds.committed(pool.Name); pool.Lane == build.LaneBatch && len(committed) > 0 {
 		e, done := s.env(pool)
 		e.Market.Seal(e, committed)
@@ -71,7 +71,7 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	open, idle, leased := s.builds.auctioned(pool.Name), 0, map[ID]int{} // `leased` counts idle leased workers by holder
 	for _, w := range s.participants.everyWorker() {
 		switch {
-		case !w.In(pool) || !w.Idle() || s.standsBy(pool, w):
+		case !w.In(pool) || !w.Idle() || s.skipsSuspended(pool, w):
 		case w.LeasedTo == ID{}:
 			idle++
 		default:

@@ -60,7 +60,7 @@ func (s *State) Unhurried(commands []build.Command) bool {
 		if b == nil {
 			return false
 		}
-		e := s.reading(s.PoolOf(b))
+		e := s.readOnlyEnv(s.PoolOf(b))
 		_, e.Coordinators = s.RosterOf(id)
 		if answers[id] >= b.AwaitedAnswers(e) {
 			return false

@@ -44,7 +44,7 @@ func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 		if closed && opens == 0 {
 			continue
 		}
-		duty := AskDuty{EpochMillis: pool.Batch.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Batch.Reserve, Metered: pool.Batch.Metered, Bond: s.reading(pool).AskBond(w), Sealed: closed || p.SealedBy(w.ID)}
+		duty := AskDuty{EpochMillis: pool.Batch.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Batch.Reserve, Metered: pool.Batch.Metered, Bond: s.readOnlyEnv(pool).AskBond(w), Sealed: closed || p.SealedBy(w.ID)}
 		duty.Opens = opens
 		out.Asks = append(out.Asks, duty)
 	}
@@ -61,17 +61,17 @@ func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, 
 	rate, stands := k.Rate(w.ID)
 	out.Asks = append(out.Asks, AskDuty{
 		EpochMillis: pool.Rate.EpochMillis, Pool: pool.Name, Epoch: p.Number + 1, Reserve: pool.Rate.ValidatorRate, Metered: true, Rated: true,
-		Bond: s.reading(pool).AskBond(w), Sealed: stands || awaited, Opens: opens, Stands: stands && !awaited, Standing: rate,
+		Bond: s.readOnlyEnv(pool).AskBond(w), Sealed: stands || awaited, Opens: opens, Stands: stands && !awaited, Standing: rate,
 	})
 }
 
-// update changes a worker's offer. If the worker starts draining, its asks in batch pools and rate pools are withdrawn.
-func (s *State) update(w *build.Worker, m *build.Update) build.Outcome {
-	out := s.participants.offer(w, m)
+// updateOffer changes a worker's offer. If the worker starts draining, its asks in batch pools and rate pools are withdrawn.
+func (s *State) updateOffer(w *build.Worker, m *build.Update) build.Outcome {
+	out := s.participants.setOffer(w, m)
 	if out.Code != build.Done {
 		return out
 	}
-	s.attendance.offered(w.ID, m.Draining)
+	s.attendance.setDrains(w.ID, m.Draining)
 	if m.Draining {
 		s.withdrawAsks(w)
 	}

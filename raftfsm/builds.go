@@ -127,9 +127,9 @@ func bySequence(m map[ID]*build.Build, compare func(a, b *build.Build) int) []*b
 	return out
 }
 
-// moves reports whether anybody may have a duty in a build. It is false for a build that only
+// isActive reports whether anybody may have a duty in a build. It is false for a build that only
 // waits in a queue.
-func moves(b *build.Build) bool {
+func isActive(b *build.Build) bool {
 	return b.State != build.Settled && (b.State != build.Queued || b.Dispatched || len(b.Attempts) > 0)
 }
 
@@ -145,8 +145,8 @@ func takesPart(a *build.Attempt) bool {
 	return a.State != build.AttemptSilent && a.State != build.AttemptReleased && a.State != build.AttemptLimited
 }
 
-// engaging counts the live builds in which a worker takes part.
-func (bs *builds) engaging(worker ID) (n int) {
+// countWithWorker counts the live builds in which a worker takes part.
+func (bs *builds) countWithWorker(worker ID) (n int) {
 	for _, b := range bs.moving {
 		if hasPart(b, worker) {
 			n++
@@ -155,9 +155,9 @@ func (bs *builds) engaging(worker ID) (n int) {
 	return n
 }
 
-// begun reports whether some live build has started: a normal build has left the queue, or a
+// anyStarted reports whether some live build has started: a normal build has left the queue, or a
 // challenge has its panel.
-func (bs *builds) begun() bool {
+func (bs *builds) anyStarted() bool {
 	for _, b := range bs.moving {
 		if b.State != build.Challenged && (b.State != build.Queued || b.Dispatched) {
 			return true
@@ -206,17 +206,17 @@ func (bs *builds) changed(b *build.Build) (settled bool) {
 // retain adds the newest settled build to the indexes.
 func (bs *builds) retain(b *build.Build) {
 	bs.settled = append(bs.settled, b.ID)
-	bs.remember(b)
-	if differs(b) {
+	bs.addToCache(b)
+	if resultsMayDiffer(b) {
 		if bs.differing = append(bs.differing, b); len(bs.differing) > evidenceBuilds {
-			bs.stopAsking()
+			bs.dropOldestDiffering()
 		}
 	}
 }
 
-// stopAsking removes the oldest build from bs.differing, so the build's workers are no longer asked to
+// dropOldestDiffering removes the oldest build from bs.differing, so the build's workers are no longer asked to
 // upload their outputs. It also notifies those workers of the change.
-func (bs *builds) stopAsking() {
+func (bs *builds) dropOldestDiffering() {
 	bs.concerned.add(partiesOf(bs.differing[0])...)
 	bs.differing = slices.Delete(bs.differing, 0, 1)
 }
@@ -229,8 +229,8 @@ func (bs *builds) unexplained() []*build.Build { return bs.differing }
 func (bs *builds) indexBuild(b *build.Build) {
 	bs.deadlines.set(b)
 	rests := bs.backlog.set(b)
-	bs.moving = listed(bs.moving, b, moves(b))
-	bs.agenda.set(b, moves(b) && !rests)
+	bs.moving = setListed(bs.moving, b, isActive(b))
+	bs.agenda.set(b, isActive(b) && !rests)
 	q := bs.queues[b.Terms.Pool]
 	if q == nil {
 		q = newQueue()
@@ -239,8 +239,8 @@ func (bs *builds) indexBuild(b *build.Build) {
 	q.set(b)
 }
 
-// listed inserts b into a list if `with` is true, and otherwise removes b. The list stays in order of submission.
-func listed(list []*build.Build, b *build.Build, with bool) []*build.Build {
+// setListed inserts b into a list if `with` is true, and otherwise removes b. The list stays in order of submission.
+func setListed(list []*build.Build, b *build.Build, with bool) []*build.Build {
 	switch at, in := slices.BinarySearchFunc(list, b, bySubmission); {
 	case in && !with:
 		return slices.Delete(list, at, at+1)
@@ -268,7 +268,7 @@ func (bs *builds) forgetSettled() {
 			delete(bs.verified, key)
 		}
 		if len(bs.differing) > 0 && bs.differing[0] == old {
-			bs.stopAsking()
+			bs.dropOldestDiffering()
 		}
 		delete(bs.byID, old.ID)
 		delete(bs.listed, old.ID)

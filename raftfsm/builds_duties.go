@@ -19,7 +19,7 @@ func newAgenda() agenda { return agenda{byParty: map[ID][]*build.Build{}, partie
 // set updates the agenda after b has changed: it lists b under exactly those parties that may have a duty
 // in b. awake is false if nobody has a duty in b, and set then removes b from all lists.
 func (a *agenda) set(b *build.Build, awake bool) {
-	a.coordinators = listed(a.coordinators, b, awake && asksCoordinators(b))
+	a.coordinators = setListed(a.coordinators, b, awake && asksCoordinators(b))
 	was := a.parties[b.ID]
 	var now []ID
 	if awake {
@@ -29,12 +29,12 @@ func (a *agenda) set(b *build.Build, awake bool) {
 		return
 	}
 	for _, id := range was {
-		if a.byParty[id] = listed(a.byParty[id], b, false); len(a.byParty[id]) == 0 {
+		if a.byParty[id] = setListed(a.byParty[id], b, false); len(a.byParty[id]) == 0 {
 			delete(a.byParty, id)
 		}
 	}
 	for _, id := range now {
-		a.byParty[id] = listed(a.byParty[id], b, true)
+		a.byParty[id] = setListed(a.byParty[id], b, true)
 	}
 	a.parties[b.ID] = now
 	if !awake {

@@ -46,10 +46,10 @@ func (s *State) changed(b *build.Build) {
 		return
 	}
 	t := s.transcript(b)
-	s.evidence.settled(t, s.oldGroups.queue(s.oldGroups.groupOf(b.ID)))
+	s.evidence.addSettled(t, s.oldGroups.queue(s.oldGroups.groupOf(b.ID)))
 	s.oldGroups.release(b.ID)
-	s.jobs.settled(b)
-	s.orders.settled(b)
+	s.jobs.recordSettled(b)
+	s.orders.recordSettled(b)
 	s.penalise(b)
 	if b.Verdict == build.Refuted {
 		s.withdraw(b, t.Digest)
@@ -92,8 +92,8 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	known := map[ID]bool{}
 	e = &build.Env{
 		Cluster: s.cluster, Rules: s.rules.stored(), LeaseMillis: s.rules.lease(), Now: s.now, Params: s.genesis.Params.In(pool), Pool: pool, Ledger: s.ledger,
-		Treasury: s.treasury, Coordinators: s.membership.present(), Market: k,
-		Prices: s.markets.change(pool.Name).Prices, Farm: &s.genesis.Params, PoolOf: s.PoolOf,
+		Treasury: s.treasury, Coordinators: s.membership.currentMembers(), Market: k,
+		Prices: s.markets.changesOf(pool.Name).Prices, Farm: &s.genesis.Params, PoolOf: s.PoolOf,
 		Profile: s.poolProfile(pool.Name).Profile, Sandbox: s.profiles.sandbox,
 		Touch:     func() { s.touch(kindMarket, k.ID) },
 		TouchPart: func(part build.Part, name ID) { s.touchPart(k.ID, part, name) },
@@ -105,22 +105,22 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 			}
 			return w
 		},
-		Workers:   func() []*build.Worker { return s.participants.serving(pool) },
-		ByDomain:  func() []*build.Worker { return s.participants.servingByDomain(pool) },
+		Workers:   func() []*build.Worker { return s.participants.workersOfPool(pool) },
+		ByDomain:  func() []*build.Worker { return s.participants.workersOfPoolByDomain(pool) },
 		Operator:  s.participants.operatorOf,
 		Unbonding: s.participants.unbondingStake,
 		PayingOut: s.books.payingOut,
 		Owe:       s.participants.owe,
 		Owed:      s.participants.owed,
-		Accepts:   s.participants.accepts,
+		Accepts:   s.participants.stakeLimitOf,
 		Kind:      s.participants.kindLookup(),
-		Suspended: s.participants.suspended, Gone: s.attendance.left,
+		Suspended: s.participants.suspended, Gone: s.attendance.hasLeft,
 		Sickness:  s.attendance.sickness,
-		Outlook:   s.attendance.outlook(pool, s.admits),
-		Defer:     s.builds.room,
-		Sold:      func(x build.Sale) { s.markets.sold(pool.Name, x) },
-		Sales:     func() []build.Sale { return s.markets.salesBeside(pool) },
-		Reserved:  s.markets.reserved,
+		Outlook:   s.attendance.outlook(pool, s.invitationValid),
+		Defer:     s.builds.nextDeferralDeadline,
+		Sold:      func(x build.Sale) { s.markets.recordSale(pool.Name, x) },
+		Sales:     func() []build.Sale { return s.markets.salesOfSharingPools(pool) },
+		Reserved:  s.markets.leasedWorkers,
 		Waiting:   func() []*build.Build { return slices.Clone(s.builds.waiting(pool.Name)) },
 		Committed: func() []*build.Build { return slices.Clone(s.builds.committed(pool.Name)) },
 		Build: func(id ID) *build.Build {
@@ -139,8 +139,8 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 	}
 }
 
-// reading returns an Env for read-only queries.
-func (s *State) reading(pool *build.Pool) *build.Env {
+// readOnlyEnv returns an Env for read-only queries.
+func (s *State) readOnlyEnv(pool *build.Pool) *build.Env {
 	e, _ := s.env(pool)
 	e.Worker = s.participants.peek
 	e.Touch, e.TouchPart = func() {}, func(build.Part, ID) {}

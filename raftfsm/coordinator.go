@@ -106,8 +106,8 @@ func (ms *membership) record() wire.Record {
 
 func (ms *membership) rebuild() { ms.touch(kindMembership, ID{}) }
 
-// edit marks the membership record as changed, so that the state hash includes it and is updated.
-func (ms *membership) edit() {
+// markChanged marks the membership record as changed, so that the state hash includes it and is updated.
+func (ms *membership) markChanged() {
 	ms.edited = true
 	ms.touch(kindMembership, ID{})
 }
@@ -123,12 +123,12 @@ func (ms *membership) at(version uint64) []build.Coordinator {
 	return ms.chain.At(version, ms.genesis.Coordinators)
 }
 
-// present returns the members of the current roster.
-func (ms *membership) present() []build.Coordinator { return ms.at(ms.version()) }
+// currentMembers returns the members of the current roster.
+func (ms *membership) currentMembers() []build.Coordinator { return ms.at(ms.version()) }
 
 // threshold returns how many coordinators of the current roster are needed to make a group signature or to
 // approve a command.
-func (ms *membership) threshold() int { return beacon.Threshold(len(ms.present())) }
+func (ms *membership) threshold() int { return beacon.Threshold(len(ms.currentMembers())) }
 
 // next returns the roster that the current handover will install, or nil if the
 // members do not change.
@@ -139,13 +139,13 @@ func (ms *membership) next() *build.Roster {
 	return &ms.planned[0]
 }
 
-// coming returns the members after the current handover. If no membership change is planned, it returns
+// nextMembers returns the members after the current handover. If no membership change is planned, it returns
 // the current members.
-func (ms *membership) coming() []build.Coordinator {
+func (ms *membership) nextMembers() []build.Coordinator {
 	if r := ms.next(); r != nil {
 		return r.Members
 	}
-	return ms.present()
+	return ms.currentMembers()
 }
 
 // all returns all members, whatever their state. The list is valid only until the
@@ -160,8 +160,8 @@ func (ms *membership) find(id ID) *Member {
 	return nil
 }
 
-// having counts the members that are in one of the given membership stages.
-func (ms *membership) having(standings ...Standing) int {
+// countInStages counts the members that are in one of the given membership stages.
+func (ms *membership) countInStages(standings ...Standing) int {
 	return count(ms.members, func(m Member) bool { return slices.Contains(standings, m.Standing) })
 }
 
@@ -169,22 +169,24 @@ func (ms *membership) having(standings ...Standing) int {
 func (ms *membership) add(m Member) {
 	ms.members = append(ms.members, m)
 	slices.SortFunc(ms.members, func(a, b Member) int { return wire.Compare32(a.ID, b.ID) })
-	ms.edit()
+	ms.markChanged()
 }
 
 // drop removes the members for which gone returns true.
 func (ms *membership) drop(gone func(Member) bool) {
 	if slices.ContainsFunc(ms.members, gone) {
 		ms.members = slices.DeleteFunc(ms.members, gone)
-		ms.edit()
+		ms.markChanged()
 	}
 }
 
-// due reports whether a membership change is waiting for a handover to start or to finish.
-func (ms *membership) due() bool { return ms.having(StandingReady, StandingRemoving) > 0 }
+// changePending reports whether a membership change is waiting for a handover to start or to finish.
+func (ms *membership) changePending() bool {
+	return ms.countInStages(StandingReady, StandingRemoving) > 0
+}
 
-// plan plans the next roster. It consists of the members that stay and the candidates that are ready.
-func (ms *membership) plan(oldKey beacon.GroupKey) {
+// planRoster plans the next roster. It consists of the members that stay and the candidates that are ready.
+func (ms *membership) planRoster(oldKey beacon.GroupKey) {
 	r := build.Roster{Version: ms.version() + 1, OldKey: oldKey}
 	for i := range ms.members {
 		if m := &ms.members[i]; m.Standing == StandingMember || m.Standing == StandingReady {
@@ -192,34 +194,34 @@ func (ms *membership) plan(oldKey beacon.GroupKey) {
 		}
 	}
 	ms.planned = []build.Roster{r}
-	ms.edit()
+	ms.markChanged()
 }
 
-// unplan discards the next roster. The membership changes remain pending.
-func (ms *membership) unplan() {
+// discardPlan discards the next roster. The membership changes remain pending.
+func (ms *membership) discardPlan() {
 	if ms.next() != nil {
 		ms.planned = nil
-		ms.edit()
+		ms.markChanged()
 	}
 }
 
-// undo cancels the changes of the next roster. Newcomers become candidates again, and
+// cancelChanges cancels the changes of the next roster. Newcomers become candidates again, and
 // removed members stay.
-func (ms *membership) undo() {
+func (ms *membership) cancelChanges() {
 	for i := range ms.members {
 		m := &ms.members[i]
-		switch in := build.MemberIndex(ms.coming(), m.ID) >= 0; {
+		switch in := build.MemberIndex(ms.nextMembers(), m.ID) >= 0; {
 		case in && m.Standing == StandingReady:
 			m.Standing = StandingCandidate
 		case !in && m.Standing == StandingRemoving:
 			m.Standing = StandingMember
 		}
 	}
-	ms.unplan()
+	ms.discardPlan()
 }
 
-// enact makes the next roster the current roster.
-func (ms *membership) enact() *RosterItem {
+// installNextRoster makes the next roster the current roster.
+func (ms *membership) installNextRoster() *RosterItem {
 	r := *ms.next()
 	for i := range ms.members {
 		m := &ms.members[i]
@@ -231,7 +233,7 @@ func (ms *membership) enact() *RosterItem {
 		}
 	}
 	ms.chain = append(ms.chain, r)
-	ms.unplan()
+	ms.discardPlan()
 	return &RosterItem{Roster: r, FarmMillis: ms.now, WallMillis: ms.wall, Index: ms.index}
 }
 

@@ -30,7 +30,7 @@ func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 		}
 		if had.Standing == StandingCandidate && had.Addresses != m.Addresses && m.Addresses.Printable() {
 			had.Addresses = m.Addresses
-			s.membership.edit()
+			s.membership.markChanged()
 		}
 		return build.Outcome{Subject: sender}
 	}
@@ -42,7 +42,7 @@ func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 		if len(m.SealKey) != 32 || !m.Addresses.Printable() {
 			return build.Refuse(build.CodeMalformed, "a coordinator needs a sealing key of 32 bytes, and addresses of the form HOST:PORT")
 		}
-		if out := s.membership.roomFor(m.Name); out.Code != build.Done {
+		if out := s.membership.checkRoomFor(m.Name); out.Code != build.Done {
 			return out
 		}
 		out := s.participants.openCoordinator(sender, m.Key, m.Name, operator)
@@ -56,8 +56,8 @@ func (s *State) joinCluster(sender ID, m *build.Join) build.Outcome {
 	})
 }
 
-// roomFor refuses a candidate if a member already has the same name, or if the cluster is full.
-func (ms *membership) roomFor(name string) build.Outcome {
+// checkRoomFor refuses a candidate if a member already has the same name, or if the cluster is full.
+func (ms *membership) checkRoomFor(name string) build.Outcome {
 	for i := range ms.members {
 		switch m := &ms.members[i]; {
 		case m.Name != name || m.Standing == StandingLeaving:
@@ -67,7 +67,7 @@ func (ms *membership) roomFor(name string) build.Outcome {
 			return build.Refuse(build.CodeExists, "the name %q is taken: choose another, or remove that coordinator first (gavel cluster remove)", name)
 		}
 	}
-	if len(ms.members)-ms.having(StandingLeaving) >= MaxCoordinators {
+	if len(ms.members)-ms.countInStages(StandingLeaving) >= MaxCoordinators {
 		return build.Refuse(build.CodeRefused, "the cluster has %d coordinators and candidates, which is the limit: remove one first (gavel cluster remove)", MaxCoordinators)
 	}
 	return ms.roomInChain()
@@ -113,7 +113,7 @@ func (ms *membership) ready(sender ID, m *build.Ready) build.Outcome {
 	}
 	had, told := &member.Addresses, &m.Addresses
 	had.API, had.Raft, had.Log = cmp.Or(told.API, had.API), cmp.Or(told.Raft, had.Raft), cmp.Or(told.Log, had.Log)
-	ms.edit()
+	ms.markChanged()
 	return build.Outcome{Subject: sender}
 }
 
@@ -121,7 +121,7 @@ func (ms *membership) ready(sender ID, m *build.Ready) build.Outcome {
 func (s *State) removeMember(m *build.Remove) build.Outcome {
 	ms := &s.membership
 	member := ms.find(m.Member)
-	coming := shareIndex(ms.coming(), m.Member) != 0
+	coming := shareIndex(ms.nextMembers(), m.Member) != 0
 	switch a, known := s.participants.account(m.Member); {
 	case !build.ValidReason(m.Reason):
 		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
@@ -130,24 +130,24 @@ func (s *State) removeMember(m *build.Remove) build.Outcome {
 	case member == nil || member.Standing >= StandingRemoving:
 		return build.Outcome{Subject: m.Member}
 	case member.Standing == StandingMember:
-		if out := s.maySpare(member); out.Code != build.Done {
+		if out := s.checkRemovable(member); out.Code != build.Done {
 			return out
 		}
 		member.Standing = StandingRemoving
-		ms.edit()
-	case coming && s.groupKeys.made():
+		ms.markChanged()
+	case coming && s.groupKeys.nextKeyGenerated():
 		return build.Refuse(build.CodeBusy, "%s is still joining: try again in a moment", member.Name)
 	default:
 		ms.drop(func(x Member) bool { return x.ID == m.Member })
 	}
 	if coming {
-		s.groupKeys.startOver()
+		s.groupKeys.abortKeyGeneration()
 	}
 	return build.Outcome{Subject: m.Member}
 }
 
-// maySpare refuses a member's removal if the cluster could not continue without that member.
-func (s *State) maySpare(member *Member) build.Outcome {
+// checkRemovable refuses a member's removal if the cluster could not continue without that member.
+func (s *State) checkRemovable(member *Member) build.Outcome {
 	stays := func(m Member) bool { return m.Standing == StandingMember && m.ID != member.ID }
 	left := count(s.membership.all(), stays)
 	trusted := count(s.membership.all(), func(m Member) bool { return stays(m) && !s.keyrings.revoked(m.ID) })

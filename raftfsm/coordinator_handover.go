@@ -132,7 +132,7 @@ func (g *groupKeys) handOver(m *build.Handover) build.Outcome {
 		return build.Refuse(build.CodeMalformed, "a reason must have at most %d bytes and no control characters", build.MaxReasonBytes)
 	case m.GiveUp && h == nil:
 		return build.Refuse(build.CodeWrongState, "no handover is under way")
-	case m.GiveUp && g.made() && g.membership.next() != nil:
+	case m.GiveUp && g.nextKeyGenerated() && g.membership.next() != nil:
 		return build.Refuse(build.CodeWrongState, "the coordinators are signing the new roster, so the handover can no longer be cancelled")
 	case m.GiveUp:
 		g.failHandover("given up by the admin")
@@ -156,7 +156,7 @@ func (g *groupKeys) beginHandover(reason string) {
 	v := &g.succession
 	v.Round = g.nextRound()
 	h := &Handover{Stage: HandoverDealing, Next: KeyGeneration{Round: v.Round, Deadline: g.now + stageMillis}, Reason: reason}
-	h.Next.sized(len(g.membership.coming()))
+	h.Next.sized(len(g.membership.nextMembers()))
 	v.Open = []*Handover{h}
 	g.touch(kindSuccession, ID{})
 }
@@ -177,13 +177,13 @@ func (g *groupKeys) advanceHandover() {
 		return
 	}
 	g.touch(kindSuccession, ID{})
-	k, n := &h.Next, len(g.membership.coming())
+	k, n := &h.Next, len(g.membership.nextMembers())
 	if h.Stage == HandoverDealing {
 		dealt := n - count(k.Deals, func(d []byte) bool { return d == nil })
 		switch {
 		case dealt < n && g.now < k.Deadline:
 			return
-		case g.newcomersSilent(func(i int) bool { return k.Deals[i] != nil }):
+		case g.abortIfNewcomerSilent(func(i int) bool { return k.Deals[i] != nil }):
 			return
 		case dealt < beacon.Threshold(n):
 			g.failHandover("too few coordinators dealt")
@@ -197,7 +197,7 @@ func (g *groupKeys) advanceHandover() {
 		switch {
 		case answered < n && g.now < k.Deadline:
 			return
-		case g.newcomersSilent(func(i int) bool { return k.Answered[i] }):
+		case g.abortIfNewcomerSilent(func(i int) bool { return k.Answered[i] }):
 			return
 		case answered < beacon.Threshold(n):
 			g.failHandover("too few coordinators confirmed what they were dealt")
@@ -218,27 +218,27 @@ func count[T any](list []T, is func(T) bool) (n int) {
 	return n
 }
 
-// made reports whether a new key has been generated and is waiting for the old group's signature.
-func (g *groupKeys) made() bool {
+// nextKeyGenerated reports whether a new key has been generated and is waiting for the old group's signature.
+func (g *groupKeys) nextKeyGenerated() bool {
 	k := g.next()
 	return k != nil && k.Done
 }
 
-// overlapping reports whether the rules let running builds finish under the old group key after a
+// oldGroupsContinue reports whether the rules let running builds finish under the old group key after a
 // handover. If so, a handover does not delay any build.
-func (g *groupKeys) overlapping() bool { return g.rules.stored().Has(build.RuleOldGroupsGoOn) }
+func (g *groupKeys) oldGroupsContinue() bool { return g.rules.stored().Has(build.RuleOldGroupsGoOn) }
 
 // draining reports whether new builds must wait until a handover's new group key is in use. They wait because a build's
 // draws and its certificate must use the same key.
-func (g *groupKeys) draining() bool { return g.made() && !g.overlapping() }
+func (g *groupKeys) draining() bool { return g.nextKeyGenerated() && !g.oldGroupsContinue() }
 
 // drained reports whether every build that has begun is settled and has its certificate.
-func (g *groupKeys) drained() bool { return g.evidence.uncertified() == 0 && !g.builds.begun() }
+func (g *groupKeys) drained() bool { return g.evidence.uncertified() == 0 && !g.builds.anyStarted() }
 
 // handoverDemand returns the request for the old group's signature over the new group key. It returns false if that
 // signature is not due.
 func (g *groupKeys) handoverDemand() (Demand, bool) {
-	if !g.made() || g.draining() && !g.drained() || g.unendorsed() != nil {
+	if !g.nextKeyGenerated() || g.draining() && !g.drained() || g.unendorsed() != nil {
 		return Demand{}, false
 	}
 	k := g.next()
@@ -252,7 +252,7 @@ func (g *groupKeys) replace(next *KeyGeneration) {
 		v.Former = slices.Delete(v.Former, 0, 1)
 	}
 	v.Former = append(v.Former, FormerKey{g.key(), g.now, g.index})
-	if g.overlapping() {
+	if g.oldGroupsContinue() {
 		g.old.retire(&g.keys, g.membership.version())
 	}
 	g.keys = *next
@@ -272,12 +272,12 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 	h, before := g.succession.open(), g.key()
 	g.replace(&h.Next)
 	g.endHandover("a new group key is in use")
-	g.evidence.leave(Item{Handover: &HandoverItem{
+	g.evidence.addItem(Item{Handover: &HandoverItem{
 		Old: before, New: g.keys.Group.Key, Round: m.Round, Signature: m.Signature, Reason: h.Reason,
 		FarmMillis: g.now, WallMillis: g.wall, Index: g.index,
 	}})
 	if g.membership.next() != nil {
-		g.evidence.leave(Item{Roster: g.membership.enact()})
+		g.evidence.addItem(Item{Roster: g.membership.installNextRoster()})
 	}
 	return build.Outcome{Subject: m.Build}
 }
@@ -288,17 +288,17 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 // changeMembers begins a handover to the next roster, if a change is due and no handover is under way.
 func (g *groupKeys) changeMembers() {
 	ms := g.membership
-	if ms.due() && g.ready() && g.next() == nil && !g.old.full() && ms.roomInChain().Code == build.Done {
-		ms.plan(g.key())
+	if ms.changePending() && g.ready() && g.next() == nil && !g.old.full() && ms.roomInChain().Code == build.Done {
+		ms.planRoster(g.key())
 		g.beginHandover("the members change")
 	}
 }
 
-// startOver aborts an unfinished key generation after a coordinator was removed, because the generation
+// abortKeyGeneration aborts an unfinished key generation after a coordinator was removed, because the generation
 // would wait for that coordinator. A new generation begins once the current Raft entry has been applied.
-func (g *groupKeys) startOver() {
-	if g.next() != nil && !g.made() {
-		g.membership.unplan()
+func (g *groupKeys) abortKeyGeneration() {
+	if g.next() != nil && !g.nextKeyGenerated() {
+		g.membership.discardPlan()
 		g.endHandover("ended because a coordinator was removed")
 	}
 }
@@ -306,25 +306,25 @@ func (g *groupKeys) startOver() {
 // failHandover ends a handover without a new key, and cancels the handover's membership changes.
 func (g *groupKeys) failHandover(note string) {
 	if g.membership.next() != nil {
-		g.membership.undo()
+		g.membership.cancelChanges()
 		note += ", so the members stay as they were"
 	}
 	g.endHandover(note)
 }
 
-// newcomersSilent aborts the handover if a joining coordinator missed a stage of the key generation, and reports
+// abortIfNewcomerSilent aborts the handover if a joining coordinator missed a stage of the key generation, and reports
 // whether it did so. A member that is offline from the start would only weaken the cluster. The coordinators that
 // missed the stage become candidates again. The next handover makes the other membership changes.
-func (g *groupKeys) newcomersSilent(tookPart func(index int) bool) bool {
+func (g *groupKeys) abortIfNewcomerSilent(tookPart func(index int) bool) bool {
 	var silent []string
-	for i, c := range g.membership.coming() {
+	for i, c := range g.membership.nextMembers() {
 		if m := g.membership.find(c.ID); m.Standing == StandingReady && !tookPart(i) {
 			m.Standing = StandingCandidate
 			silent = append(silent, m.Name)
 		}
 	}
 	if len(silent) > 0 {
-		g.membership.unplan()
+		g.membership.discardPlan()
 		g.endHandover(strings.Join(silent, ", ") + " did not take part in making the new key")
 	}
 	return len(silent) > 0
@@ -333,17 +333,17 @@ func (g *groupKeys) newcomersSilent(tookPart func(index int) bool) bool {
 // unendorsed returns the planned roster of coordinators if it still needs signatures from the current members, and nil
 // otherwise.
 func (g *groupKeys) unendorsed() *build.Roster {
-	if r := g.membership.next(); r != nil && g.made() && len(r.Endorsements) < g.membership.threshold() {
+	if r := g.membership.next(); r != nil && g.nextKeyGenerated() && len(r.Endorsements) < g.membership.threshold() {
 		return r
 	}
 	return nil
 }
 
-// toEndorse returns the message that a coordinator must sign for the next
+// endorsementMessage returns the message that a coordinator must sign for the next
 // roster, or nil if there is none.
-func (g *groupKeys) toEndorse(coordinator ID) []byte {
+func (g *groupKeys) endorsementMessage(coordinator ID) []byte {
 	r := g.unendorsed()
-	if r == nil || shareIndex(g.membership.present(), coordinator) == 0 ||
+	if r == nil || shareIndex(g.membership.currentMembers(), coordinator) == 0 ||
 		slices.ContainsFunc(r.Endorsements, func(v build.Vouch) bool { return v.Coordinator == coordinator }) {
 		return nil
 	}
@@ -354,8 +354,8 @@ func (g *groupKeys) toEndorse(coordinator ID) []byte {
 // roster, that roster is never abandoned. This ensures that they never sign two different rosters with the
 // same version.
 func (g *groupKeys) endorse(sender ID, m *build.Endorse) build.Outcome {
-	present := g.membership.present()
-	at, msg := build.MemberIndex(present, sender), g.toEndorse(sender)
+	present := g.membership.currentMembers()
+	at, msg := build.MemberIndex(present, sender), g.endorsementMessage(sender)
 	switch {
 	case at < 0:
 		return build.Refuse(build.CodeNotAllowed, "only a coordinator of the current roster may do this")
@@ -368,6 +368,6 @@ func (g *groupKeys) endorse(sender ID, m *build.Endorse) build.Outcome {
 	r := g.membership.next()
 	r.Endorsements = append(r.Endorsements, build.Vouch{Coordinator: sender, Signature: m.Signature})
 	slices.SortFunc(r.Endorsements, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
-	g.membership.edit()
+	g.membership.markChanged()
 	return build.Outcome{}
 }

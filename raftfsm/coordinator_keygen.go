@@ -59,15 +59,17 @@ func (k *KeyGeneration) Code(c *wire.Coder) {
 // justifyMillis is how long a dealer in a key generation has to answer a complaint about its shares.
 const justifyMillis = 30_000
 
-// among returns the members that take part in k. k is the key generation for the current key or for the next key.
-func (g *groupKeys) among(k *KeyGeneration) []build.Coordinator {
+// membersOf returns the members that take part in k. k is the key generation for the current key or for the next key.
+func (g *groupKeys) membersOf(k *KeyGeneration) []build.Coordinator {
 	if k == &g.keys {
-		return g.membership.present()
+		return g.membership.currentMembers()
 	}
-	return g.membership.coming()
+	return g.membership.nextMembers()
 }
 
-func (g *groupKeys) ceremony(k *KeyGeneration) beacon.Ceremony { return g.ceremonyOf(k, g.among(k)) }
+func (g *groupKeys) ceremony(k *KeyGeneration) beacon.Ceremony {
+	return g.ceremonyOf(k, g.membersOf(k))
+}
 
 func (k *KeyGeneration) sized(n int) {
 	if len(k.Deals) < n {
@@ -77,8 +79,8 @@ func (k *KeyGeneration) sized(n int) {
 
 func (g *groupKeys) deal(sender ID, m *build.Deal) build.Outcome {
 	k := g.generating()
-	i := build.MemberIndex(g.among(k), sender)
-	k.sized(len(g.among(k)))
+	i := build.MemberIndex(g.membersOf(k), sender)
+	k.sized(len(g.membersOf(k)))
 	g.touchKeys()
 	switch {
 	case k.Deals[i] != nil && bytes.Equal(k.Deals[i], m.Deal):
@@ -103,18 +105,18 @@ func (g *groupKeys) deal(sender ID, m *build.Deal) build.Outcome {
 	return build.Outcome{}
 }
 
-// dealt reports whether all n members have sent their key shares, or the deadline for sending them has passed.
-func (k *KeyGeneration) dealt(n int) bool {
+// dealingOver reports whether all n members have sent their key shares, or the deadline for sending them has passed.
+func (k *KeyGeneration) dealingOver(n int) bool {
 	return len(k.Deals) == n && (k.Closed || !slices.ContainsFunc(k.Deals, func(b []byte) bool { return b == nil }))
 }
 
 func (g *groupKeys) complain(sender ID, m *build.Complain) build.Outcome {
 	k := g.generating()
-	n, i := len(g.among(k)), build.MemberIndex(g.among(k), sender)
+	n, i := len(g.membersOf(k)), build.MemberIndex(g.membersOf(k), sender)
 	if m.Round != k.Round {
 		return build.Refuse(build.CodeStale, "key generation is in round %d, but the command is for round %d", k.Round, m.Round)
 	}
-	if !k.dealt(n) {
+	if !k.dealingOver(n) {
 		return build.Refuse(build.CodeWrongState, "not every coordinator has sent its key shares yet")
 	}
 	for j, dealer := range m.Dealers {
@@ -146,7 +148,7 @@ func (g *groupKeys) justify(sender ID, m *build.Justify) build.Outcome {
 	if err := wire.Decode(m.Justification, &j); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err)
 	}
-	if j.Dealer != shareIndex(g.among(k), sender) || !k.accused(j.Dealer, j.Accuser) {
+	if j.Dealer != shareIndex(g.membersOf(k), sender) || !k.accused(j.Dealer, j.Accuser) {
 		return build.Refuse(build.CodeNotAllowed, "there is no such complaint")
 	}
 	for _, done := range k.Justified {
@@ -182,8 +184,8 @@ func (k *KeyGeneration) accused(dealer, accuser uint32) bool {
 	return accuser >= 1 && int(accuser) <= len(k.Answers) && slices.Contains(k.Answers[accuser-1], dealer)
 }
 
-// unanswered returns the complaints that the accused dealer has not answered yet, as pairs (dealer, accuser).
-func (k *KeyGeneration) unanswered() [][2]uint32 {
+// unansweredComplaints returns the complaints that the accused dealer has not answered yet, as pairs (dealer, accuser).
+func (k *KeyGeneration) unansweredComplaints() [][2]uint32 {
 	justified := map[[2]uint32]bool{}
 	for _, raw := range k.Justified {
 		var j beacon.Justification
@@ -204,10 +206,10 @@ func (k *KeyGeneration) unanswered() [][2]uint32 {
 // concludeKeys creates the group key once every member has answered and every complaint has a
 // justification, or once the deadlines for these steps have passed.
 func (g *groupKeys) concludeKeys(k *KeyGeneration) {
-	if k.Done || !k.dealt(len(g.among(k))) || !k.Muted && slices.Contains(k.Answered, false) {
+	if k.Done || !k.dealingOver(len(g.membersOf(k))) || !k.Muted && slices.Contains(k.Answered, false) {
 		return
 	}
-	open := k.unanswered()
+	open := k.unansweredComplaints()
 	if len(open) > 0 && k.Deadline == 0 {
 		k.Deadline = g.now + justifyMillis
 		return
@@ -221,7 +223,7 @@ func (g *groupKeys) concludeKeys(k *KeyGeneration) {
 	}
 	k.Deadline = 0
 	k.Qualified = nil
-	for dealer := uint32(1); int(dealer) <= len(g.among(k)); dealer++ {
+	for dealer := uint32(1); int(dealer) <= len(g.membersOf(k)); dealer++ {
 		if !out[dealer] && k.Deals[dealer-1] != nil {
 			k.Qualified = append(k.Qualified, dealer)
 		}
@@ -239,7 +241,7 @@ func (g *groupKeys) concludeKeys(k *KeyGeneration) {
 	k.Group, k.Done = *group, true
 	if r := g.membership.next(); r != nil {
 		r.GroupKey = group.Key
-		g.membership.edit()
+		g.membership.markChanged()
 	}
 }
 
@@ -265,16 +267,16 @@ type KeyDuty struct {
 
 // duty returns a coordinator's duties in a key generation.
 func (g *groupKeys) duty(k *KeyGeneration, coordinator ID) KeyDuty {
-	n := len(g.among(k))
-	index := shareIndex(g.among(k), coordinator)
+	n := len(g.membersOf(k))
+	index := shareIndex(g.membersOf(k), coordinator)
 	d := KeyDuty{Deals: k.Deals, Qualified: k.Qualified, Done: k.Done}
 	if index == 0 || k.Done {
 		return d
 	}
 	d.Deal = !k.Closed && (len(k.Deals) < n || k.Deals[index-1] == nil)
-	d.Check = k.dealt(n) && !k.Muted && !k.Answered[index-1]
-	if k.dealt(n) {
-		for _, c := range k.unanswered() {
+	d.Check = k.dealingOver(n) && !k.Muted && !k.Answered[index-1]
+	if k.dealingOver(n) {
+		for _, c := range k.unansweredComplaints() {
 			if c[0] == index {
 				d.Justify = append(d.Justify, c[1])
 			}

@@ -62,10 +62,10 @@ func (gs *oldGroups) record() wire.Record {
 	return gs
 }
 
-func (gs *oldGroups) rebuild() { gs.edit() }
+func (gs *oldGroups) rebuild() { gs.markChanged() }
 
-// edit marks the record of the old groups as changed, so that the state hash is updated.
-func (gs *oldGroups) edit() { gs.touch(kindOldGroups, ID{}) }
+// markChanged marks the record of the old groups as changed, so that the state hash is updated.
+func (gs *oldGroups) markChanged() { gs.touch(kindOldGroups, ID{}) }
 
 // all returns the old groups, oldest first. A caller that changes a group must call markChanged.
 func (gs *oldGroups) all() []*oldGroup { return gs.groups }
@@ -96,14 +96,14 @@ func (gs *oldGroups) retire(keys *KeyGeneration, roster uint64) {
 	}
 	slices.SortFunc(o.Builds, wire.Compare32)
 	gs.groups = append(gs.groups, o)
-	gs.edit()
+	gs.markChanged()
 }
 
 // release removes a build from its old group, if it has one.
 func (gs *oldGroups) release(id ID) {
 	if o := gs.groupOf(id); o != nil {
 		o.Builds = slices.DeleteFunc(o.Builds, func(x ID) bool { return x == id })
-		gs.edit()
+		gs.markChanged()
 	}
 }
 
@@ -123,18 +123,18 @@ func (gs *oldGroups) uncertified() (n int) {
 	return n
 }
 
-// answered clears the deadline of an old coordinator group, because the group has performed a duty. It does nothing for
+// recordResponse clears the deadline of an old coordinator group, because the group has performed a duty. It does nothing for
 // a nil o, which means the current group.
-func (gs *oldGroups) answered(o *oldGroup) {
+func (gs *oldGroups) recordResponse(o *oldGroup) {
 	if o != nil {
 		o.Deadline = 0
-		gs.edit()
+		gs.markChanged()
 	}
 }
 
-// watch removes the groups whose builds are all certified. It gives each remaining group a deadline while
+// updateDeadlines removes the groups whose builds are all certified. It gives each remaining group a deadline while
 // the group has a duty, such as signing a certificate.
-func (gs *oldGroups) watch(asked map[*oldGroup]bool) {
+func (gs *oldGroups) updateDeadlines(asked map[*oldGroup]bool) {
 	for _, o := range gs.groups {
 		deadline, certifying := o.Deadline, o.Certifying
 		o.certifyNext()
@@ -145,19 +145,19 @@ func (gs *oldGroups) watch(asked map[*oldGroup]bool) {
 			o.Deadline = gs.now + lostMillis
 		}
 		if o.Deadline != deadline || o.Certifying != certifying {
-			gs.edit()
+			gs.markChanged()
 		}
 	}
 	// No call to edit is needed here: the change that emptied a group has already marked the record.
 	gs.groups = slices.DeleteFunc(gs.groups, func(o *oldGroup) bool { return len(o.Builds)+o.uncertified() == 0 })
 }
 
-// lose marks a group as lost. The current group then certifies the lost group's builds.
-func (gs *oldGroups) lose(o *oldGroup) {
+// markLost marks a group as lost. The current group then certifies the lost group's builds.
+func (gs *oldGroups) markLost(o *oldGroup) {
 	gs.evidence.queue().add(o.Waiting...)
 	o.certificates, o.Deadline, o.Lost = certificates{}, 0, true
 	gs.lost = append(gs.lost[max(0, len(gs.lost)+1-maxFormerKeys):], o.Keys.Group.Key)
-	gs.edit()
+	gs.markChanged()
 }
 
 // wasLost reports whether the group with this key was marked as lost.
@@ -235,7 +235,7 @@ func (s *State) watchOldGroups() {
 	for _, d := range s.Openings() {
 		asked[s.oldGroups.groupOf(d.Build)] = true
 	}
-	s.oldGroups.watch(asked)
+	s.oldGroups.updateDeadlines(asked)
 	s.membership.drop(func(m Member) bool {
 		return m.Standing == StandingLeaving && !slices.ContainsFunc(s.oldGroups.all(), func(o *oldGroup) bool {
 			return !o.Lost && shareIndex(s.membership.at(o.Roster), m.ID) != 0
@@ -247,16 +247,16 @@ func (s *State) watchOldGroups() {
 func (s *State) expireOldGroups() {
 	for _, o := range s.oldGroups.all() {
 		if o.Deadline != 0 && o.Deadline <= s.now {
-			s.giveUp(o)
+			s.abandonGroup(o)
 		}
 	}
 }
 
-// giveUp marks an old group as lost, so the farm no longer waits for it. The group's builds that have no
+// abandonGroup marks an old group as lost, so the farm no longer waits for it. The group's builds that have no
 // verdict end at no cost to anybody. Builds that have a verdict continue, because the current roster can
 // finish them.
-func (s *State) giveUp(o *oldGroup) {
-	s.oldGroups.lose(o)
+func (s *State) abandonGroup(o *oldGroup) {
+	s.oldGroups.markLost(o)
 	for _, id := range slices.Clone(o.Builds) {
 		if s.builds.liveBuild(id).Verdict != 0 {
 			continue
@@ -269,11 +269,11 @@ func (s *State) giveUp(o *oldGroup) {
 	}
 }
 
-// opened takes the outcome of a TypeOpening or TypeMismatch command for b, and returns it unchanged. If
+// recordOpeningResponse takes the outcome of a TypeOpening or TypeMismatch command for b, and returns it unchanged. If
 // the command was accepted, opened records that b's coordinator group is still responding.
-func (s *State) opened(b *build.Build, out build.Outcome) build.Outcome {
+func (s *State) recordOpeningResponse(b *build.Build, out build.Outcome) build.Outcome {
 	if out.Code == build.Done {
-		s.oldGroups.answered(s.oldGroups.groupOf(b.ID))
+		s.oldGroups.recordResponse(s.oldGroups.groupOf(b.ID))
 	}
 	return out
 }

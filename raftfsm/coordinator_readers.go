@@ -14,11 +14,11 @@ func (s *State) Rosters() build.Rosters { return s.membership.rosters() }
 func (s *State) RosterVersion() uint64 { return s.membership.version() }
 
 // Coordinators returns the current roster, sorted by id. Callers may keep the list, and must not change it.
-func (s *State) Coordinators() []build.Coordinator { return s.membership.present() }
+func (s *State) Coordinators() []build.Coordinator { return s.membership.currentMembers() }
 
 // NextCoordinators returns the roster after the current handover, or the
 // current roster if there is no handover.
-func (s *State) NextCoordinators() []build.Coordinator { return s.membership.coming() }
+func (s *State) NextCoordinators() []build.Coordinator { return s.membership.nextMembers() }
 
 // RosterOf returns the roster of coordinators that is responsible for a live build. Once a build has left
 // the queue, it keeps its roster even if the membership changes. If id is not a live build, RosterOf
@@ -46,12 +46,14 @@ func (s *State) Member(id ID) (Member, bool) {
 // MembersChanging reports whether any coordinator is waiting to join or to be removed. Such a change takes
 // effect at a handover.
 func (s *State) MembersChanging() bool {
-	return s.membership.having(StandingCandidate, StandingReady, StandingRemoving) > 0
+	return s.membership.countInStages(StandingCandidate, StandingReady, StandingRemoving) > 0
 }
 
 // EndorsementDuty returns the message that a coordinator must sign for the next
 // roster, or nil if there is none.
-func (s *State) EndorsementDuty(coordinator ID) []byte { return s.groupKeys.toEndorse(coordinator) }
+func (s *State) EndorsementDuty(coordinator ID) []byte {
+	return s.groupKeys.endorsementMessage(coordinator)
+}
 
 // SignerOf returns the key of the coordinator group that must make the signature that d asks for.
 func (s *State) SignerOf(d Demand) beacon.GroupKey { return s.groupKey(s.signer(d)) }

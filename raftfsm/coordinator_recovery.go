@@ -35,7 +35,7 @@ func (s *State) recover(m *build.Recover) build.Outcome {
 	if out := s.mayRecover(&m.Roster); out.Code != build.Done {
 		return out
 	}
-	keys, out := s.groupKeys.soleKeys(m.Deal, m.Roster.GroupKey)
+	keys, out := s.groupKeys.soleKeyGeneration(m.Deal, m.Roster.GroupKey)
 	if out.Code != build.Done {
 		return out
 	}
@@ -46,10 +46,10 @@ func (s *State) recover(m *build.Recover) build.Outcome {
 	}
 	s.groupKeys.replace(keys)
 	s.groupKeys.endHandover("the farm was recovered")
-	s.evidence.leave(Item{Roster: s.membership.replace(m.Roster, s.books.treasurer() != ID{})})
+	s.evidence.addItem(Item{Roster: s.membership.replace(m.Roster, s.books.treasurer() != ID{})})
 	for _, o := range s.oldGroups.all() {
 		if !o.Lost {
-			s.giveUp(o)
+			s.abandonGroup(o)
 		}
 	}
 	// Mark all workers absent. A worker that has not accepted the recovery would
@@ -84,9 +84,9 @@ func (s *State) mayRecover(r *build.Roster) build.Outcome {
 	return s.membership.roomInChain()
 }
 
-// soleKeys returns a finished key generation for a group of one coordinator. raw is that coordinator's
+// soleKeyGeneration returns a finished key generation for a group of one coordinator. raw is that coordinator's
 // encoded beacon.Deal. soleKeys checks that the deal produces the given group key.
-func (g *groupKeys) soleKeys(raw []byte, key beacon.GroupKey) (*KeyGeneration, build.Outcome) {
+func (g *groupKeys) soleKeyGeneration(raw []byte, key beacon.GroupKey) (*KeyGeneration, build.Outcome) {
 	var deal beacon.Deal
 	var group *beacon.Group
 	c := beacon.Ceremony{Cluster: g.cluster, Round: g.nextRound(), Members: 1}
@@ -111,16 +111,16 @@ func (g *groupKeys) soleKeys(raw []byte, key beacon.GroupKey) (*KeyGeneration, b
 func (ms *membership) replace(r build.Roster, money bool) *RosterItem {
 	ms.members = []Member{{Coordinator: r.Members[0], Addresses: r.Addresses[0], Standing: StandingMember}}
 	ms.chain, ms.planned, ms.unreconciled = append(ms.chain, r), nil, money
-	ms.edit()
+	ms.markChanged()
 	return &RosterItem{Roster: r, FarmMillis: ms.now, WallMillis: ms.wall, Index: ms.index}
 }
 
-// reconciled records that the treasurer has entered the payments that a recovery lost. This unfreezes payouts and
+// markReconciled records that the treasurer has entered the payments that a recovery lost. This unfreezes payouts and
 // transfers.
-func (ms *membership) reconciled() {
+func (ms *membership) markReconciled() {
 	ms.unreconciled = false
-	ms.edit()
+	ms.markChanged()
 }
 
-// awaitsBooks reports whether the treasurer must still enter the payouts that the latest recovery of the farm lost.
-func (ms *membership) awaitsBooks() bool { return ms.unreconciled }
+// awaitsReconciliation reports whether the treasurer must still enter the payouts that the latest recovery of the farm lost.
+func (ms *membership) awaitsReconciliation() bool { return ms.unreconciled }

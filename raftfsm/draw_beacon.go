@@ -109,7 +109,7 @@ func (s *State) beacon(m *build.Beacon, proven proofs) build.Outcome {
 		if !demanded || d.Purpose != m.Purpose || d.Round != m.Round {
 			return build.Refuse(build.CodeStale, "the farm is not waiting for this draw signature")
 		}
-		return s.signedBy(group, m, proven)
+		return s.verifyGroupSignature(group, m, proven)
 	}
 	if m.Purpose == build.PurposeCertificate {
 		return s.certify(group, m, proven)
@@ -138,11 +138,11 @@ func (s *State) beacon(m *build.Beacon, proven proofs) build.Outcome {
 	})
 }
 
-// signedBy verifies a signature that was requested from a group, and records that the group has answered.
-func (s *State) signedBy(group *oldGroup, m *build.Beacon, proven proofs) build.Outcome {
+// verifyGroupSignature verifies a signature that was requested from a group, and records that the group has answered.
+func (s *State) verifyGroupSignature(group *oldGroup, m *build.Beacon, proven proofs) build.Outcome {
 	out := s.groupKeys.checkBeacon(s.groupKey(group), m, proven)
 	if out.Code == build.Done {
-		s.oldGroups.answered(group)
+		s.oldGroups.recordResponse(group)
 	}
 	return out
 }
@@ -155,9 +155,9 @@ func (s *State) certify(group *oldGroup, m *build.Beacon, proven proofs) build.O
 	if !ok || d.Purpose != m.Purpose || d.Build != m.Build || d.Round != m.Round {
 		return build.Refuse(build.CodeStale, "the farm is not waiting for this certificate")
 	}
-	if out := s.signedBy(group, m, proven); out.Code != build.Done {
+	if out := s.verifyGroupSignature(group, m, proven); out.Code != build.Done {
 		return out
 	}
-	q.certified(m.Signature, s.evidence.leave)
+	q.certified(m.Signature, s.evidence.addItem)
 	return build.Outcome{Subject: m.Build}
 }

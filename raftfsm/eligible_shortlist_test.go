@@ -45,7 +45,7 @@ func TestALargePrivatePoolDrawsFromAShortlist(t *testing.T) {
 func TestTheLastWorkersOfALargePoolCount(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 80, replicas: 1})
 	pool, _ := f.state().Pool("pool")
-	all := slices.Clone(f.state().participants.servingByDomain(pool))
+	all := slices.Clone(f.state().participants.workersOfPoolByDomain(pool))
 	drain := func(w *build.Worker) {
 		f.must(f.command(f.workers[f.workerIndex(w.ID)], build.TypeUpdate, &build.Update{Platforms: w.Platforms, Draining: true}))
 	}

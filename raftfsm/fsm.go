@@ -38,7 +38,7 @@ func New(g *Genesis) (*FSM, error) {
 	}
 	f := &FSM{genesis: g, changed: make(chan struct{})}
 	var err error
-	if f.state, err = foundState(g, cryptography{&f.known}); err != nil {
+	if f.state, err = initialState(g, cryptography{&f.known}); err != nil {
 		return nil, fmt.Errorf("starting from genesis: %w", err)
 	}
 	return f, nil

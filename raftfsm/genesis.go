@@ -72,7 +72,7 @@ func (g *Genesis) Code(c *wire.Coder) {
 	}
 	c.Blob(&g.Signature, build.MaxSignatureBytes)
 	if c.Decoding() && c.Err() == nil {
-		if err := g.open(); err != nil {
+		if err := g.unwrapEnvelope(); err != nil {
 			c.Refuse("%v", err)
 		}
 	}

@@ -61,9 +61,9 @@ func (g *Genesis) enclosedRules() (rules build.Rules, ok bool) {
 	return build.Rules(binary.BigEndian.Uint32(g.Founders[0].Key)), true
 }
 
-// open replaces a decoded envelope with the genesis that is wrapped in it. If this binary does not know the wrapped
+// unwrapEnvelope replaces a decoded envelope with the genesis that is wrapped in it. If this binary does not know the wrapped
 // genesis's rules, g remains the envelope, so that a client can still recognise the farm.
-func (g *Genesis) open() error {
+func (g *Genesis) unwrapEnvelope() error {
 	if g.Rules.Has(build.RuleGenesisEnvelope) {
 		return fmt.Errorf("a genesis of rules %d must be in an envelope", g.Rules)
 	}
@@ -86,9 +86,9 @@ func (g *Genesis) open() error {
 	return nil
 }
 
-// checkOpened returns an error if g is still an envelope, because this binary does not know the rules of the genesis
+// checkUnwrapped returns an error if g is still an envelope, because this binary does not know the rules of the genesis
 // that is wrapped in it.
-func (g *Genesis) checkOpened() error {
+func (g *Genesis) checkUnwrapped() error {
 	rules, _ := g.enclosedRules()
 	return build.CheckRules(rules)
 }

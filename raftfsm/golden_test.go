@@ -208,7 +208,7 @@ func (c *chaos) randomStatement() build.Command {
 func TestRules11KeepTheirOverpayments(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 1, replicas: 1, under: build.RulesShared, unsealed: true})
 	s := f.state()
-	s.books.owe(ID{}, build.StrangerPayout{Name: "lost", Reference: "r", Amount: 30})
+	s.books.recordOverpayment(ID{}, build.StrangerPayout{Name: "lost", Reference: "r", Amount: 30})
 	f.tick(1)
 	if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != "1362569311ecb2f3c20251d6e2dbec798b0812392ae2e7428c545d0187e93b3b" || len(s.Overpayments()) != 1 {
 		t.Errorf("the state hash is %x, with the overpayments %v", hash, s.Overpayments())

@@ -25,7 +25,7 @@ func (f *farm) judged(a Applied) {
 		f.claims[of.Digest] = *claim
 		var pools []build.Pool
 		for _, p := range f.replicas[0].state.Pools() {
-			made, _ := f.state().markets.made(p.Name)
+			made, _ := f.state().markets.originalPool(p.Name)
 			pools = append(pools, *made)
 		}
 		keys := map[ID][][]byte{}

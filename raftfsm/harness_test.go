@@ -226,7 +226,7 @@ func newFarm(t testing.TB, o farmOptions) *farm {
 
 func (f *farm) startReplica() *FSM {
 	f.t.Helper()
-	s, err := foundState(f.genesis, f.verify)
+	s, err := initialState(f.genesis, f.verify)
 	check(f.t, err)
 	s.retained = f.retained
 	return &FSM{genesis: f.genesis, state: s, changed: make(chan struct{}), observe: f.judged}

@@ -46,21 +46,21 @@ func (v *evidence) Code(c *wire.Coder) {
 
 func (v *evidence) rebuild() { v.touch(kindEvidence, ID{}) }
 
-// leave adds an item that the current entry produces for the transparency log.
-func (v *evidence) leave(i Item) { v.items = append(v.items, i) }
+// addItem adds an item that the current entry produces for the transparency log.
+func (v *evidence) addItem(i Item) { v.items = append(v.items, i) }
 
-// settled adds a build's transcript, and queues the build in q for its certificate.
-func (v *evidence) settled(t TranscriptOf, q *certificates) {
+// addSettled adds a build's transcript, and queues the build in q for its certificate.
+func (v *evidence) addSettled(t TranscriptOf, q *certificates) {
 	v.transcripts = append(v.transcripts, t)
-	q.add(waiting{t.Build, t.Digest})
+	q.add(uncertifiedBuild{t.Build, t.Digest})
 }
 
 // queue returns the builds that wait for the current group's certificate.
 func (v *evidence) queue() *certificates { return &v.certificates }
 
-// bind adds an entry's record to the hash chain and to the open epoch. If the entry ends the epoch, it returns an
+// chainEntry adds an entry's record to the hash chain and to the open epoch. If the entry ends the epoch, it returns an
 // EpochItem for the log. The caller must then set the item's State and Secrets, and pass the item to v.addItem.
-func (v *evidence) bind(index uint64, record []byte) (ended *EpochItem) {
+func (v *evidence) chainEntry(index uint64, record []byte) (ended *EpochItem) {
 	v.certifyNext()
 	if v.Entries == 0 {
 		v.First, v.Since, v.Before = index, v.now, v.Chain
@@ -79,8 +79,8 @@ func (v *evidence) bind(index uint64, record []byte) (ended *EpochItem) {
 	return ended
 }
 
-// take returns the output of the current entry and clears it.
-func (v *evidence) take(index uint64, record []byte, outcomes []build.Outcome) Applied {
+// takeOutput returns the output of the current entry and clears it.
+func (v *evidence) takeOutput(index uint64, record []byte, outcomes []build.Outcome) Applied {
 	out := Applied{
 		Index: index, Record: record, Chain: v.Chain, Outcomes: outcomes, Transcripts: v.transcripts,
 		FirstItem: v.Items - uint64(len(v.items)), Items: v.items,

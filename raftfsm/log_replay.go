@@ -25,7 +25,7 @@ func NewReplay(g *Genesis) (*Replay, error) {
 		return nil, err
 	}
 	v := &deferred{}
-	s, err := foundState(g, v)
+	s, err := initialState(g, v)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (r *Replay) Proofs(n int) (parts []func() []ForgedBeacon) {
 		for from := 0; from < len(o.msgs); from += size {
 			to := min(from+size, len(o.msgs))
 			parts = append(parts, func() (forged []ForgedBeacon) {
-				r.proofs.find(o.key, o.msgs[from:to], o.sigs[from:to], &forged)
+				r.proofs.findForged(o.key, o.msgs[from:to], o.sigs[from:to], &forged)
 				return forged
 			})
 		}
@@ -123,15 +123,15 @@ type ForgedBeacon struct {
 // present a certificate that was signed with a former key.
 type deferred struct {
 	cryptography
-	open    []onCredit // by group key, in order of arrival
-	checked bool       // if true, signatures are verified immediately and not stored
+	open    []uncheckedSignatures // by group key, in order of arrival
+	checked bool                  // if true, signatures are verified immediately and not stored
 
 	foreseen map[signedBytes]func() error // see Replay.Foresee
 }
 
-// onCredit holds signatures that were accepted unchecked and that Prove has yet to verify. They all belong
+// uncheckedSignatures holds signatures that were accepted unchecked and that Prove has yet to verify. They all belong
 // to one group key.
-type onCredit struct {
+type uncheckedSignatures struct {
 	key  beacon.GroupKey
 	msgs [][]byte
 	sigs []beacon.Signature
@@ -146,7 +146,7 @@ func (d *deferred) beacon(key beacon.GroupKey, msg []byte, sig beacon.Signature)
 		i--
 	}
 	if i < 0 {
-		d.open = append(d.open, onCredit{key: key})
+		d.open = append(d.open, uncheckedSignatures{key: key})
 		i = len(d.open) - 1
 	}
 	o := &d.open[i]
@@ -166,8 +166,8 @@ func (d *deferred) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Sig
 
 var errOnCredit = errors.New("signatures are assumed valid for now, so they cannot be checked as a batch")
 
-// find verifies a batch. If verification fails, find bisects the batch to identify the forged signatures.
-func (d *deferred) find(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature, forged *[]ForgedBeacon) {
+// findForged verifies a batch. If verification fails, find bisects the batch to identify the forged signatures.
+func (d *deferred) findForged(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature, forged *[]ForgedBeacon) {
 	switch {
 	case len(msgs) == 0:
 	case len(msgs) == 1:
@@ -176,8 +176,8 @@ func (d *deferred) find(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signat
 		}
 	case beacon.VerifyBatch(key, msgs, sigs) != nil:
 		half := len(msgs) / 2
-		d.find(key, msgs[:half], sigs[:half], forged)
-		d.find(key, msgs[half:], sigs[half:], forged)
+		d.findForged(key, msgs[:half], sigs[:half], forged)
+		d.findForged(key, msgs[half:], sigs[half:], forged)
 	}
 }
 

@@ -79,9 +79,9 @@ func (bk *treasuryBooks) nextNumber(s *spender) uint64 {
 // account that received an overpayment.
 const searchedNumbers = 1 << 12
 
-// reserves reports whether a name belongs to a lost account that still owes an overpayment, and the given account is
+// reservedForDebtor reports whether a name belongs to a lost account that still owes an overpayment, and the given account is
 // not that lost account. A newcomer with that name would inherit the debt.
-func (bk *treasuryBooks) reserves(name string, account ID) bool {
+func (bk *treasuryBooks) reservedForDebtor(name string, account ID) bool {
 	i := slices.IndexFunc(bk.overpaid, func(o Overpayment) bool { return o.Account == ID{} && o.OwedBy(account, name) })
 	for n := uint64(1); i >= 0 && n <= searchedNumbers; n++ {
 		if bk.reference(account, n) == bk.overpaid[i].Reference {
@@ -91,9 +91,9 @@ func (bk *treasuryBooks) reserves(name string, account ID) bool {
 	return i >= 0
 }
 
-// mayOwe checks payouts that the bank made to accounts which the farm lost in a recovery. The parameter others is the
+// checkLostAccountPayouts checks payouts that the bank made to accounts which the farm lost in a recovery. The parameter others is the
 // number of further payouts that the same command may turn into debts; they count towards maxOverpaid too.
-func (bk *treasuryBooks) mayOwe(strangers []build.StrangerPayout, others int) build.Outcome {
+func (bk *treasuryBooks) checkLostAccountPayouts(strangers []build.StrangerPayout, others int) build.Outcome {
 	if len(bk.overpaid)+len(strangers)+others > maxOverpaid {
 		return build.Refuse(build.CodeRefused, "the farm remembers at most %d payouts that their accounts could not cover, and has %d: list fewer at once, with --more", maxOverpaid, len(bk.overpaid))
 	}
@@ -113,9 +113,9 @@ func (bk *treasuryBooks) mayOwe(strangers []build.StrangerPayout, others int) bu
 // maxOverpaidAmount limits the amount of one overpayment, so that the sum of all overpayments cannot overflow.
 const maxOverpaidAmount = escrow.MaxCredits / maxOverpaid
 
-// owe records an overpayment as an account's debt, and repays as much as possible from the account's available credits.
+// recordOverpayment records an overpayment as an account's debt, and repays as much as possible from the account's available credits.
 // It does nothing if the overpayment is already recorded.
-func (bk *treasuryBooks) owe(account ID, p build.StrangerPayout) {
+func (bk *treasuryBooks) recordOverpayment(account ID, p build.StrangerPayout) {
 	if bk.overpaid.find(p.Reference) != nil {
 		return
 	}

@@ -51,7 +51,7 @@ func (p *Payout) Movement(cluster ID) escrow.TransferID {
 // why a held payout cannot be sent to the bank yet, or "".
 func (s *State) Payouts(visit func(p Payout, waits string)) {
 	s.books.payouts(func(p Payout, waits string) {
-		if p.State == build.PayoutHeld && s.membership.awaitsBooks() {
+		if p.State == build.PayoutHeld && s.membership.awaitsReconciliation() {
 			waits = "the farm was recovered, and the treasurer has yet to run gavel treasurer reconcile"
 		}
 		visit(p, waits)
@@ -77,16 +77,16 @@ func (ps *participants) unbondingUntil(account ID) (amount escrow.Credits, at in
 }
 
 func (bk *treasuryBooks) payouts(visit func(p Payout, waits string)) {
-	oldest := bk.builds.oldestParts()
+	oldest := bk.builds.oldestBuildOfWorkers()
 	for _, s := range sortedValues(bk.spenders) {
 		for _, p := range s.Payouts {
-			visit(p, bk.waits(&p, oldest))
+			visit(p, bk.reasonToWait(&p, oldest))
 		}
 	}
 }
 
-// oldestParts maps each worker to the Sequence of the oldest unsettled build in which the worker took part, by a bid or a run.
-func (bs *builds) oldestParts() map[ID]uint64 {
+// oldestBuildOfWorkers maps each worker to the Sequence of the oldest unsettled build in which the worker took part, by a bid or a run.
+func (bs *builds) oldestBuildOfWorkers() map[ID]uint64 {
 	oldest := map[ID]uint64{}
 	for _, b := range slices.Backward(bs.liveInOrder()) {
 		for _, id := range b.Named() {
@@ -98,9 +98,9 @@ func (bs *builds) oldestParts() map[ID]uint64 {
 	return oldest
 }
 
-// waits returns the reason why a held payout cannot be sent to the bank yet, or "". It does not check for loans, because an
+// reasonToWait returns the reason why a held payout cannot be sent to the bank yet, or "". It does not check for loans, because an
 // account with a loan cannot have a payout.
-func (bk *treasuryBooks) waits(p *Payout, oldest map[ID]uint64) string {
+func (bk *treasuryBooks) reasonToWait(p *Payout, oldest map[ID]uint64) string {
 	sequence, engaged := oldest[p.Account]
 	switch debt := bk.participants.owed(p.Account); {
 	case p.State != build.PayoutHeld:
@@ -135,8 +135,8 @@ func (bk *treasuryBooks) payingOut(account ID) (sum escrow.Credits) {
 	return sum
 }
 
-// askPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the ledger.
-func (bk *treasuryBooks) askPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
+// requestPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the ledger.
+func (bk *treasuryBooks) requestPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	switch {
 	case bk.head.Treasurer == ID{}:
 		return build.Refuse(build.CodeWrongState, "this farm has no treasurer, so its credits cannot be paid out. They can pay for builds: gavel account transfer moves them to a requester")
@@ -145,7 +145,7 @@ func (bk *treasuryBooks) askPayout(s *spender, id escrow.TransferID, m *build.Sp
 	case s.open() >= maxOpenPayoutsEach || bk.open >= maxOpenPayouts:
 		return build.Refuse(build.CodeBusy, "too many payouts are open (%d of this account, %d in total): wait for the treasurer, or cancel a payout", s.open(), bk.open)
 	}
-	if out := bk.affords(s.Account, m.Amount, 0); out.Code != build.Done {
+	if out := bk.checkFunds(s.Account, m.Amount, 0); out.Code != build.Done {
 		return out
 	}
 	bk.holdPayout(s, id, m)
@@ -162,8 +162,8 @@ func (bk *treasuryBooks) holdPayout(s *spender, id escrow.TransferID, m *build.S
 	bk.open++
 }
 
-// step changes a payout's state to m.State. If the payout is already in that state, nothing changes.
-func (bk *treasuryBooks) step(sender ID, m *build.PayoutStep) build.Outcome {
+// setPayoutState changes a payout's state to m.State. If the payout is already in that state, nothing changes.
+func (bk *treasuryBooks) setPayoutState(sender ID, m *build.PayoutStep) build.Outcome {
 	switch {
 	case m.State < build.PayoutSent || m.State > build.PayoutCancelled:
 		return build.Refuse(build.CodeMalformed, "a command cannot set a payout to %v", m.State)
@@ -216,7 +216,7 @@ func (bk *treasuryBooks) mayStep(sender ID, p *Payout, to build.PayoutState) bui
 	case !sent && to == build.PayoutPaid:
 		return build.Refuse(build.CodeWrongState, "the payout was not sent: run gavel treasurer send before the bank pays")
 	case to == build.PayoutSent:
-		if why := bk.waits(p, bk.builds.oldestParts()); why != "" {
+		if why := bk.reasonToWait(p, bk.builds.oldestBuildOfWorkers()); why != "" {
 			return build.Refuse(build.CodeWrongState, "the payout is waiting, because %s", why)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // refuseUntilReconciled refuses transfers and payouts after a recovery, until the treasurer has recorded the
 // lost payouts.
 func (s *State) refuseUntilReconciled(t build.Type) build.Outcome {
-	if !s.membership.awaitsBooks() || t != build.TypeTransfer && t != build.TypePayout && t != build.TypePayoutStep {
+	if !s.membership.awaitsReconciliation() || t != build.TypeTransfer && t != build.TypePayout && t != build.TypePayoutStep {
 		return build.Outcome{}
 	}
 	return build.Refuse(build.CodeWrongState, "the farm was recovered, and may have lost some payouts. Transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
@@ -26,23 +26,23 @@ func (s *State) reconcile(sender ID, m *build.Reconcile, strangers []build.Stran
 	if out := s.books.mustBeTreasurer(sender); out.Code != build.Done {
 		return out
 	}
-	if m.Recovery != s.membership.rosters().RecoveryID(s.cluster) || !s.membership.awaitsBooks() && len(m.Paid)+len(strangers) > 0 {
+	if m.Recovery != s.membership.rosters().RecoveryID(s.cluster) || !s.membership.awaitsReconciliation() && len(m.Paid)+len(strangers) > 0 {
 		return build.Refuse(build.CodeWrongState, "there is nothing to reconcile: this recovery is already reconciled, or is not the newest")
 	}
 	if out := s.books.mayBookLost(m.Paid, s.Rules()); out.Code != build.Done {
 		return out
 	}
-	if out := s.books.mayOwe(strangers, len(m.Paid)); out.Code != build.Done {
+	if out := s.books.checkLostAccountPayouts(strangers, len(m.Paid)); out.Code != build.Done {
 		return out
 	}
 	for _, p := range m.Paid {
 		s.books.bookLost(sender, p)
 	}
 	for _, p := range strangers {
-		s.books.owe(ID{}, p)
+		s.books.recordOverpayment(ID{}, p)
 	}
-	if m.Done && s.membership.awaitsBooks() {
-		s.membership.reconciled()
+	if m.Done && s.membership.awaitsReconciliation() {
+		s.membership.markReconciled()
 	}
 	return build.Outcome{}
 }
@@ -100,15 +100,15 @@ func (bk *treasuryBooks) bookLost(treasurer ID, p build.LostPayout) {
 	}
 	if p.Number >= s.next() {
 		m := &build.Spend{Number: p.Number, Amount: p.Amount}
-		bk.spent(s, m)
+		bk.recordSpend(s, m)
 		if a, _ := bk.ledger.Account(p.Account); p.Amount > a.Available {
-			bk.owe(p.Account, build.StrangerPayout{Name: a.Name, Reference: reference, Amount: p.Amount})
+			bk.recordOverpayment(p.Account, build.StrangerPayout{Name: a.Name, Reference: reference, Amount: p.Amount})
 			return
 		}
 		bk.holdPayout(s, m.Movement(bk.cluster, p.Account), m)
 	}
 	if had := s.payout(p.Number); had.State.Open() {
 		had.State, had.SentBy = build.PayoutSent, treasurer
-		must(build.Failure(bk.step(treasurer, &build.PayoutStep{Account: p.Account, Number: p.Number, State: build.PayoutPaid})))
+		must(build.Failure(bk.setPayoutState(treasurer, &build.PayoutStep{Account: p.Account, Number: p.Number, State: build.PayoutPaid})))
 	}
 }

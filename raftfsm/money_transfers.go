@@ -65,17 +65,17 @@ func (bk *treasuryBooks) spend(sender ID, t build.Type, m *build.Spend) build.Ou
 	}
 	carry := bk.transfer
 	if t == build.TypePayout {
-		carry = bk.askPayout
+		carry = bk.requestPayout
 	}
 	if out := carry(s, id, m); out.Code != build.Done {
 		return out
 	}
-	bk.spent(s, m)
+	bk.recordSpend(s, m)
 	return build.Outcome{Subject: id}
 }
 
-// spent records that an account has used a transfer or payout number.
-func (bk *treasuryBooks) spent(s *spender, m *build.Spend) {
+// recordSpend records that an account has used a transfer or payout number.
+func (bk *treasuryBooks) recordSpend(s *spender, m *build.Spend) {
 	s.Recent = append(s.Recent[max(0, len(s.Recent)+1-maxRecent):], *m)
 	bk.spenders[s.Account] = s
 	bk.touch(kindSpender, s.Account)
@@ -88,7 +88,7 @@ func (bk *treasuryBooks) transfer(s *spender, id escrow.TransferID, m *build.Spe
 	if out := bk.mayReceive(m.To); out.Code != build.Done {
 		return out
 	}
-	if out := bk.affords(s.Account, m.Amount, bk.participants.owed(s.Account)); out.Code != build.Done {
+	if out := bk.checkFunds(s.Account, m.Amount, bk.participants.owed(s.Account)); out.Code != build.Done {
 		return out
 	}
 	must(bk.ledger.Transfer(id, s.Account, m.To, m.Amount))
@@ -99,9 +99,9 @@ func (bk *treasuryBooks) transfer(s *spender, id escrow.TransferID, m *build.Spe
 	return build.Outcome{}
 }
 
-// affords returns a refusal if the account cannot spend amount. An account can spend its available
+// checkFunds returns a refusal if the account cannot spend amount. An account can spend its available
 // credits, minus any loan from its sponsor, minus debt (its unpaid fines).
-func (bk *treasuryBooks) affords(account ID, amount, debt escrow.Credits) build.Outcome {
+func (bk *treasuryBooks) checkFunds(account ID, amount, debt escrow.Credits) build.Outcome {
 	a, _ := bk.ledger.Account(account)
 	overpaid := bk.overpaidTo(account)
 	switch sponsor, loan := bk.participants.loanOf(account); {

@@ -94,13 +94,13 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 			return decoded(m, func(p *build.ReconcileAll) build.Outcome { return s.reconcile(m.Sender, &p.Reconcile, p.Strangers) }), true
 		}
 	case build.TypeTreasurer:
-		return decoded(m, func(p *build.SetTreasurer) build.Outcome { return bk.appoint(m.Sender, p) }), true
+		return decoded(m, func(p *build.SetTreasurer) build.Outcome { return bk.appointTreasurer(m.Sender, p) }), true
 	case build.TypeDeposit:
 		return decoded(m, func(p *build.Deposit) build.Outcome { return bk.deposit(m.Sender, p) }), true
 	case build.TypeTransfer, build.TypePayout:
 		return decoded(m, func(p *build.Spend) build.Outcome { return bk.spend(m.Sender, m.Type, p) }), true
 	case build.TypePayoutStep:
-		return decoded(m, func(p *build.PayoutStep) build.Outcome { return bk.step(m.Sender, p) }), true
+		return decoded(m, func(p *build.PayoutStep) build.Outcome { return bk.setPayoutState(m.Sender, p) }), true
 	case build.TypeMint, build.TypeBurn:
 		return build.Refuse(build.CodeRefused, "this farm has a treasurer, so nobody mints or burns. Use gavel account deposit to add credits, gavel account transfer to move them, and gavel account payout to withdraw them"), bk.treasurer() != ID{}
 	}
@@ -110,9 +110,9 @@ func (s *State) applyMoney(m *build.Command) (out build.Outcome, known bool) {
 // initFromGenesis takes the treasurer from the genesis.
 func (bk *treasuryBooks) initFromGenesis() { bk.head.Treasurer = bk.genesis.treasurer() }
 
-// appoint makes the owner of a key the treasurer.
-func (bk *treasuryBooks) appoint(sender ID, m *build.SetTreasurer) build.Outcome {
-	id, current, known := bk.keyrings.inUse(build.AccountID(m.Key))
+// appointTreasurer makes the owner of a key the treasurer.
+func (bk *treasuryBooks) appointTreasurer(sender ID, m *build.SetTreasurer) build.Outcome {
+	id, current, known := bk.keyrings.lookUpKey(build.AccountID(m.Key))
 	_, job := bk.jobs.job(id)
 	switch {
 	case sender != bk.adminID():
@@ -201,9 +201,9 @@ func (bk *treasuryBooks) deposit(sender ID, m *build.Deposit) build.Outcome {
 // doneBefore is the Outcome.Detail for a deposit, transfer or payout that is sent again.
 const doneBefore = "done before"
 
-// balanced returns an error unless the sum of all balances equals deposits minus payouts. The ledger
+// checkBalanced returns an error unless the sum of all balances equals deposits minus payouts. The ledger
 // itself ensures that the sum equals minted minus burned credits.
-func (bk *treasuryBooks) balanced() error {
+func (bk *treasuryBooks) checkBalanced() error {
 	if h, l := &bk.head, bk.ledger; h.Treasurer != (ID{}) && (l.Minted() != h.Deposited || l.Burned() != h.PaidOut) {
 		return fmt.Errorf("the ledger shows %v credits in and %v out, but deposits total %v and payouts total %v", l.Minted(), l.Burned(), h.Deposited, h.PaidOut)
 	}
@@ -229,7 +229,7 @@ func (bk *treasuryBooks) codeAll(c *wire.Coder) {
 	codeByID(c, &bk.deposits, maxDeposits, func(d *deposit) ID { return d.ID })
 	codeByID(c, &bk.spenders, MaxAccounts, func(s *spender) ID { return s.Account })
 	if c.Decoding() && c.Err() == nil {
-		if err := bk.balanced(); err != nil {
+		if err := bk.checkBalanced(); err != nil {
 			c.Refuse("%v", err)
 		}
 	}

@@ -97,7 +97,7 @@ func TestGenesisNamesATreasurer(t *testing.T) {
 		t.Errorf("a genesis with treasurer and drop: %v", err)
 	}
 	g.Drop = 0
-	s, err := foundState(&g, cheap{})
+	s, err := initialState(&g, cheap{})
 	check(t, err)
 	if a, _ := s.Account(s.Treasurer()); a == nil || a.Name != "treasurer" || a.Role != escrow.Requester {
 		t.Errorf("the treasurer is %+v", a)

@@ -73,7 +73,7 @@ func (ps *participants) spendIncome() {
 	}
 	var present []ID
 	for _, w := range ps.roster {
-		if !w.Absent && !ps.attendance.left(w.ID) {
+		if !w.Absent && !ps.attendance.hasLeft(w.ID) {
 			present = append(present, w.ID)
 		}
 	}

@@ -27,12 +27,12 @@ type markets struct {
 
 // pool returns the named pool, with its current prices.
 func (ms *markets) pool(name string) (*build.Pool, bool) {
-	p, ok := ms.made(name)
-	return ms.change(name).Prices.In(p), ok
+	p, ok := ms.originalPool(name)
+	return ms.changesOf(name).Prices.In(p), ok
 }
 
-// made returns the named pool as it was created by the genesis or the admin, without later changes of its prices.
-func (ms *markets) made(name string) (*build.Pool, bool) {
+// originalPool returns the named pool as it was created by the genesis or the admin, without later changes of its prices.
+func (ms *markets) originalPool(name string) (*build.Pool, bool) {
 	if p, ok := ms.genesis.pool(name); ok {
 		return p, true
 	}
@@ -53,7 +53,7 @@ func (ms *markets) all() []*build.Pool {
 // hasPool reports whether matches returns true for any pool. matches sees each pool with its original prices.
 func (ms *markets) hasPool(matches func(*build.Pool) bool) bool {
 	for name := range ms.byPool { // any match is enough, so the order does not matter
-		if p, _ := ms.made(name); matches(p) {
+		if p, _ := ms.originalPool(name); matches(p) {
 			return true
 		}
 	}
@@ -136,8 +136,8 @@ func checkPool(p *build.Pool, known func(name string) (*build.Pool, bool), rules
 	return nil
 }
 
-// next returns the market with the earliest deadline. Ties are broken by name.
-func (ms *markets) next() (next *build.Market, at int64) {
+// nextDue returns the market with the earliest deadline. Ties are broken by name.
+func (ms *markets) nextDue() (next *build.Market, at int64) {
 	for _, k := range ms.inOrder() {
 		if t, ok := k.NextDeadline(); ok && (next == nil || t < at) {
 			next, at = k, t
@@ -148,12 +148,12 @@ func (ms *markets) next() (next *build.Market, at int64) {
 
 // nextDeadline returns the earliest deadline of any market, in farm time.
 func (ms *markets) nextDeadline() (at int64, ok bool) {
-	k, at := ms.next()
+	k, at := ms.nextDue()
 	return at, k != nil
 }
 
-// reserved returns the workers that have a lease in any pool.
-func (ms *markets) reserved() map[ID]bool {
+// leasedWorkers returns the workers that have a lease in any pool.
+func (ms *markets) leasedWorkers() map[ID]bool {
 	set := map[ID]bool{}
 	for _, m := range ms.byPool { // the loop only fills a set, so the order does not matter
 		for i := range m.Leases {
@@ -208,8 +208,8 @@ func (ms *markets) rebuild() {
 	}
 }
 
-// sold records a sale in a pool.
-func (ms *markets) sold(pool string, s build.Sale) {
+// recordSale records a sale in a pool.
+func (ms *markets) recordSale(pool string, s build.Sale) {
 	if ms.sales[pool] == nil {
 		ms.sales[pool] = &build.Sales{Pool: pool}
 	}
@@ -217,8 +217,8 @@ func (ms *markets) sold(pool string, s build.Sale) {
 	ms.touch(kindSales, ms.byPool[pool].ID)
 }
 
-// salesBeside returns the sales of the given pool and of all pools that share its workers.
-func (ms *markets) salesBeside(pool *build.Pool) (all []build.Sale) {
+// salesOfSharingPools returns the sales of the given pool and of all pools that share its workers.
+func (ms *markets) salesOfSharingPools(pool *build.Pool) (all []build.Sale) {
 	home := func(p *build.Pool) string { return cmp.Or(p.Shares, p.Name) }
 	for _, name := range wire.SortedKeys(ms.sales, cmp.Compare[string]) {
 		if p, ok := ms.pool(name); ok && home(p) == home(pool) {

@@ -22,8 +22,8 @@ func (x *poolChange) Code(c *wire.Coder) {
 	wire.SortedMap(c, &x.Ceilings, maxOrders, wire.Compare32, (*wire.Coder).Bytes32, func(c *wire.Coder, p *build.Prices) { p.Code(c) })
 }
 
-// change returns the admin's changes to a pool, or the zero value if there are none.
-func (ms *markets) change(name string) poolChange {
+// changesOf returns the admin's changes to a pool, or the zero value if there are none.
+func (ms *markets) changesOf(name string) poolChange {
 	if x := ms.changes[name]; x != nil {
 		return *x
 	}
@@ -34,7 +34,7 @@ func (ms *markets) codeChanges(c *wire.Coder) { codeByName(c, &ms.changes, MaxPo
 
 // PoolOf returns a build's pool, with the prices under which the build was submitted.
 func (s *State) PoolOf(b *build.Build) *build.Pool {
-	made, ok := s.markets.made(b.Terms.Pool)
+	made, ok := s.markets.originalPool(b.Terms.Pool)
 	if !ok {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (s *State) PoolOf(b *build.Build) *build.Pool {
 
 // PoolStanding reports whether the admin has closed a pool, and whether the admin has made it the default.
 func (s *State) PoolStanding(name string) (closed, chosen bool) {
-	x := s.markets.change(name)
+	x := s.markets.changesOf(name)
 	return x.Closed, x.Default
 }
 
@@ -53,7 +53,7 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 	if !ok {
 		return build.Refuse(build.CodeRefused, "there is no pool %q (gavel pool list shows the pools)", m.Name)
 	}
-	x, params := s.markets.change(m.Name), &s.genesis.Params
+	x, params := s.markets.changesOf(m.Name), &s.genesis.Params
 	x.Closed = (x.Closed || m.Close) && !m.Open
 	switch err := m.Prices.In(pool).Validate(); {
 	case m.Close && m.Open:

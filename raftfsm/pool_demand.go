@@ -24,7 +24,7 @@ func (s *State) SlotsWanted(queued map[string]uint64) map[string]uint64 {
 	wanted := map[string]uint64{}
 	for _, pool := range s.markets.all() {
 		slots := uint32(1)
-		for _, w := range s.participants.serving(pool) {
+		for _, w := range s.participants.workersOfPool(pool) {
 			slots = max(slots, w.Slots)
 		}
 		n := max((runs[pool.Name]+draw.PPM-1)/draw.PPM+queued[pool.Name], machines[pool.Name]*uint64(slots))

@@ -105,16 +105,16 @@ func (s *State) poolProfile(pool string) poolProfile {
 	return poolProfile{}
 }
 
-// working returns the workers of a pool that accept work.
-func (s *State) working(pool *build.Pool) []*build.Worker {
-	return slices.DeleteFunc(s.participants.serving(pool), func(w *build.Worker) bool { return w.Absent || w.Draining || len(w.Platforms) == 0 })
+// activeWorkers returns the workers of a pool that accept work.
+func (s *State) activeWorkers(pool *build.Pool) []*build.Worker {
+	return slices.DeleteFunc(s.participants.workersOfPool(pool), func(w *build.Worker) bool { return w.Absent || w.Draining || len(w.Platforms) == 0 })
 }
 
-// lacking returns the names of the pool's active workers that would lose work under sandbox profile p. domainsLeft is
+// workersWithoutProfile returns the names of the pool's active workers that would lose work under sandbox profile p. domainsLeft is
 // the number of independent parties (domains) that own the other active workers.
-func (s *State) lacking(pool *build.Pool, p build.Profile) (names []string, domainsLeft int) {
+func (s *State) workersWithoutProfile(pool *build.Pool, p build.Profile) (names []string, domainsLeft int) {
 	left := map[string]bool{}
-	for _, w := range s.working(pool) {
+	for _, w := range s.activeWorkers(pool) {
 		if s.Sandbox(w.ID).GivesAll(p, w.Platforms, pool.Lane) {
 			left[w.DomainIn(pool)] = true
 		} else {
@@ -124,12 +124,12 @@ func (s *State) lacking(pool *build.Pool, p build.Profile) (names []string, doma
 	return names, len(left)
 }
 
-// widelyGiven reports whether sandbox profile p is supported by enough independent parties (domains) for one build, and
+// widelySupported reports whether sandbox profile p is supported by enough independent parties (domains) for one build, and
 // by more than half of the pool's parties. Without the second condition, a few workers that report their profile first
 // could keep the pool for themselves.
-func (s *State) widelyGiven(pool *build.Pool, p build.Profile) bool {
-	_, givers := s.lacking(pool, p)
-	_, all := s.lacking(pool, build.Profile{})
+func (s *State) widelySupported(pool *build.Pool, p build.Profile) bool {
+	_, givers := s.workersWithoutProfile(pool, p)
+	_, all := s.workersWithoutProfile(pool, build.Profile{})
 	return givers >= pool.LeastDomains(1) && 2*givers > all
 }
 
@@ -139,20 +139,20 @@ func (s *State) ProfileOpen(pool *build.Pool) bool {
 	if p.Fixed || p.Number == 0 {
 		return false
 	}
-	return !s.widelyGiven(pool, p.Profile) || !slices.ContainsFunc(s.working(pool), func(w *build.Worker) bool { return len(s.Sandbox(w.ID).Profiles) > 0 })
+	return !s.widelySupported(pool, p.Profile) || !slices.ContainsFunc(s.activeWorkers(pool), func(w *build.Worker) bool { return len(s.Sandbox(w.ID).Profiles) > 0 })
 }
 
-// followFirstWorkers chooses a sandbox profile for each pool whose profile is not fixed yet. It picks the profile under
+// adaptPoolProfiles chooses a sandbox profile for each pool whose profile is not fixed yet. It picks the profile under
 // which the fewest of the pool's workers lose work. That profile becomes fixed once it is widely supported, and all
 // workers have reported their profiles or firstWorkersMillis have passed. The arrival of a new worker (newcomer) also
 // ends that wait, because farm time stands still while the farm is idle.
-func (s *State) followFirstWorkers(newcomer bool) {
+func (s *State) adaptPoolProfiles(newcomer bool) {
 	for _, pool := range s.markets.all() {
 		was := s.poolProfile(pool.Name)
 		if was.Fixed || was.Number == 0 {
 			continue
 		}
-		workers, stating := s.working(pool), 0
+		workers, stating := s.activeWorkers(pool), 0
 		offers := make([]build.Offering, len(workers))
 		for i, w := range workers {
 			offers[i] = build.Offering{Sandbox: s.Sandbox(w.ID), Platforms: w.Platforms}
@@ -160,7 +160,7 @@ func (s *State) followFirstWorkers(newcomer bool) {
 		}
 		if stating > 0 {
 			best := build.CommonProfile(offers, pool.Lane)
-			s.chooseProfile(pool, best, s.widelyGiven(pool, best) && (stating == len(workers) || newcomer || s.now >= was.FirstAt+firstWorkersMillis))
+			s.chooseProfile(pool, best, s.widelySupported(pool, best) && (stating == len(workers) || newcomer || s.now >= was.FirstAt+firstWorkersMillis))
 		}
 	}
 }
@@ -184,9 +184,9 @@ func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 
 // checkProfile refuses a profile that would leave a pool too few workers for a build with two validators.
 func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
-	names, left := s.lacking(pool, p)
+	names, left := s.workersWithoutProfile(pool, p)
 	now, _ := s.Profile(pool.Name)
-	if _, has := s.lacking(pool, now); left >= min(has, pool.LeastDomains(2)) && (left > 0 || len(names) == 0) {
+	if _, has := s.workersWithoutProfile(pool, now); left >= min(has, pool.LeastDomains(2)) && (left > 0 || len(names) == 0) {
 		return build.Outcome{}
 	}
 	slices.Sort(names)
@@ -197,9 +197,9 @@ func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
 		p, pool.Name, left, pool.Domain, pool.LeastDomains(2), strings.Join(names, ", "))
 }
 
-// otherProfile reports whether a build ran under a sandbox profile that differs from its pool's current profile. A
+// hasOtherProfile reports whether a build ran under a sandbox profile that differs from its pool's current profile. A
 // build from older rules, which has no profile, matches every profile with number 1, with or without file owners.
-func (s *State) otherProfile(b *build.Build) bool {
+func (s *State) hasOtherProfile(b *build.Build) bool {
 	now, _ := s.Profile(b.Terms.Pool)
 	if b.Profile.Number == 0 {
 		return now.Number > 1

@@ -43,6 +43,6 @@ func (s *State) LeastLeaseBid(pool *build.Pool) escrow.Credits {
 	if pool.Lane != build.LaneLease {
 		return 0
 	}
-	e := s.reading(pool)
+	e := s.readOnlyEnv(pool)
 	return e.Market.LeastBid(e)
 }

@@ -137,7 +137,7 @@ func (c *churn) finish() {
 	}
 	c.follow()
 	c.sameAfterRestore()
-	if len(s.oldGroups.all()) > 0 || s.membership.having(StandingReady, StandingRemoving, StandingLeaving) > 0 {
+	if len(s.oldGroups.all()) > 0 || s.membership.countInStages(StandingReady, StandingRemoving, StandingLeaving) > 0 {
 		c.t.Errorf("%d old groups are left, and the members %+v", len(s.oldGroups.all()), s.Members())
 	}
 	for _, w := range s.Workers() {

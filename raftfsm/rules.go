@@ -29,10 +29,10 @@ func (r *marketRules) setLease(millis int64) { r.leaseMillis = cmp.Or(millis, r.
 // stored returns the rules version as it is stored in the state. It may be 0, which means build.RulesFirst.
 func (r *marketRules) stored() build.Rules { return r.inUse }
 
-// newer reports whether the farm uses rules later than build.RulesFirst. Only such a farm stores its rules
+// laterThanFirst reports whether the farm uses rules later than build.RulesFirst. Only such a farm stores its rules
 // version. Under the first rules the version is omitted, so that the state is identical to that of earlier
 // releases.
-func (r *marketRules) newer() bool { return r.inUse.Has(build.RuleNumberStored) }
+func (r *marketRules) laterThanFirst() bool { return r.inUse.Has(build.RuleNumberStored) }
 
 // Code is the canonical encoding.
 func (r *marketRules) Code(c *wire.Coder) {
@@ -43,7 +43,7 @@ func (r *marketRules) Code(c *wire.Coder) {
 }
 
 func (r *marketRules) record() wire.Record {
-	if !r.newer() {
+	if !r.laterThanFirst() {
 		return nil
 	}
 	return r
@@ -58,7 +58,7 @@ func (r *marketRules) codeIn(c *wire.Coder, there bool) {
 		return
 	}
 	r.Code(c)
-	if c.Decoding() && c.Err() == nil && (!r.newer() || !r.inUse.Known()) {
+	if c.Decoding() && c.Err() == nil && (!r.laterThanFirst() || !r.inUse.Known()) {
 		c.Refuse("the farm state uses rules %d, but this binary knows only rules 2 to %d", r.inUse, build.NewestRules)
 	}
 }
@@ -85,7 +85,7 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 	if c.Sender != s.adminID() || wire.Decode(c.Payload, &m) != nil || !m.Rules.Has(build.RuleNumberStored) || !m.Rules.Known() {
 		return s.applyWorker(c)
 	}
-	if missing := s.unaware(&m); missing != "" {
+	if missing := s.coordinatorWithoutRules(&m); missing != "" {
 		out := s.applyWorker(c)
 		out.Detail = missing + " has not signed that it knows these rules: start the same new release on every coordinator, and use it for this command"
 		return out
@@ -112,15 +112,15 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 	return build.Outcome{Subject: s.cluster}
 }
 
-// unaware returns the name of a coordinator that has not signed a statement that it supports the rules, or
+// coordinatorWithoutRules returns the name of a coordinator that has not signed a statement that it supports the rules, or
 // "". Coordinators with revoked keys are skipped, because their processes were stopped.
-func (s *State) unaware(m *build.SetRules) string {
+func (s *State) coordinatorWithoutRules(m *build.SetRules) string {
 	signed := map[ID][]byte{}
 	for i := range m.Known {
 		signed[m.Known[i].Coordinator] = m.Known[i].Signature
 	}
 	msg := m.KnownBytes(s.cluster)
-	for _, c := range s.membership.present() {
+	for _, c := range s.membership.currentMembers() {
 		if !s.keyrings.revoked(c.ID) && !s.keyrings.signed(c.ID, msg, signed[c.ID]) {
 			return c.Name
 		}

@@ -101,7 +101,7 @@ func (s *State) Assignments(worker ID) Assignments {
 	s.assignAsks(&out, w)
 	for _, b := range s.builds.unexplained() {
 		if pool, _ := s.markets.pool(b.Terms.Pool); w.In(pool) {
-			out.Uploads = append(out.Uploads, explaining(b, worker)...)
+			out.Uploads = append(out.Uploads, evidenceUploads(b, worker)...)
 		}
 	}
 	return out
@@ -131,7 +131,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 	if a := &b.Attempts[b.Uploader]; b.State.Delivering() && a.Worker == w.ID && !a.Stored {
 		out.Uploads = append(out.Uploads, Upload{Build: b.ID, Lease: a.Lease(b.ID), Result: b.Delivered, Until: min(a.LeaseUntil, a.BoundUntil)})
 	}
-	out.Uploads = append(out.Uploads, explaining(b, w.ID)...)
+	out.Uploads = append(out.Uploads, evidenceUploads(b, w.ID)...)
 }
 
 // lease returns the assignment for an active attempt.
@@ -181,8 +181,8 @@ func (s *State) assignAuction(out *Assignments, w *build.Worker, b *build.Build)
 	}
 }
 
-// differs reports whether a build's verdict implies that its results may differ.
-func differs(b *build.Build) bool {
+// resultsMayDiffer reports whether a build's verdict implies that its results may differ.
+func resultsMayDiffer(b *build.Build) bool {
 	switch b.Verdict {
 	case build.Judged, build.NonDeterministic, build.EnvironmentDependent, build.Unverified, build.Refuted, build.Undecided:
 		return true
@@ -190,10 +190,10 @@ func differs(b *build.Build) bool {
 	return false
 }
 
-// explaining returns the upload requests for a worker whose outputs differ from the outputs that the
+// evidenceUploads returns the upload requests for a worker whose outputs differ from the outputs that the
 // requester received. People compare the two sets of outputs to find out why they differ.
-func explaining(b *build.Build, worker ID) []Upload {
-	if !differs(b) {
+func evidenceUploads(b *build.Build, worker ID) []Upload {
+	if !resultsMayDiffer(b) {
 		return nil
 	}
 	var out []Upload

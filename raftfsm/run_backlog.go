@@ -86,19 +86,19 @@ func (l *backlog) set(b *build.Build) (rests bool) {
 	if !b.Terms.Provisional {
 		return false
 	}
-	l.count(b, l.noted[b.ID], -1)
+	l.applyNote(b, l.noted[b.ID], -1)
 	delete(l.noted, b.ID)
 	n := noteOf(b)
 	if len(n.deferred)+len(n.called) > 0 {
 		l.noted[b.ID] = n
-		l.count(b, n, +1)
+		l.applyNote(b, n, +1)
 	}
 	return n.resting != nil
 }
 
-// count adds build b's contribution n to the backlogs of its workers if sign is +1, and removes it if sign
+// applyNote adds build b's contribution n to the backlogs of its workers if sign is +1, and removes it if sign
 // is -1.
-func (l *backlog) count(b *build.Build, n backlogNote, sign int) {
+func (l *backlog) applyNote(b *build.Build, n backlogNote, sign int) {
 	if len(n.deferred) > 0 {
 		l.deferred += sign
 		if n.due {
@@ -122,7 +122,7 @@ func (l *backlog) count(b *build.Build, n backlogNote, sign int) {
 	}
 	for _, id := range n.resting {
 		w := l.edit(id)
-		w.resting = listed(w.resting, b, sign > 0)
+		w.resting = setListed(w.resting, b, sign > 0)
 	}
 }
 
@@ -146,10 +146,10 @@ func (bs *builds) backlogOf(worker ID) workerBacklog {
 	return workerBacklog{}
 }
 
-// room returns the deadline for a worker's next deferred assignment, or false if the backlog is full. The
+// nextDeferralDeadline returns the deadline for a worker's next deferred assignment, or false if the backlog is full. The
 // deadline is later than the worker's other deadlines, so that sorting by deadline keeps the order of
 // arrival.
-func (bs *builds) room(worker ID) (until int64, ok bool) {
+func (bs *builds) nextDeferralDeadline(worker ID) (until int64, ok bool) {
 	have := bs.backlogOf(worker).deferred
 	until = bs.now + backlogMillis
 	if len(have) > 0 {
@@ -173,7 +173,7 @@ func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 		asked = slices.DeleteFunc(s.builds.liveInOrder(), func(b *build.Build) bool { return b.Requester != sender })
 	} else if b, ok := s.builds.build(m.Build); !ok {
 		return build.Refuse(build.CodeUnknownBuild, "the farm has no such build, or the build settled long ago")
-	} else if b.Requester != sender && shareIndex(s.membership.present(), sender) == 0 {
+	} else if b.Requester != sender && shareIndex(s.membership.currentMembers(), sender) == 0 {
 		return build.Refuse(build.CodeNotAllowed, "only the build's requester or a coordinator may hurry a build")
 	} else {
 		asked = append(asked, b)
@@ -187,11 +187,11 @@ func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 	return build.Outcome{Subject: m.Build}
 }
 
-// callRebuilds turns the deferred rebuilds of due builds into ordinary assignments, oldest first. A worker
+// activateDueRebuilds turns the deferred rebuilds of due builds into ordinary assignments, oldest first. A worker
 // gets at most one such assignment per slot, plus one. The extra one is ready when a slot becomes free, so
 // the worker does not start a new build instead. The other rebuilds stay deferred, and so need no
 // heartbeats yet. An absent worker gets all its due rebuilds at once, so that they time out together.
-func (s *State) callRebuilds() {
+func (s *State) activateDueRebuilds() {
 	if !s.builds.anyDue() {
 		return
 	}
@@ -206,9 +206,9 @@ func (s *State) callRebuilds() {
 	}
 }
 
-// relieve finds the workers that have stopped responding in b and are now absent. It tries to give all
+// reassignFromAbsent finds the workers that have stopped responding in b and are now absent. It tries to give all
 // their deferred assignments, in any build, to other workers.
-func (s *State) relieve(b *build.Build) {
+func (s *State) reassignFromAbsent(b *build.Build) {
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if a.State != build.AttemptSilent || !s.participants.peek(a.Worker).Absent {

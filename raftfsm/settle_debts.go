@@ -42,9 +42,9 @@ func (ps *participants) owed(worker ID) escrow.Credits {
 	return 0
 }
 
-// collect pays workers' debts from their free stake at the end of each entry. Since
+// collectDebts pays workers' debts from their free stake at the end of each entry. Since
 // build.RulesGuarded it also takes stake that is being withdrawn.
-func (ps *participants) collect(rules build.Rules) {
+func (ps *participants) collectDebts(rules build.Rules) {
 	if len(ps.debts) == 0 {
 		return
 	}

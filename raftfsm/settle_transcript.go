@@ -5,16 +5,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// waiting is a settled build whose transcript is not certified yet.
-type waiting struct{ Build, Transcript ID }
+// uncertifiedBuild is a settled build whose transcript is not certified yet.
+type uncertifiedBuild struct{ Build, Transcript ID }
 
 // Code is the canonical encoding.
-func (w *waiting) Code(c *wire.Coder) { c.Bytes32(&w.Build); c.Bytes32(&w.Transcript) }
+func (w *uncertifiedBuild) Code(c *wire.Coder) { c.Bytes32(&w.Build); c.Bytes32(&w.Transcript) }
 
 // certificates is a queue of settled builds whose transcripts one group of coordinators must sign. The
 // group is currently asked to sign the first Certifying builds in Waiting.
 type certificates struct {
-	Waiting    []waiting
+	Waiting    []uncertifiedBuild
 	Certifying uint32
 }
 
@@ -28,7 +28,7 @@ func (q *certificates) Code(c *wire.Coder) {
 }
 
 // add queues builds for their certificate.
-func (q *certificates) add(w ...waiting) { q.Waiting = append(q.Waiting, w...) }
+func (q *certificates) add(w ...uncertifiedBuild) { q.Waiting = append(q.Waiting, w...) }
 
 // uncertified returns how many settled builds are waiting for a certificate.
 func (q *certificates) uncertified() int { return len(q.Waiting) }
@@ -78,6 +78,6 @@ func (q *certificates) certified(signature [48]byte, leave func(Item)) {
 	for _, w := range q.Waiting[:q.Certifying] {
 		leave(Item{Certified: &CertifiedItem{w.Build, w.Transcript, build.Certificate{Transcripts: transcripts, Signature: signature}}})
 	}
-	q.Waiting = append([]waiting(nil), q.Waiting[q.Certifying:]...)
+	q.Waiting = append([]uncertifiedBuild(nil), q.Waiting[q.Certifying:]...)
 	q.Certifying = 0
 }

@@ -67,9 +67,9 @@ func emptyState(g *Genesis, v verifier) *State {
 	return s
 }
 
-// foundState returns the state before the first entry. The genesis must be valid.
-func foundState(g *Genesis, v verifier) (*State, error) {
-	if err := g.checkOpened(); err != nil {
+// initialState returns the state before the first entry. The genesis must be valid.
+func initialState(g *Genesis, v verifier) (*State, error) {
+	if err := g.checkUnwrapped(); err != nil {
 		return nil, err
 	}
 	s := emptyState(g, v)

@@ -40,7 +40,7 @@ func (s *State) Threshold() int { return s.membership.threshold() }
 // ShareIndex returns a coordinator's number in the current group, starting at
 // 1. It returns 0 for a non-member.
 func (s *State) ShareIndex(coordinator ID) uint32 {
-	return shareIndex(s.membership.present(), coordinator)
+	return shareIndex(s.membership.currentMembers(), coordinator)
 }
 
 // Account returns the account with the given id.
@@ -76,7 +76,7 @@ func (s *State) KeyEvents(account ID) []KeyEvent { return s.keyrings.events(acco
 
 // KeyOwner returns the account to which a key belongs or belonged. The key is given by its AccountID.
 // current reports whether the key is the account's current key and is not revoked.
-func (s *State) KeyOwner(key ID) (account ID, current, known bool) { return s.keyrings.inUse(key) }
+func (s *State) KeyOwner(key ID) (account ID, current, known bool) { return s.keyrings.lookUpKey(key) }
 
 // KeysAt returns the keys that an account had at a farm time, newest first. There are
 // several if the key was replaced in that millisecond.

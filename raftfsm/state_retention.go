@@ -18,8 +18,8 @@ func (s *State) Retention() build.Retention { return s.retention.current() }
 
 func (r *retention) current() build.Retention { return r.agreed }
 
-// retain applies a command in which a coordinator reports its retention settings.
-func (s *State) retain(sender ID, m *build.Retain) build.Outcome {
+// reportRetention applies a command in which a coordinator reports its retention settings.
+func (s *State) reportRetention(sender ID, m *build.Retain) build.Outcome {
 	stays := func(id ID) bool {
 		member := s.membership.find(id)
 		return member != nil && member.Standing != StandingLeaving

@@ -53,7 +53,7 @@ func (n snapshot) version() uint8 {
 		return snapshotVersionSecure
 	case s.Rules().Has(build.RuleInvitedBidders):
 		return snapshotVersionGrowth
-	case s.rules.newer():
+	case s.rules.laterThanFirst():
 		return snapshotVersionRules
 	}
 	return snapshotVersion

@@ -13,16 +13,16 @@ type Submission struct {
 // Submission checks a submitted build. Both Apply and the coordinator that receives the submission call
 // this method, so that they give the same answer.
 func (s *State) Submission(sender ID, request [16]byte, t *build.Terms) Submission {
-	return s.judge(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
+	return s.classifySubmission(sender, request, t, func() build.Outcome { return s.CheckSubmit(sender, t) })
 }
 
 func (j *Submission) makesBuild() bool {
 	return j.Outcome.Code == build.Done && !j.Taken && !j.Answered
 }
 
-// judge decides whether a submission is a duplicate, is refused, is a cache hit, or needs a new build. It
+// classifySubmission decides whether a submission is a duplicate, is refused, is a cache hit, or needs a new build. It
 // calls check to validate the submission, except for a duplicate.
-func (s *State) judge(requester ID, request [16]byte, t *build.Terms, check func() build.Outcome) Submission {
+func (s *State) classifySubmission(requester ID, request [16]byte, t *build.Terms, check func() build.Outcome) Submission {
 	id := build.BuildID(s.cluster, requester, request, t)
 	if _, ok := s.Build(id); ok {
 		return Submission{Outcome: build.Outcome{Subject: id}, Taken: true}
@@ -43,20 +43,20 @@ func (s *State) submit(sender ID, request [16]byte, t *build.Terms) build.Outcom
 	if !judged.makesBuild() {
 		return judged.Outcome
 	}
-	return s.take(sender, request, t, nil)
+	return s.createBuild(sender, request, t, nil)
 }
 
-// take creates a build. order is the standing order that the build is submitted under, or nil if the
+// createBuild creates a build. order is the standing order that the build is submitted under, or nil if the
 // requester signed the terms.
-func (s *State) take(requester ID, request [16]byte, t *build.Terms, order *build.StandingOrder) build.Outcome {
+func (s *State) createBuild(requester ID, request [16]byte, t *build.Terms, order *build.StandingOrder) build.Outcome {
 	pool, _ := s.markets.pool(t.Pool)
 	e, done := s.env(pool)
 	defer done()
 	b := build.Take(e, requester, s.participants.operatorOf(requester), request, t, s.builds.submitted())
 	if order != nil {
-		s.orders.submitted(order, b)
+		s.orders.recordSubmitted(order, b)
 	}
-	s.jobs.submitted(b)
+	s.jobs.recordSubmitted(b)
 	s.builds.add(b)
 	s.changed(b)
 	return build.Outcome{Subject: b.ID}
@@ -94,7 +94,7 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 	if out := s.roomForBuild(); out.Code != build.Done {
 		return out
 	}
-	return build.Acceptable(s.reading(pool), requester, s.participants.operatorOf(requester), t)
+	return build.Acceptable(s.readOnlyEnv(pool), requester, s.participants.operatorOf(requester), t)
 }
 
 func keyMissing() build.Outcome {
@@ -112,7 +112,7 @@ func (s *State) ProspectAfter(d build.Departure, t *build.Terms) build.Prospect 
 	if out.Code != build.Done {
 		return build.Prospect{Obstacle: out}
 	}
-	e := s.reading(pool)
+	e := s.readOnlyEnv(pool)
 	d.Suppose(e)
 	p := e.Prospect(t)
 	switch full := s.roomForBuild(); {
@@ -151,7 +151,7 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 	if _, ok := s.participants.account(s.jobs.principal(requester)); !ok {
 		return nil, build.Refuse(build.CodeUnknownAccount, "the requester has no account")
 	}
-	if pool.Lane == build.LaneHouse && !s.insider(requester) {
+	if pool.Lane == build.LaneHouse && !s.mayUsePrivatePools(requester) {
 		return nil, s.privateRefusal(requester, "requester")
 	}
 	return pool, build.Outcome{}
@@ -186,7 +186,7 @@ func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 	if !ok || !t.Cached {
 		return nil, false
 	}
-	b, ok := s.builds.answering(requester, t)
+	b, ok := s.builds.lookUpCached(requester, t)
 	ok = ok && b.Answers(t, pool.Lane == build.LaneHouse) && !b.Stopped(pool)
 	if !ok || !s.Rules().Has(build.RuleCacheKnowsTools) {
 		return b, ok

@@ -13,11 +13,11 @@ type queue struct {
 	allotted  map[ID][]*build.Build // builds that are assigned to a worker but have not begun, by worker, in queue order
 	committed []*build.Build        // builds that wait for their validators to be drawn, in order of submission
 	auctioned int                   // number of builds that are dispatched but not yet awarded; each needs one worker
-	places    map[ID]place          // the part of the queue that each build is in
+	places    map[ID]queuePosition  // the part of the queue that each build is in
 }
 
-// place identifies the part of a pool's queue that a build is in.
-type place struct {
+// queuePosition identifies the part of a pool's queue that a build is in.
+type queuePosition struct {
 	part   queuePart
 	worker ID // set only for an allotted build
 }
@@ -32,21 +32,23 @@ const (
 	partAuctioned
 )
 
-func placeOf(b *build.Build) place {
+func placeOf(b *build.Build) queuePosition {
 	switch {
 	case b.State == build.Queued && b.Dispatched, b.State == build.Bidding, b.State == build.Revealing:
-		return place{part: partAuctioned}
+		return queuePosition{part: partAuctioned}
 	case b.State == build.Queued && b.Allotted != ID{}:
-		return place{partAllotted, b.Allotted}
+		return queuePosition{partAllotted, b.Allotted}
 	case b.State == build.Queued:
-		return place{part: partWaiting}
+		return queuePosition{part: partWaiting}
 	case b.State == build.Committed:
-		return place{part: partCommitted}
+		return queuePosition{part: partCommitted}
 	}
-	return place{}
+	return queuePosition{}
 }
 
-func newQueue() *queue { return &queue{allotted: map[ID][]*build.Build{}, places: map[ID]place{}} }
+func newQueue() *queue {
+	return &queue{allotted: map[ID][]*build.Build{}, places: map[ID]queuePosition{}}
+}
 
 // queue returns a pool's queue, or an empty one if the pool never had a build. The queue's lists are valid
 // only until a build changes, so clone a list to keep it.
@@ -79,9 +81,9 @@ func (q *queue) set(b *build.Build) {
 	}
 	switch was.part {
 	case partWaiting:
-		q.waiting = without(q.waiting, b, inQueue)
+		q.waiting = without(q.waiting, b, compareQueueOrder)
 	case partAllotted:
-		if q.allotted[was.worker] = without(q.allotted[was.worker], b, inQueue); len(q.allotted[was.worker]) == 0 {
+		if q.allotted[was.worker] = without(q.allotted[was.worker], b, compareQueueOrder); len(q.allotted[was.worker]) == 0 {
 			delete(q.allotted, was.worker)
 		}
 	case partCommitted:
@@ -94,9 +96,9 @@ func (q *queue) set(b *build.Build) {
 	case partNone:
 		delete(q.places, b.ID)
 	case partWaiting:
-		q.waiting = with(q.waiting, b, inQueue)
+		q.waiting = with(q.waiting, b, compareQueueOrder)
 	case partAllotted:
-		q.allotted[is.worker] = with(q.allotted[is.worker], b, inQueue)
+		q.allotted[is.worker] = with(q.allotted[is.worker], b, compareQueueOrder)
 	case partCommitted:
 		q.committed = with(q.committed, b, bySubmission)
 	case partAuctioned:
@@ -104,9 +106,9 @@ func (q *queue) set(b *build.Build) {
 	}
 }
 
-// inQueue compares builds by their order in the queue. The sort keys of a build
+// compareQueueOrder compares builds by their order in the queue. The sort keys of a build
 // never change.
-func inQueue(a, b *build.Build) int {
+func compareQueueOrder(a, b *build.Build) int {
 	switch {
 	case a.Before(b):
 		return -1

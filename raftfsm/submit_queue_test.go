@@ -28,10 +28,10 @@ func queuesTrue(s *State) error {
 				want.auctioned++
 			}
 		}
-		slices.SortFunc(want.waiting, inQueue)
+		slices.SortFunc(want.waiting, compareQueueOrder)
 		slices.SortFunc(want.committed, bySubmission)
 		for _, list := range want.allotted {
-			slices.SortFunc(list, inQueue)
+			slices.SortFunc(list, compareQueueOrder)
 		}
 		got := s.builds.queue(pool.Name)
 		if !slices.Equal(got.waiting, want.waiting) || !slices.Equal(got.committed, want.committed) || got.auctioned != want.auctioned || len(got.allotted) != len(want.allotted) {
@@ -45,13 +45,13 @@ func queuesTrue(s *State) error {
 		}
 	}
 	for _, b := range s.builds.liveInOrder() {
-		if _, in := slices.BinarySearchFunc(s.builds.moving, b, bySubmission); in != moves(b) {
+		if _, in := slices.BinarySearchFunc(s.builds.moving, b, bySubmission); in != isActive(b) {
 			return fmt.Errorf("build %x is %v, and that it moves is said to be %v", b.ID[:4], b.State, in)
 		}
 		pool, _ := s.Pool(b.Terms.Pool)
 		_, demands := b.Demand(pool.Lane)
 		_, acts := b.Act()
-		if !moves(b) && (demands || acts || len(b.OpenNow()) > 0) {
+		if !isActive(b) && (demands || acts || len(b.OpenNow()) > 0) {
 			return fmt.Errorf("build %x only waits, and asks for something", b.ID[:4])
 		}
 		if (demands || acts || len(b.OpenNow()) > 0) && !slices.Contains(s.builds.coordinated(), b) {

@@ -141,18 +141,18 @@ func (os *standingOrders) removeAll(owner ID) {
 	}
 }
 
-// submitted records that b was submitted under the order o. The build's budget counts against the order's
+// recordSubmitted records that b was submitted under the order o. The build's budget counts against the order's
 // spending limit until the build settles.
-func (os *standingOrders) submitted(o *build.StandingOrder, b *build.Build) {
+func (os *standingOrders) recordSubmitted(o *build.StandingOrder, b *build.Build) {
 	b.Order = o.ID
 	o.Builds++
 	o.Held += b.Terms.Budget
 	os.changed(o)
 }
 
-// settled adds a settled build's cost to the spending of its standing order, and releases the rest of the build's
+// recordSettled adds a settled build's cost to the spending of its standing order, and releases the rest of the build's
 // budget.
-func (os *standingOrders) settled(b *build.Build) {
+func (os *standingOrders) recordSettled(b *build.Build) {
 	if o := os.byID[b.Order]; o != nil {
 		o.Builds--
 		o.Held -= b.Terms.Budget
@@ -247,7 +247,7 @@ func (s *State) SubmissionFor(sender ID, request [16]byte, m *build.SubmitFor) S
 	case o == nil:
 		return Submission{Outcome: noSuchOrder()}
 	}
-	return s.judge(o.Owner, request, &m.Terms, func() build.Outcome { return s.checkSubmitFor(o, &m.Terms) })
+	return s.classifySubmission(o.Owner, request, &m.Terms, func() build.Outcome { return s.checkSubmitFor(o, &m.Terms) })
 }
 
 func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Outcome {
@@ -260,11 +260,11 @@ func (s *State) checkSubmitFor(o *build.StandingOrder, t *build.Terms) build.Out
 	if !ok {
 		to = pool // t.Pool does not exist; checkSubmit reports that below
 	}
-	params, ceiling := &s.genesis.Params, s.markets.change(to.Name).Ceilings[o.ID]
+	params, ceiling := &s.genesis.Params, s.markets.changesOf(to.Name).Ceilings[o.ID]
 	if ceiling.Set && params.Prices(to).Above(ceiling) {
 		return build.Refuse(build.CodeNotAllowed, "the fees of pool %s have risen since the token was made: see gavel pool show %[1]s, and make a new token with gavel keys token", to.Name)
 	}
-	if err := o.Covers(t, params, s.markets.change(pool.Name).Ceilings[o.ID].In(pool), ceiling.In(to), &table); err != nil {
+	if err := o.Covers(t, params, s.markets.changesOf(pool.Name).Ceilings[o.ID].In(pool), ceiling.In(to), &table); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	if pool.Lane == build.LaneHouse && to.Lane != build.LaneHouse {
@@ -285,7 +285,7 @@ func (s *State) submitFor(sender ID, request [16]byte, m *build.SubmitFor) build
 		return judged.Outcome
 	}
 	o := s.orders.order(m.Order)
-	return s.take(o.Owner, request, &m.Terms, o)
+	return s.createBuild(o.Owner, request, &m.Terms, o)
 }
 
 // OnBehalf returns the id that counts as a command's sender for request quotas and duplicate detection.

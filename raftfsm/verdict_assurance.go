@@ -26,7 +26,7 @@ func (s *State) wantsAnotherDraw(b *build.Build, row int, o assurance.Order) boo
 		return false
 	}
 	pool, ok := s.markets.pool(b.Terms.Pool)
-	return !ok || !b.NarrowedAgain(s.reading(pool))
+	return !ok || !b.NarrowedAgain(s.readOnlyEnv(pool))
 }
 
 // meets returns nil if a row of b's result is still valid and meets the requirements o. Unlike MeetsRow, it adds no
@@ -37,7 +37,7 @@ func (s *State) meets(b *build.Build, row int, o assurance.Order) error {
 	if b.State == build.Settled && !s.KnowsWithdrawalsSince(b.SettledAt) {
 		a.Withdrawn = true // the result may have been withdrawn so long ago that the state no longer lists it
 	}
-	if s.otherProfile(b) {
+	if s.hasOtherProfile(b) {
 		return assurance.ErrProfile
 	}
 	if pool, ok := s.markets.pool(b.Terms.Pool); ok && a.Image == "" {

@@ -64,12 +64,12 @@ func (s *State) CheckChallenge(sender ID, m *build.Challenge) (*build.Claim, bui
 	if s.builds.contested(claim.Build) {
 		return nil, build.Refuse(build.CodeExists, "this result is under challenge already")
 	}
-	return claim, s.certified(claim, m)
+	return claim, s.checkCertified(claim, m)
 }
 
-// certified checks that the group has signed the challenged transcript, with the current group key or a
+// checkCertified checks that the group has signed the challenged transcript, with the current group key or a
 // former one.
-func (s *State) certified(claim *build.Claim, m *build.Challenge) build.Outcome {
+func (s *State) checkCertified(claim *build.Claim, m *build.Challenge) build.Outcome {
 	if !s.groupKeys.known(claim.GroupKey) {
 		return build.Refuse(build.CodeRefused, "the build was certified under a group key that this farm does not know or no longer keeps")
 	}
@@ -87,6 +87,6 @@ func (s *State) certified(claim *build.Claim, m *build.Challenge) build.Outcome 
 // log records the withdrawal.
 func (s *State) withdraw(b *build.Build, panel ID) {
 	item := s.withdrawals.add(b, panel)
-	s.builds.retract(item.Build)
-	s.evidence.leave(Item{Withdrawal: item})
+	s.builds.removeFromCache(item.Build)
+	s.evidence.addItem(Item{Withdrawal: item})
 }

@@ -62,7 +62,7 @@ func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) b
 			}
 		}
 	}
-	f, _ := s.reading(pool).Field(&build.Terms{Platform: build.PlatformHost, Validators: validators}, ID{}, "", func(*build.Worker) escrow.Credits { return 0 })
+	f, _ := s.readOnlyEnv(pool).Field(&build.Terms{Platform: build.PlatformHost, Validators: validators}, ID{}, "", func(*build.Worker) escrow.Credits { return 0 })
 	return f.Classes.Domains == 0 || slices.Contains(f.Classes.Of, class)
 }
 

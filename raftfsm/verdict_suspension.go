@@ -74,9 +74,9 @@ func (ps *participants) reinstate(m *build.Reinstate) build.Outcome {
 	return build.Outcome{Subject: m.Worker}
 }
 
-// standsBy reports whether w should get no work in a private pool because w is suspended. It returns false
+// skipsSuspended reports whether w should get no work in a private pool because w is suspended. It returns false
 // if the pool has no other usable worker, because a suspended worker is then used as a last resort.
-func (s *State) standsBy(pool *build.Pool, w *build.Worker) bool {
+func (s *State) skipsSuspended(pool *build.Pool, w *build.Worker) bool {
 	if pool.Lane != build.LaneHouse || !s.Suspended(w.ID) {
 		return false
 	}

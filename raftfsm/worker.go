@@ -22,14 +22,14 @@ func (ps *participants) peek(id ID) *build.Worker { return ps.workers[id] }
 // everyWorker returns all workers, sorted by id. The list must not be changed.
 func (ps *participants) everyWorker() []*build.Worker { return ps.roster }
 
-// serving returns the workers that serve a pool, sorted by id.
-func (ps *participants) serving(pool *build.Pool) []*build.Worker {
+// workersOfPool returns the workers that serve a pool, sorted by id.
+func (ps *participants) workersOfPool(pool *build.Pool) []*build.Worker {
 	return servingIn(ps.roster, pool)
 }
 
-// servingByDomain returns the workers that serve a pool, sorted by domain and then by id. A worker's
+// workersOfPoolByDomain returns the workers that serve a pool, sorted by domain and then by id. A worker's
 // domain is its operator or its machine, depending on pool.Domain.
-func (ps *participants) servingByDomain(pool *build.Pool) []*build.Worker {
+func (ps *participants) workersOfPoolByDomain(pool *build.Pool) []*build.Worker {
 	return servingIn(ps.inDomains[pool.Domain], pool)
 }
 
@@ -61,7 +61,7 @@ func (ps *participants) register(id ID, m *build.Register, rules build.Rules) bu
 		return build.Outcome{Subject: id}
 	}
 	for _, p := range ps.markets.all() {
-		if (p.Name == m.Pool || p.Shares == m.Pool) && len(ps.serving(p)) >= build.MaxWorkers && !(rules.Has(build.RuleAttendance) && ps.attendance.makeRoom(ps.serving(p))) {
+		if (p.Name == m.Pool || p.Shares == m.Pool) && len(ps.workersOfPool(p)) >= build.MaxWorkers && !(rules.Has(build.RuleAttendance) && ps.attendance.makeRoom(ps.workersOfPool(p))) {
 			return build.Refuse(build.CodeBusy, "pool %q has reached its limit of %d workers", p.Name, build.MaxWorkers)
 		}
 	}
@@ -97,7 +97,7 @@ func (ps *participants) mayJoin(id ID, pool *build.Pool, m *build.Register) buil
 	if m.Slots < 1 || m.Slots > 1024 || m.Stake < 0 {
 		return build.Refuse(build.CodeMalformed, "the worker has %d slots and a stake of %s credits: want 1 to 1024 slots and a stake of at least 0", m.Slots, m.Stake)
 	}
-	if pool.Lane == build.LaneHouse && m.Stake != 0 && !ps.markets.sells(pool) {
+	if pool.Lane == build.LaneHouse && m.Stake != 0 && !ps.markets.sharedWithPricedPool(pool) {
 		return build.Refuse(build.CodeRefused, "a private pool takes no stake")
 	}
 	admitted, ok := ps.operators[m.Operator]
@@ -107,7 +107,7 @@ func (ps *participants) mayJoin(id ID, pool *build.Pool, m *build.Register) buil
 	if !pool.TakesOperator(m.Operator) {
 		return build.Refuse(build.CodeNotAllowed, "pool %q does not accept operator %q", pool.Name, m.Operator)
 	}
-	if out := ps.keepsOut(pool, m.Operator); out.Code != build.Done {
+	if out := ps.refuseOutsider(pool, m.Operator); out.Code != build.Done {
 		return out
 	}
 	member, ok := admitted.Member(id)
@@ -156,8 +156,8 @@ func inserted(list []*build.Worker, w *build.Worker, compare func(a, b *build.Wo
 	return slices.Insert(list, at, w)
 }
 
-// offer updates a worker's platforms, minimum fee and draining state.
-func (ps *participants) offer(w *build.Worker, m *build.Update) build.Outcome {
+// setOffer updates a worker's platforms, minimum fee and draining state.
+func (ps *participants) setOffer(w *build.Worker, m *build.Update) build.Outcome {
 	if out := offerable(m.Platforms, m.MinFee); out.Code != build.Done {
 		return out
 	}

@@ -107,8 +107,8 @@ func (at *attendance) presenceOf(worker ID) Presence {
 
 func (at *attendance) gone(worker ID) bool { return at.away[worker] && at.byWorker[worker].Gone }
 
-// left reports whether a worker is gone or its record has expired.
-func (at *attendance) left(worker ID) bool { p := at.presenceOf(worker); return p.Gone || p.Expired }
+// hasLeft reports whether a worker is gone or its record has expired.
+func (at *attendance) hasLeft(worker ID) bool { p := at.presenceOf(worker); return p.Gone || p.Expired }
 
 // change edits a worker's record, and marks the worker Draining if it should get no new work. Leaving does
 // not drain a leased worker, because it must serve the lease holder for the whole period. Such a worker
@@ -163,8 +163,8 @@ func (at *attendance) reportHealth(worker ID, m *build.Health) build.Outcome {
 
 func (at *attendance) sickness(worker ID) build.Sickness { return at.presenceOf(worker).Sickness }
 
-// offered records whether a worker has asked to drain.
-func (at *attendance) offered(worker ID, drains bool) {
+// setDrains records whether a worker has asked to drain.
+func (at *attendance) setDrains(worker ID, drains bool) {
 	if at.byWorker[worker] != nil {
 		at.change(worker, func(p *Presence) { p.Drains = drains })
 	}
@@ -174,14 +174,14 @@ func (at *attendance) offered(worker ID, drains bool) {
 // reusable invitation, and that invitation has reached its limit of workers.
 func (at *attendance) mayReturn(worker ID) build.Outcome {
 	if p := at.presenceOf(worker); p.Gone && !p.Expired && !at.participants.suspended(worker) {
-		return at.roomUnder(p.Invitation)
+		return at.checkInvitationLimit(p.Invitation)
 	}
 	return build.Outcome{}
 }
 
-// heard marks a worker as present after it has sent a command, and ends any roll call. A worker that has announced its
+// markPresent marks a worker as present after it has sent a command, and ends any roll call. A worker that has announced its
 // shutdown becomes present only by registering again.
-func (at *attendance) heard(worker ID, registered bool) {
+func (at *attendance) markPresent(worker ID, registered bool) {
 	p := at.byWorker[worker]
 	if p == nil || p.Expired || !registered && (p.Goodbye || !p.Gone && !p.Called()) || at.mayReturn(worker).Code != build.Done {
 		return
@@ -196,7 +196,7 @@ func (at *attendance) heard(worker ID, registered bool) {
 func (at *attendance) arrive(worker ID, m *build.Arrive) build.Outcome {
 	if at.presenceOf(worker).Process != m.Process {
 		at.change(worker, func(p *Presence) { p.Process, p.Starts, p.Sickness = m.Process, p.Starts+1, build.Healthy })
-		at.heard(worker, true)
+		at.markPresent(worker, true)
 	}
 	return build.Outcome{Subject: worker}
 }
@@ -216,14 +216,14 @@ func (at *attendance) leave(worker ID, m *build.Leave) (drains bool, out build.O
 		drains = !p.Leaving
 	default:
 		at.change(worker, func(p *Presence) { p.Leaving, p.Goodbye = true, true })
-		at.depart(worker)
+		at.markGone(worker)
 	}
 	return drains, build.Outcome{Subject: worker}
 }
 
-// call starts a roll call (a liveness check) of the listed workers, except those that are gone. The workers must answer
+// startRollCall starts a roll call (a liveness check) of the listed workers, except those that are gone. The workers must answer
 // within the given number of milliseconds.
-func (at *attendance) call(m *build.RollCall, within int64) build.Outcome {
+func (at *attendance) startRollCall(m *build.RollCall, within int64) build.Outcome {
 	if m.Closed {
 		within = min(within, closedAnswerMillis)
 	}
@@ -235,9 +235,9 @@ func (at *attendance) call(m *build.RollCall, within int64) build.Outcome {
 	return build.Outcome{}
 }
 
-// depart marks a worker as gone. If the worker joined with a reusable invitation, depart also schedules
+// markGone marks a worker as gone. If the worker joined with a reusable invitation, depart also schedules
 // the worker's record to expire after ForgetMillis.
-func (at *attendance) depart(worker ID) {
+func (at *attendance) markGone(worker ID) {
 	at.went = true
 	at.change(worker, func(p *Presence) {
 		if p.Gone || p.Expired {

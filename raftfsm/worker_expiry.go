@@ -29,11 +29,11 @@ func (s *State) expireWorkers() {
 			}
 			// A recovery can lose the newest entries, including a payout that the bank has already made to this
 			// worker. So the record stays until the treasurer has booked the lost payouts.
-			if involved[id] || s.membership.awaitsBooks() || !s.closeWorker(&p) {
+			if involved[id] || s.membership.awaitsReconciliation() || !s.closeWorker(&p) {
 				s.attendance.change(id, func(p *Presence) { p.Due = s.now + closeMillis })
 			}
 		case !p.Gone:
-			s.attendance.depart(id)
+			s.attendance.markGone(id)
 		case s.participants.suspended(id): // the record stays until the admin reinstates or removes the worker
 			s.attendance.change(id, func(p *Presence) { p.Due = 0 })
 		default:
@@ -80,14 +80,14 @@ func (bs *builds) involved(since int64) map[ID]bool {
 // no longer counts towards worker limits.
 func (at *attendance) expire(worker ID) {
 	if !at.presenceOf(worker).Expired {
-		at.participants.release(worker)
+		at.participants.releaseName(worker)
 		at.change(worker, func(p *Presence) { p.Expired, p.Due = true, at.now+closeMillis })
 	}
 }
 
-// yields reports whether a worker's record may be expired early, to free its name or to make room for a
+// mayExpireEarly reports whether a worker's record may be expired early, to free its name or to make room for a
 // new worker.
-func (at *attendance) yields(worker ID) bool {
+func (at *attendance) mayExpireEarly(worker ID) bool {
 	a, ok := at.participants.account(worker)
 	if !ok || a.Role != escrow.Worker || a.Founder || at.presenceOf(worker).Expired {
 		return false
@@ -99,22 +99,22 @@ func (at *attendance) yields(worker ID) bool {
 // expired early, and returns zero if there are none.
 func (at *attendance) longestGone(among []ID) (worker ID) {
 	for _, id := range among {
-		if at.yields(id) && (worker == ID{} || at.presenceOf(id).Since < at.presenceOf(worker).Since) {
+		if at.mayExpireEarly(id) && (worker == ID{} || at.presenceOf(id).Since < at.presenceOf(worker).Since) {
 			worker = id
 		}
 	}
 	return worker
 }
 
-// displaced returns the gone worker of an operator that must make way for a new worker, or zero. It
+// workerToDisplace returns the gone worker of an operator that must make way for a new worker, or zero. It
 // prefers the worker that has the requested name. Otherwise it picks a worker only if the operator has
 // reached its worker limit. A new worker with a reusable invitation cannot take the name of a worker that
 // was invited individually.
-func (at *attendance) displaced(operator *build.Admit, name string, reusable bool) ID {
+func (at *attendance) workerToDisplace(operator *build.Admit, name string, reusable bool) ID {
 	var all, short []ID // short lists the workers that joined with reusable invitations
 	for _, m := range operator.Members {
 		passing := at.presenceOf(m.Account).Invitation != ID{}
-		if at.participants.name(m.Account) == name && at.yields(m.Account) && (passing || !reusable) {
+		if at.participants.name(m.Account) == name && at.mayExpireEarly(m.Account) && (passing || !reusable) {
 			return m.Account
 		}
 		all = append(all, m.Account)
@@ -150,10 +150,10 @@ func (at *attendance) makeRoom(workers []*build.Worker) bool {
 	return first != ID{}
 }
 
-// release removes a worker from its operator's member list and renames its account, so that the name is
+// releaseName removes a worker from its operator's member list and renames its account, so that the name is
 // free again. The build.Worker record keeps the old name, because the worker's signed statements contain
 // that name.
-func (ps *participants) release(worker ID) {
+func (ps *participants) releaseName(worker ID) {
 	if operator := ps.operators[ps.owners.accounts[worker]]; operator != nil {
 		ps.setMembers(operator.Without(worker))
 	}
@@ -185,7 +185,7 @@ func (s *State) closeWorker(p *Presence) bool {
 	s.profiles.state(id, build.Sandbox{})
 	s.attendance.forget(id)
 	s.orders.endAll(id)
-	if s.ledger.Empty(id) && len(s.keyrings.events(id)) == 0 && !s.books.knows(id) && !s.participants.sponsors(id) {
+	if s.ledger.Empty(id) && len(s.keyrings.events(id)) == 0 && !s.books.needsAccount(id) && !s.participants.isSponsor(id) {
 		s.orders.removeAll(id)
 		s.participants.writeOff(id)
 		s.participants.close(id)
@@ -205,7 +205,7 @@ func (ps *participants) payOff(worker, payee ID) {
 	if payee != (ID{}) {
 		freed = a.Stake
 	}
-	ps.recall(worker, freed)
+	ps.releaseStake(worker, freed)
 	if fine := min(ps.owed(worker), a.Available+freed); fine > 0 {
 		ps.move("debt", worker, ps.treasury, fine)
 		ps.reduceDebt(worker, fine)
@@ -237,8 +237,8 @@ func (ps *participants) deregister(id ID) {
 	}
 }
 
-// sponsors reports whether any worker still owes the account a loan.
-func (ps *participants) sponsors(account ID) bool {
+// isSponsor reports whether any worker still owes the account a loan.
+func (ps *participants) isSponsor(account ID) bool {
 	for _, l := range ps.loans { // any match is enough, so the order does not matter
 		if l.Sponsor == account {
 			return true
@@ -255,8 +255,8 @@ func (ps *participants) writeOff(id ID) {
 	ps.touch(kindDebt, id)
 }
 
-// knows reports whether an account must be kept because it is the treasurer's, has made a transfer or payout, or owes
+// needsAccount reports whether an account must be kept because it is the treasurer's, has made a transfer or payout, or owes
 // an overpayment. Keeping it ensures that a payment's sequence number is never used twice.
-func (bk *treasuryBooks) knows(account ID) bool {
+func (bk *treasuryBooks) needsAccount(account ID) bool {
 	return bk.spenders[account] != nil || bk.treasurer() == account || bk.overpaidTo(account) > 0
 }

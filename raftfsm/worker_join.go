@@ -21,15 +21,15 @@ func (s *State) joinWorker(id ID, m *build.JoinWorker) build.Outcome {
 	return s.withInvitation(&m.Proof, escrow.Worker, id, func() build.Outcome {
 		v := &m.Proof.Invitation
 		if !s.attendance.isReusable(v.ID()) {
-			return s.participants.welcome(id, m, s.Rules(), false)
+			return s.participants.admitInvited(id, m, s.Rules(), false)
 		}
 		pool, _ := s.markets.pool(v.Pool)
-		out := cmp.Or(s.attendance.roomUnder(v.ID()), s.markets.countsOperators(pool))
+		out := cmp.Or(s.attendance.checkInvitationLimit(v.ID()), s.markets.checkCountsOperators(pool))
 		if out.Code != build.Done {
 			return out
 		}
-		if out = s.participants.welcome(id, m, s.Rules(), true); out.Code == build.Done {
-			s.attendance.joined(id, v.ID())
+		if out = s.participants.admitInvited(id, m, s.Rules(), true); out.Code == build.Done {
+			s.attendance.recordJoin(id, v.ID())
 		}
 		return out
 	})
@@ -41,15 +41,15 @@ func (ps *participants) admitted(id ID, operator, machine string) bool {
 	return ok && member.Machine == machine
 }
 
-// welcome opens an invited worker's account, adds the worker to its operator and lends the worker its
+// admitInvited opens an invited worker's account, adds the worker to its operator and lends the worker its
 // stake. It does all of that or nothing. If the name is taken or the operator has reached its worker
 // limit, welcome may make room by expiring one of the operator's gone workers.
-func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules, reusable bool) build.Outcome {
+func (ps *participants) admitInvited(id ID, m *build.JoinWorker, rules build.Rules, reusable bool) build.Outcome {
 	v := &m.Proof.Invitation
 	pool, known := ps.markets.pool(v.Pool)
 	operator, yielding := ps.invitedOperator(v, rules), ID{}
 	if rules.Has(build.RuleAttendance) {
-		yielding = ps.attendance.displaced(operator, m.Name, reusable)
+		yielding = ps.attendance.workerToDisplace(operator, m.Name, reusable)
 	}
 	if yielding != (ID{}) {
 		operator = operator.Without(yielding)
@@ -67,7 +67,7 @@ func (ps *participants) welcome(id ID, m *build.JoinWorker, rules build.Rules, r
 	case !room:
 		return build.Refuse(build.CodeRefused, "operator %q has reached its limit of %d keys", v.Operator, len(members.Members)-1)
 	}
-	if out := cmp.Or(ps.keepsOut(pool, v.Operator), ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake), ps.mayOpen(id, m.Key, m.Name, yielding)); out.Code != build.Done {
+	if out := cmp.Or(ps.refuseOutsider(pool, v.Operator), ps.mayAdmit(members), ps.mayLend(v.Sponsor, v.Stake), ps.checkKeyAndName(id, m.Key, m.Name, yielding)); out.Code != build.Done {
 		return out
 	}
 	if yielding != (ID{}) {
@@ -100,14 +100,14 @@ const (
 func (s *State) setReusable(m *build.Reusable) build.Outcome {
 	v := &m.Invitation
 	id := v.ID()
-	_, spent := s.invitations.user(id)
+	_, spent := s.invitations.usedBy(id)
 	pool, known := s.markets.pool(v.Pool)
 	payee, _ := s.participants.account(m.Payee)
 	switch {
 	case v.Cluster != s.cluster:
 		return build.Refuse(build.CodeNotAllowed, "the invitation is for cluster %x, but this is cluster %x", v.Cluster[:8], s.cluster[:8])
 	case m.AtOnce == 0:
-		out := s.invitations.room("invitations")
+		out := s.invitations.checkCapacity("invitations")
 		if out.Code == build.Done {
 			s.invitations.add(id, s.adminID(), v.ExpiresWallMillis)
 			out.Subject = id
@@ -126,17 +126,17 @@ func (s *State) setReusable(m *build.Reusable) build.Outcome {
 	case m.Payee != (ID{}) && m.Payee != s.treasury && (payee == nil || payee.Role == escrow.Worker || s.jobs.principal(m.Payee) != m.Payee):
 		return build.Refuse(build.CodeUnknownAccount, "the payee needs a permanent account that is not a worker's")
 	}
-	if out := cmp.Or(s.participants.keepsOut(pool, v.Operator), s.markets.countsOperators(pool)); out.Code != build.Done {
+	if out := cmp.Or(s.participants.refuseOutsider(pool, v.Operator), s.markets.checkCountsOperators(pool)); out.Code != build.Done {
 		return out
 	}
 	return s.attendance.addReusable(id, m)
 }
 
-// countsOperators checks that a reusable invitation is safe for pool. It returns a refusal if the pool's
+// checkCountsOperators checks that a reusable invitation is safe for pool. It returns a refusal if the pool's
 // workers would serve a priced pool that counts each machine, rather than each operator, as an independent
 // party. Whoever holds a reusable invitation chooses the machine names. In such a pool, one person could
 // therefore pose as both the builder and all validators of a build.
-func (ms *markets) countsOperators(pool *build.Pool) build.Outcome {
+func (ms *markets) checkCountsOperators(pool *build.Pool) build.Outcome {
 	for _, p := range ms.all() {
 		if (p.Name == pool.Name || p.Shares == pool.Name) && !isPrivate(p) && p.Domain == build.DomainMachine {
 			return build.Refuse(build.CodeNotAllowed, "pool %q has prices and counts each machine as an independent party, so workers cannot join it with a reusable invitation: invite each one", p.Name)
@@ -172,9 +172,9 @@ func (at *attendance) workersOf(invitation ID) (all, holding int) {
 	return all, holding
 }
 
-// roomUnder refuses a new worker if its reusable invitation has reached its
+// checkInvitationLimit refuses a new worker if its reusable invitation has reached its
 // limit of workers.
-func (at *attendance) roomUnder(invitation ID) build.Outcome {
+func (at *attendance) checkInvitationLimit(invitation ID) build.Outcome {
 	if r := at.reusable[invitation]; r != nil {
 		if _, holding := at.workersOf(invitation); holding >= int(r.AtOnce) {
 			return build.Refuse(build.CodeBusy, "the invitation admits %d workers at once, and that many are present or suspended (gavel worker list): try again when a worker has left", r.AtOnce)
@@ -183,9 +183,9 @@ func (at *attendance) roomUnder(invitation ID) build.Outcome {
 	return build.Outcome{}
 }
 
-// joined records a worker that has joined with a reusable invitation. If the
+// recordJoin records a worker that has joined with a reusable invitation. If the
 // worker does not register within startMillis, it is marked gone.
-func (at *attendance) joined(worker, invitation ID) {
+func (at *attendance) recordJoin(worker, invitation ID) {
 	r := at.reusable[invitation]
 	at.change(worker, func(p *Presence) {
 		p.Invitation, p.ForgetMillis, p.Payee, p.Due = invitation, r.ForgetMillis, r.Payee, at.now+startMillis
@@ -204,11 +204,13 @@ func (at *attendance) dropReusable(valid func(id ID, v *build.JoinInvitation) bo
 	}
 }
 
-// admits reports whether an invitation has not expired and was neither used nor revoked.
-func (s *State) admits(id ID, v *build.JoinInvitation) bool { return s.admitsAt(s.wall, id, v) }
+// invitationValid reports whether an invitation has not expired and was neither used nor revoked.
+func (s *State) invitationValid(id ID, v *build.JoinInvitation) bool {
+	return s.admitsAt(s.wall, id, v)
+}
 
 func (s *State) admitsAt(wall int64, id ID, v *build.JoinInvitation) bool {
-	_, spent := s.invitations.user(id)
+	_, spent := s.invitations.usedBy(id)
 	return !spent && !s.invitations.expiredAt(wall, v.ExpiresWallMillis)
 }
 
@@ -222,7 +224,7 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 	return func() build.Outlook {
 		o, registered := build.Outlook{Empty: true}, map[ID]int{} // registered counts workers by invitation; a worker that has joined but not registered is still expected
 		var sick []*build.Worker
-		for _, w := range at.participants.serving(pool) {
+		for _, w := range at.participants.workersOfPool(pool) {
 			p := at.presenceOf(w.ID)
 			if p.Expired || at.keyrings.revoked(w.ID) {
 				continue
@@ -255,5 +257,5 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 // LacksWorkers reports whether a queued build cannot begin because too few of its pool's workers accept work.
 func (s *State) LacksWorkers(b *build.Build) bool {
 	pool, ok := s.markets.pool(b.Terms.Pool)
-	return ok && b.LacksWorkers(s.reading(pool))
+	return ok && b.LacksWorkers(s.readOnlyEnv(pool))
 }

@@ -19,7 +19,7 @@ func (s *State) applyAttendance(m *build.Command) (out build.Outcome, known bool
 	case m.Type == build.TypeRollCall && s.membership.find(m.Sender) == nil:
 		out = build.Refuse(build.CodeNotAllowed, "only a coordinator may do this")
 	case m.Type == build.TypeRollCall:
-		out = decoded(m, func(c *build.RollCall) build.Outcome { return s.attendance.call(c, s.LeaseMillis()) })
+		out = decoded(m, func(c *build.RollCall) build.Outcome { return s.attendance.startRollCall(c, s.LeaseMillis()) })
 	case s.participants.peek(m.Sender) == nil:
 		out = build.Refuse(build.CodeNotAllowed, "only a registered worker may do this")
 	case m.Type == build.TypeArrive:
@@ -42,20 +42,20 @@ func (s *State) register(id ID, m *build.Register) build.Outcome {
 		return out
 	}
 	newcomer := s.participants.peek(id) == nil && s.participants.admitted(id, m.Operator, m.Machine)
-	s.followFirstWorkers(newcomer) // their time may be over, and then this worker is not among them
+	s.adaptPoolProfiles(newcomer) // their time may be over, and then this worker is not among them
 	out := s.participants.register(id, m, s.Rules())
 	if out.Code == build.Done {
-		s.attendance.heard(id, true)
+		s.attendance.markPresent(id, true)
 		s.profiles.state(id, m.Sandbox)
-		s.followFirstWorkers(false)
+		s.adaptPoolProfiles(false)
 	}
 	return out
 }
 
-// revoked marks a worker as gone after its key was revoked.
-func (s *State) revoked(account ID) {
+// markRevokedGone marks a worker as gone after its key was revoked.
+func (s *State) markRevokedGone(account ID) {
 	if a, ok := s.participants.account(account); ok && a.Role == escrow.Worker && s.Rules().Has(build.RuleAttendance) {
-		s.attendance.depart(account)
+		s.attendance.markGone(account)
 	}
 }
 
@@ -103,11 +103,11 @@ func hasPart(b *build.Build, worker ID) bool {
 	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) })
 }
 
-// relieveGone stops builds from waiting for workers that are gone. It runs at the end of an entry. In a private pool, a
+// stopWaitingForGone stops builds from waiting for workers that are gone. It runs at the end of an entry. In a private pool, a
 // gone worker loses its assignments at once. Other pools fine a worker for an unfinished assignment, so there the
 // worker keeps its assignments until they expire, and has time to restart. A worker that joined with a reusable
 // invitation and has announced its shutdown loses its assignments at once in every pool.
-func (s *State) relieveGone() {
+func (s *State) stopWaitingForGone() {
 	went, anyAway := s.attendance.takeWent()
 	if !anyAway {
 		return
@@ -145,16 +145,16 @@ func (s *State) relieveGone() {
 // pool and has enough other eligible workers.
 func (s *State) Needing(worker ID) (n int) {
 	for _, b := range s.builds.underWay() {
-		if hasPart(b, worker) || b.Verdict == 0 && b.State != build.Queued && b.Involves(worker) && !s.doesWithout(b) {
+		if hasPart(b, worker) || b.Verdict == 0 && b.State != build.Queued && b.Involves(worker) && !s.hasEnoughStaying(b) {
 			n++
 		}
 	}
 	return n
 }
 
-// doesWithout reports whether a build is in a private pool and has enough
+// hasEnoughStaying reports whether a build is in a private pool and has enough
 // eligible workers that are not leaving.
-func (s *State) doesWithout(b *build.Build) bool {
+func (s *State) hasEnoughStaying(b *build.Build) bool {
 	if pool, _ := s.markets.pool(b.Terms.Pool); !isPrivate(pool) {
 		return false
 	}

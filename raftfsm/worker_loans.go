@@ -98,7 +98,7 @@ func (ps *participants) repay(worker ID) {
 	a, _ := ps.ledger.Account(worker)
 	part := min(l.Amount, a.Available)
 	if recalled := min(l.Amount-part, a.Stake-ps.owed(worker)); recalled > 0 && ps.keyrings.revoked(worker) {
-		ps.recall(worker, recalled)
+		ps.releaseStake(worker, recalled)
 		part += recalled
 	}
 	if part == 0 {
@@ -111,8 +111,8 @@ func (ps *participants) repay(worker ID) {
 	ps.touch(kindLoan, worker)
 }
 
-// recall moves free stake to the available balance immediately.
-func (ps *participants) recall(worker ID, amount escrow.Credits) {
+// releaseStake moves free stake to the available balance immediately.
+func (ps *participants) releaseStake(worker ID, amount escrow.Credits) {
 	if amount > 0 {
 		id := ps.nextTransferID("recall", worker, worker)
 		must(ps.ledger.StakeWithdraw(id, worker, amount))

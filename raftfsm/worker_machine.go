@@ -102,5 +102,5 @@ func (s *State) Kind(worker ID) string { return s.participants.kindOf(worker) }
 
 // Census counts a pool's independent parties (operators or machines) for each machine kind.
 func (s *State) Census(pool *build.Pool) *build.Census {
-	return build.TakeCensus(s.genesis.Params.In(pool), pool, s.participants.serving(pool), s.participants.kindOf)
+	return build.TakeCensus(s.genesis.Params.In(pool), pool, s.participants.workersOfPool(pool), s.participants.kindOf)
 }

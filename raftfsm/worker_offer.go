@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// offered holds the parts of a worker's offer that the worker must not reduce while it is leased.
-type offered struct {
+// offerTerms holds the parts of a worker's offer that the worker must not reduce while it is leased.
+type offerTerms struct {
 	platforms []string
 	most      escrow.Credits // the most stake at risk for one build
 	leaving   escrow.Credits // stake that is being withdrawn
@@ -17,8 +17,8 @@ type offered struct {
 	room      build.Room
 }
 
-func (s *State) offered(w *build.Worker) offered {
-	return offered{w.Platforms, s.participants.accepts(w.ID), s.participants.unbondingStake(w.ID), build.ToolClass(w.Class), s.Sandbox(w.ID).Profiles, s.Sandbox(w.ID).Room}
+func (s *State) offered(w *build.Worker) offerTerms {
+	return offerTerms{w.Platforms, s.participants.stakeLimitOf(w.ID), s.participants.unbondingStake(w.ID), build.ToolClass(w.Class), s.Sandbox(w.ID).Profiles, s.Sandbox(w.ID).Room}
 }
 
 // changeOffer applies a command that may reduce a worker's offer. If a leased worker reduces its offer,
@@ -53,9 +53,9 @@ func (s *State) leaseFee(w *build.Worker) escrow.Credits {
 	return s.genesis.Params.ValidatorFee
 }
 
-// declare registers a worker. If a known worker changes its tools or its sandbox profiles, or reduces its resources,
+// registerOrChangeOffer registers a worker. If a known worker changes its tools or its sandbox profiles, or reduces its resources,
 // that counts as a change of its offer, which may end its lease (see changeOffer).
-func (s *State) declare(id ID, m *build.Register) build.Outcome {
+func (s *State) registerOrChangeOffer(id ID, m *build.Register) build.Outcome {
 	command := func() build.Outcome { return s.register(id, m) }
 	if w, ok := s.participants.worker(id); ok && (s.Rules().Has(build.RuleOneClass) && build.ToolClass(w.Class) != build.ToolClass(m.Class) ||
 		!slices.Equal(s.Sandbox(id).Profiles, m.Sandbox.Profiles) || m.Sandbox.Room.Below(s.Sandbox(id).Room)) {

@@ -119,7 +119,7 @@ func (s *State) WholeStake(worker ID) escrow.Credits {
 // StakeFor returns the stake that each worker of a pool needs for a build with terms t, assuming that all workers have
 // enough stake. The result is at least the build's maximum price, even if the pool has too few workers.
 func (s *State) StakeFor(pool *build.Pool, t *build.Terms) escrow.Credits {
-	f, _ := s.reading(pool).Field(t, ID{}, "", func(*build.Worker) escrow.Credits { return escrow.MaxCredits })
+	f, _ := s.readOnlyEnv(pool).Field(t, ID{}, "", func(*build.Worker) escrow.Credits { return escrow.MaxCredits })
 	return max(f.Stake, t.Reserve)
 }
 
@@ -135,8 +135,8 @@ func (l *stakeLimit) Code(c *wire.Coder) {
 	l.Most.Code(c)
 }
 
-// limit sets a worker's stake limit. A limit of 0 removes it.
-func (ps *participants) limit(w *build.Worker, m *build.Limit) build.Outcome {
+// setStakeLimit sets a worker's stake limit. A limit of 0 removes it.
+func (ps *participants) setStakeLimit(w *build.Worker, m *build.Limit) build.Outcome {
 	if m.Most < 0 || !m.Most.Valid() {
 		return build.Refuse(build.CodeMalformed, "the limit is %s credits, want at least 0", m.Most)
 	}
@@ -149,8 +149,8 @@ func (ps *participants) limit(w *build.Worker, m *build.Limit) build.Outcome {
 	return build.Outcome{Subject: w.ID}
 }
 
-// accepts returns the largest stake that a worker puts at risk for one build.
-func (ps *participants) accepts(worker ID) escrow.Credits {
+// stakeLimitOf returns the largest stake that a worker puts at risk for one build.
+func (ps *participants) stakeLimitOf(worker ID) escrow.Credits {
 	if l := ps.limits[worker]; l != nil {
 		return l.Most
 	}

@@ -73,8 +73,8 @@ func (b *CandleBid) Code(c *wire.Coder) {
 	}
 }
 
-// touches reports whether two ranges share a period or are adjacent.
-func (b CandleBid) touches(o CandleBid) bool {
+// overlapsOrAdjoins reports whether two ranges share a period or are adjacent.
+func (b CandleBid) overlapsOrAdjoins(o CandleBid) bool {
 	return int(b.First) <= int(o.Last)+1 && int(o.First) <= int(b.Last)+1
 }
 
@@ -122,7 +122,7 @@ func (k *CandleBook) Code(c *wire.Coder) {
 			return
 		}
 		for _, o := range k.Best[:i] {
-			if o.Bidder == b.Bidder && !b.touches(o) {
+			if o.Bidder == b.Bidder && !b.overlapsOrAdjoins(o) {
 				c.Refuse("a candle auction's bidder holds lease periods %d to %d and %d to %d, but one bidder's periods must have no gap", o.First, o.Last, b.First, b.Last)
 				return
 			}
@@ -149,7 +149,7 @@ func (k *CandleBook) Place(b CandleBid) error {
 		case order > 0 && at == len(k.Best):
 			at = i
 		}
-		if o.Bidder == b.Bidder && !b.touches(o) {
+		if o.Bidder == b.Bidder && !b.overlapsOrAdjoins(o) {
 			return fmt.Errorf("placing candle bid: %w: periods %d to %d would leave a gap next to periods %d to %d, which this bidder is winning", ErrRefused, b.First, b.Last, o.First, o.Last)
 		}
 	}
@@ -165,7 +165,7 @@ func (k *CandleBook) Place(b CandleBid) error {
 // stay unsold. At equal totals, the set with the lowest serialisation wins. The
 // serialisation is First, Last and Bidder of each bid, in order.
 func (k *CandleBook) Winners() ([]CandleBid, escrow.Credits) {
-	return best(k.Best, 1)
+	return bestBidSet(k.Best, 1)
 }
 
 // RunnerUp returns the best set of non-overlapping bids that has none of the winning bids.
@@ -181,16 +181,16 @@ func (k *CandleBook) RunnerUp() ([]CandleBid, escrow.Credits) {
 			others = append(others, b)
 		}
 	}
-	return best(others, 1)
+	return bestBidSet(others, 1)
 }
 
-// best returns the set of non-overlapping bids with the highest total, for the periods from `next` onwards.
-func best(bids []CandleBid, next uint8) (winners []CandleBid, total escrow.Credits) {
+// bestBidSet returns the set of non-overlapping bids with the highest total, for the periods from `next` onwards.
+func bestBidSet(bids []CandleBid, next uint8) (winners []CandleBid, total escrow.Credits) {
 	for _, b := range bids {
 		if b.First < next {
 			continue
 		}
-		rest, sum := best(bids, b.Last+1)
+		rest, sum := bestBidSet(bids, b.Last+1)
 		sum += b.total() // Place and Code have checked that this cannot overflow
 		found := append([]CandleBid{b}, rest...)
 		if winners == nil || sum > total || sum == total && bytes.Compare(serialised(found), serialised(winners)) < 0 {

@@ -189,7 +189,7 @@ func TestCandleLargest(t *testing.T) {
 	if err := k.Place(CandleBid{key(1), 255, 255, 1}); !errors.Is(err, ErrRefused) {
 		t.Errorf("a book of 255 periods: %v", err)
 	}
-	if (CandleBid{First: 255, Last: 255}).touches(CandleBid{First: 1, Last: 1}) || !(CandleBid{First: 254, Last: 254}).touches(CandleBid{First: 255, Last: 255}) {
+	if (CandleBid{First: 255, Last: 255}).overlapsOrAdjoins(CandleBid{First: 1, Last: 1}) || !(CandleBid{First: 254, Last: 254}).overlapsOrAdjoins(CandleBid{First: 255, Last: 255}) {
 		t.Error("period 255 borders on 254 alone")
 	}
 	k = NewCandleBook(MaxPeriods)

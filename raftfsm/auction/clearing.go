@@ -51,7 +51,7 @@ func (l *ladder) clear(units uint64, reserve escrow.Credits, pricing Pricing) (C
 		return true
 	})
 	if pricing == PricingVCG {
-		_, s.offered = l.within(reserve)
+		_, s.offered = l.countWithin(reserve)
 	}
 	for i := range s.wins {
 		paid, err := s.payment(i, pricing)
@@ -74,19 +74,19 @@ func (s *sale) payment(i int, pricing Pricing) (escrow.Credits, error) {
 	case PricingVCG:
 		return s.clarke(w)
 	case PricingUniform:
-		return product(s.next(last), w.Allocation).credits()
+		return product(s.nextUnitPrice(last), w.Allocation).credits()
 	case PricingUniformLast:
 		return product(s.wins[last].Entry.Price, w.Allocation).credits()
 	case PricingGSP:
-		return product(w.Entry.Price, w.Allocation-1).plus(product(s.next(i), 1)).credits()
+		return product(w.Entry.Price, w.Allocation-1).plus(product(s.nextUnitPrice(i), 1)).credits()
 	}
 	return product(w.Entry.Price, w.Allocation).credits()
 }
 
-// next returns the price of the unit that comes after win i's last unit in the order
+// nextUnitPrice returns the price of the unit that comes after win i's last unit in the order
 // of sale. That unit may belong to the same bidder. If there is none, next returns the
 // reserve.
-func (s *sale) next(i int) escrow.Credits {
+func (s *sale) nextUnitPrice(i int) escrow.Credits {
 	switch w := &s.wins[i]; {
 	case w.Allocation < w.Entry.Units:
 		return w.Entry.Price

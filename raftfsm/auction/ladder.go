@@ -253,8 +253,8 @@ func (l *ladder) at(rank int) *Entry {
 	panic(notOnLadder)
 }
 
-// within counts the entries at or below a price, and sums their units.
-func (l *ladder) within(price escrow.Credits) (count int, units uint64) {
+// countWithin counts the entries at or below a price, and sums their units.
+func (l *ladder) countWithin(price escrow.Credits) (count int, units uint64) {
 	for down := l.root; down != 0; {
 		n := &l.rungs[down]
 		if n.entry.Price > price {

@@ -167,13 +167,13 @@ func (s *Standing) Strike(units uint64) (escrow.Credits, bool) {
 
 // CountWithin returns how many entries have the given price or a lower one.
 func (s *Standing) CountWithin(price escrow.Credits) int {
-	count, _ := s.ladder.within(price)
+	count, _ := s.ladder.countWithin(price)
 	return count
 }
 
 // UnitsWithin returns how many units are offered at the given price or a lower one.
 func (s *Standing) UnitsWithin(price escrow.Credits) uint64 {
-	_, units := s.ladder.within(price)
+	_, units := s.ladder.countWithin(price)
 	return units
 }
 

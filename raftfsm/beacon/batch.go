@@ -50,7 +50,7 @@ func VerifyBatch(key GroupKey, msgs [][]byte, sigs []Signature) error {
 	coefficients := batchCoefficients(key, msgs, sigs)
 	sig := linearCombination(points, coefficients)
 	hash := linearCombination(hashes, coefficients)
-	if pairs(&sig, &hash, &point) {
+	if pairingHolds(&sig, &hash, &point) {
 		return nil
 	}
 	return verifyEach(key, msgs, sigs)

@@ -36,8 +36,8 @@ func (c Ceremony) validate() error {
 	return nil
 }
 
-// member checks that index names one of the ceremony's members.
-func (c Ceremony) member(role string, index uint32) error {
+// checkMember checks that index names one of the ceremony's members.
+func (c Ceremony) checkMember(role string, index uint32) error {
 	if index < 1 || index > c.Members {
 		return fmt.Errorf("%s %d is not a member: the group's members are numbered 1 to %d", role, index, c.Members)
 	}

@@ -37,7 +37,7 @@ func (j *Justification) Code(c *wire.Coder) {
 // Open checks the justification against the deal's commitments, and returns the published share. The state machine
 // makes the same check. From then on, the accuser uses the result as its share from this dealer.
 func (j *Justification) Open(c Ceremony, d *Deal) (Secret, error) {
-	if err := c.member("accuser", j.Accuser); err != nil {
+	if err := c.checkMember("accuser", j.Accuser); err != nil {
 		return Secret{}, err
 	}
 	if j.Dealer != d.Dealer {
@@ -47,7 +47,7 @@ func (j *Justification) Open(c Ceremony, d *Deal) (Secret, error) {
 	if err != nil {
 		return Secret{}, fmt.Errorf("justification of dealer %d: %w", j.Dealer, err)
 	}
-	if err := d.check(j.Accuser, value); err != nil {
+	if err := d.checkShare(j.Accuser, value); err != nil {
 		return Secret{}, fmt.Errorf("justification: %w", err)
 	}
 	return Secret{value}, nil

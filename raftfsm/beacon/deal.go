@@ -52,7 +52,7 @@ func (d *Deal) Verify(c Ceremony) error {
 	if err := c.validate(); err != nil {
 		return err
 	}
-	if err := c.member("dealer", d.Dealer); err != nil {
+	if err := c.checkMember("dealer", d.Dealer); err != nil {
 		return fmt.Errorf("%w: %w", ErrBadDeal, err)
 	}
 	if len(d.Commitments) != c.Threshold() || len(d.Shares) != int(c.Members) {
@@ -73,7 +73,7 @@ func (d *Deal) Verify(c Ceremony) error {
 		return fmt.Errorf("%w: dealer %d: proof of possession: %w", ErrBadDeal, d.Dealer, err)
 	}
 	hash := hashToG1(c.possessionMessage(d.Dealer, d.Commitments[0][:]), possessionDST)
-	if !pairs(&proof, &hash, &points[0]) {
+	if !pairingHolds(&proof, &hash, &points[0]) {
 		return fmt.Errorf("%w: dealer %d: proof of possession does not match", ErrBadDeal, d.Dealer)
 	}
 	return nil
@@ -92,9 +92,9 @@ func (d *Deal) points() ([]bls.G2Affine, error) {
 	return out, nil
 }
 
-// check returns an error unless value is the share f(index) that the deal commits to: value·g2 = Σ indexᵏ·Cₖ
+// checkShare returns an error unless value is the share f(index) that the deal commits to: value·g2 = Σ indexᵏ·Cₖ
 // (Feldman, FOCS 1987).
-func (d *Deal) check(index uint32, value *fr.Element) error {
+func (d *Deal) checkShare(index uint32, value *fr.Element) error {
 	points, err := d.points()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBadDeal, err)
@@ -136,7 +136,7 @@ func mulSmall(p *bls.G2Jac, x uint32) bls.G2Jac {
 // the commitments. On ErrBadShare the member must post a Complaint. A wrong decryption key gives the same error, so the
 // caller must first check that its key is the one listed in the genesis.
 func OpenShare(c Ceremony, d *Deal, index uint32, key hpke.PrivateKey) (Secret, error) {
-	if err := c.member("member", index); err != nil {
+	if err := c.checkMember("member", index); err != nil {
 		return Secret{}, err
 	}
 	if len(d.Shares) != int(c.Members) {
@@ -153,7 +153,7 @@ func OpenShare(c Ceremony, d *Deal, index uint32, key hpke.PrivateKey) (Secret, 
 	if err != nil {
 		return Secret{}, fmt.Errorf("%w: dealer %d, member %d: %w", ErrBadShare, d.Dealer, index, err)
 	}
-	if err := d.check(index, value); err != nil {
+	if err := d.checkShare(index, value); err != nil {
 		return Secret{}, err
 	}
 	return Secret{value}, nil

@@ -25,7 +25,7 @@ func NewDealing(random io.Reader, c Ceremony, dealer uint32) (*Dealing, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	if err := c.member("dealer", dealer); err != nil {
+	if err := c.checkMember("dealer", dealer); err != nil {
 		return nil, err
 	}
 	polynomial := make([]fr.Element, c.Threshold())
@@ -41,8 +41,8 @@ func NewDealing(random io.Reader, c Ceremony, dealer uint32) (*Dealing, error) {
 	return &Dealing{ceremony: c, dealer: dealer, polynomial: &polynomial}, nil
 }
 
-// at returns the value of the dealer's polynomial at x.
-func (d *Dealing) at(x uint32) *fr.Element {
+// evaluateAt returns the value of the dealer's polynomial at x.
+func (d *Dealing) evaluateAt(x uint32) *fr.Element {
 	var sum, at fr.Element
 	at.SetUint64(uint64(x))
 	coefficients := *d.polynomial
@@ -69,7 +69,7 @@ func (d *Dealing) Deal(receivers []hpke.PublicKey) (*Deal, error) {
 	proof := mulG1(&hash, &(*d.polynomial)[0])
 	out.Possession = proof.Bytes()
 	for j := uint32(1); j <= c.Members; j++ {
-		value := d.at(j).Bytes()
+		value := d.evaluateAt(j).Bytes()
 		sealed, err := seal(receivers[j-1], c.sealInfo(d.dealer, j), value[:])
 		clear(value[:])
 		if err != nil {
@@ -82,10 +82,10 @@ func (d *Dealing) Deal(receivers []hpke.PublicKey) (*Deal, error) {
 
 // Justify answers the complaint of the member accuser by publishing that member's share.
 func (d *Dealing) Justify(accuser uint32) (Justification, error) {
-	if err := d.ceremony.member("accuser", accuser); err != nil {
+	if err := d.ceremony.checkMember("accuser", accuser); err != nil {
 		return Justification{}, err
 	}
-	return Justification{Dealer: d.dealer, Accuser: accuser, Value: d.at(accuser).Bytes()}, nil
+	return Justification{Dealer: d.dealer, Accuser: accuser, Value: d.evaluateAt(accuser).Bytes()}, nil
 }
 
 // Format prints only the dealer's number, so that the secret polynomial never appears in a log.

@@ -40,7 +40,7 @@ func (f *ShareFile) Code(c *wire.Coder) {
 	c.U32(&f.Share.Index)
 	codeSecret(c, &f.Share.secret)
 	if c.Decoding() && c.Err() == nil {
-		if err := f.Ceremony.member("member", f.Share.Index); err != nil {
+		if err := f.Ceremony.checkMember("member", f.Share.Index); err != nil {
 			c.Refuse("%v", err)
 		}
 	}
@@ -66,7 +66,7 @@ func (d *Dealing) Code(c *wire.Coder) {
 	d.ceremony.Code(c)
 	c.U32(&d.dealer)
 	if c.Decoding() && c.Err() == nil {
-		if err := d.ceremony.member("dealer", d.dealer); err != nil {
+		if err := d.ceremony.checkMember("dealer", d.dealer); err != nil {
 			c.Refuse("%v", err)
 		}
 	}

@@ -138,8 +138,8 @@ func mulBaseG2(s *fr.Element) (r bls.G2Affine) {
 	return r
 }
 
-// pairs reports whether the BLS equation e(sig, generator) = e(hash, key) holds.
-func pairs(sig, hash *bls.G1Affine, key *bls.G2Affine) bool {
+// pairingHolds reports whether the BLS equation e(sig, generator) = e(hash, key) holds.
+func pairingHolds(sig, hash *bls.G1Affine, key *bls.G2Affine) bool {
 	ok, err := bls.PairingCheck([]bls.G1Affine{*sig, *hash}, []bls.G2Affine{negatedG2, *key})
 	return ok && err == nil
 }

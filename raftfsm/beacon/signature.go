@@ -98,7 +98,7 @@ func verify(key, msg []byte, sig Signature) error {
 		return fmt.Errorf("reading signature: %w", err)
 	}
 	hash := hashToG1(msg, signatureDST)
-	if !pairs(&s, &hash, &point) {
+	if !pairingHolds(&s, &hash, &point) {
 		return ErrBadSignature
 	}
 	return nil

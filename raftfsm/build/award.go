@@ -19,10 +19,10 @@ func (b *Build) award(e *Env) {
 			b.Bids[i].Skipped = false
 		}
 	}
-	b.watchCrowding(e)
+	b.setCeilingIfCrowded(e)
 	busy := b.skipBeforeDraw(e)
 	for {
-		outcome := b.clear(e)
+		outcome := b.clearAuction(e)
 		winner, ok := outcome.Winner()
 		if !ok {
 			b.unawarded(e, busy)
@@ -94,7 +94,7 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 		b.Stake = before
 		return false, true
 	}
-	b.fix(&f.Field)
+	b.recordField(&f.Field)
 	b.Eligible, b.Posted, b.Price = slices.Clone(f.Eligible), true, price
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
@@ -112,24 +112,24 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 		return
 	}
 	b.shortlist(e, &f, seed)
-	b.fix(&f)
+	b.recordField(&f)
 	if b.OpenedAt == 0 {
 		b.OpenedAt = e.Now
 	}
 	b.noteSuspended(e)
 	b.Names, b.NextName = draw.Domains(seed, b.Eligible), 0
-	b.nextMachine(e)
+	b.awardToNextDrawn(e)
 }
 
-// nextMachine awards the build to the next idle worker in the drawn order, skipping the workers that are excluded after
+// awardToNextDrawn awards the build to the next idle worker in the drawn order, skipping the workers that are excluded after
 // an earlier attempt. If there is none, the build waits for another draw. A suspended worker builds only if no other
 // worker is left.
-func (b *Build) nextMachine(e *Env) {
+func (b *Build) awardToNextDrawn(e *Env) {
 	tried := b.leftOutBuilders()
 	fresh, trusted := false, false
 	for _, c := range b.Eligible {
 		fresh = fresh || !tried[c.Worker]
-		trusted = trusted || !tried[c.Worker] && !b.standsBy(c)
+		trusted = trusted || !tried[c.Worker] && !b.wasSuspended(c)
 	}
 	if !fresh && !b.hasUnlistedBuilder(e) {
 		b.conclude(e, Failed, "every machine that could have built it gave up")
@@ -139,7 +139,7 @@ func (b *Build) nextMachine(e *Env) {
 		c := b.Names[b.NextName]
 		b.NextName++
 		w := e.Worker(c.Worker)
-		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || tried[c.Worker] || trusted && b.standsBy(c) {
+		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || tried[c.Worker] || trusted && b.wasSuspended(c) {
 			continue
 		}
 		if hold, ok := b.hold(e, c.Worker, uint64(len(b.Attempts)), "builder"); ok {
@@ -163,7 +163,7 @@ func (b *Build) awardNamed(e *Env) {
 	if out.Code != Done || !eligible {
 		return
 	}
-	b.fix(&f)
+	b.recordField(&f)
 	b.OpenedAt = e.Now
 	b.noteSuspended(e)
 	b.engageWinner(e, worker, domain, noHold)

@@ -15,7 +15,7 @@ const quietAuctions = 4
 // noBids ends an auction without an award. The build returns to the queue if an eligible worker is busy, or if nobody
 // bid and the build has had fewer than quietAuctions auctions. Otherwise the build ends.
 func (b *Build) noBids(e *Env, why string) {
-	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions || b.hasLeased(e) {
+	if len(b.Bids) == 0 && b.AuctionNumber+1 < quietAuctions || b.leasedWorkerCanBuild(e) {
 		b.requeue(e)
 		return
 	}
@@ -31,7 +31,7 @@ func (b *Build) noBids(e *Env, why string) {
 // unawarded ends an auction without a winner. The build returns to the queue if a bidder was skipped only because it is
 // busy, or if a bidder did not answer in time and may get another try.
 func (b *Build) unawarded(e *Env, busy bool) {
-	if busy || b.hasLeased(e) || b.bidderWasSilent(e) {
+	if busy || b.leasedWorkerCanBuild(e) || b.bidderWasSilent(e) {
 		b.retryBusy(e)
 		return
 	}
@@ -106,8 +106,8 @@ func (b *Build) retryBusy(e *Env) {
 	}
 }
 
-// hasLeased reports whether one of the requester's leased workers can still take a build that overflowed into the
+// leasedWorkerCanBuild reports whether one of the requester's leased workers can still take a build that overflowed into the
 // auction.
-func (b *Build) hasLeased(e *Env) bool {
-	return b.Rules.Has(RuleFreeWorkerFirst) && e.Pool.Lane == LaneLease && len(b.untried(e.ableOf(b, e.Market.serving(e)[b.Requester]))) > 0
+func (b *Build) leasedWorkerCanBuild(e *Env) bool {
+	return b.Rules.Has(RuleFreeWorkerFirst) && e.Pool.Lane == LaneLease && len(b.untried(e.eligibleAmong(b, e.Market.leasedByHolder(e)[b.Requester]))) > 0
 }

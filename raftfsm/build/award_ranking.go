@@ -11,8 +11,8 @@ import (
 // The revealed bids are prepared here for auction.Clear: the price and the finish time with which each one competes, the
 // lots that break ties, and the ceiling of a crowded auction. ../auction/vickrey.go has the second price itself.
 
-// standing returns the revealed bids that are still in the running: their bidders have neither defaulted nor been skipped.
-func (b *Build) standing(e *Env) []auction.Bid {
+// competingBids returns the revealed bids that are still in the running: their bidders have neither defaulted nor been skipped.
+func (b *Build) competingBids(e *Env) []auction.Bid {
 	var bids []auction.Bid
 	for i := range b.Bids {
 		bid := &b.Bids[i]
@@ -25,15 +25,15 @@ func (b *Build) standing(e *Env) []auction.Bid {
 		}
 		bids = append(bids, auction.Bid{
 			Worker: bid.Worker, Operator: wire.NewHasher("operator").Text(operator).Sum(), Domain: bid.Domain,
-			Price: b.counted(bid), FinishMillis: uint64(b.CountedFinish(bid)),
+			Price: b.countedPrice(bid), FinishMillis: uint64(b.CountedFinish(bid)),
 		})
 	}
 	return bids
 }
 
-// chance returns the number of best bids among which the builder is drawn under RuleEqualChance. It is 1 if the best
+// drawnAmong returns the number of best bids among which the builder is drawn under RuleEqualChance. It is 1 if the best
 // bid simply wins.
-func (b *Build) chance(e *Env) int {
+func (b *Build) drawnAmong(e *Env) int {
 	if !b.Rules.Has(RuleEqualChance) {
 		return 1
 	}
@@ -42,7 +42,7 @@ func (b *Build) chance(e *Env) int {
 
 // Score returns the score with which a revealed bid competes in the auction.
 func (b *Build) Score(bid *Bid) escrow.Credits {
-	return b.Terms.Value.Score(uint64(b.CountedFinish(bid)), b.counted(bid))
+	return b.Terms.Value.Score(uint64(b.CountedFinish(bid)), b.countedPrice(bid))
 }
 
 // tied reports whether any two revealed bids have the same score. A tie among losing bids counts too, because the
@@ -67,13 +67,13 @@ func (b *Build) tied() bool {
 // equally ranked bids.
 func (b *Build) awaitsLots() bool { return !b.NoLots && b.Sigma == [48]byte{} }
 
-// clear computes the auction's outcome from the bids that still compete. If the builder is drawn among the best bids,
+// clearAuction computes the auction's outcome from the bids that still compete. If the builder is drawn among the best bids,
 // each replacement for a winner that abandoned the build gets a new draw. With the old draw, a bid that moves up would
 // compete only with bids that have already lost once.
-func (b *Build) clear(e *Env) auction.Outcome {
-	outcome, err := auction.Clear(b.standing(e), b.Terms.Value, b.Sigma[:])
+func (b *Build) clearAuction(e *Env) auction.Outcome {
+	outcome, err := auction.Clear(b.competingBids(e), b.Terms.Value, b.Sigma[:])
 	must(err)
-	if m := b.chance(e); m > 1 {
+	if m := b.drawnAmong(e); m > 1 {
 		return outcome.Among(m, wire.NewHasher("entrants").Var(b.Sigma[:]).U64(uint64(len(b.Penalties))).Sum())
 	}
 	return outcome
@@ -83,10 +83,10 @@ func (b *Build) clear(e *Env) auction.Outcome {
 // The draw is then made only once, and is uniform. busy reports whether a skipped bidder may be able to take the build
 // later.
 func (b *Build) skipBeforeDraw(e *Env) (busy bool) {
-	if b.chance(e) == 1 {
+	if b.drawnAmong(e) == 1 {
 		return false
 	}
-	for _, r := range b.clear(e).Ranking {
+	for _, r := range b.clearAuction(e).Ranking {
 		if r.Score >= 0 && (!b.free(e, r.Worker, b.Stake) || r.Price > b.capped(r.Price)) {
 			w := e.Peek(r.Worker)
 			b.Bids[b.bidOf(r.Worker)].Skipped, busy = true, busy || w != nil && !w.Absent
@@ -103,9 +103,9 @@ func (b *Build) leastBid() escrow.Credits {
 	return 0
 }
 
-// counted returns the price with which a bid competes. It is at least minus the build's maximum price. No builder pays
+// countedPrice returns the price with which a bid competes. It is at least minus the build's maximum price. No builder pays
 // more than that amount, so a lower bid would be free of risk.
-func (b *Build) counted(bid *Bid) escrow.Credits { return max(bid.Price, -b.Terms.Reserve) }
+func (b *Build) countedPrice(bid *Bid) escrow.Credits { return max(bid.Price, -b.Terms.Reserve) }
 
 // leastFinish returns the lowest finish time that a bid may have. Under RuleSpeedPromised it is negative: a bid
 // promises the finish time t by sending −t. The positive estimates that older workers send are therefore not
@@ -117,9 +117,9 @@ func (b *Build) leastFinish() int64 {
 	return 0
 }
 
-// promises reports whether a bid's finish time is a promise, by which the bid is ranked and paid. The finish time of a
+// promisesFinish reports whether a bid's finish time is a promise, by which the bid is ranked and paid. The finish time of a
 // bid that sells an already finished result always counts as a promise.
-func (b *Build) promises(bid *Bid) bool {
+func (b *Build) promisesFinish(bid *Bid) bool {
 	return !b.Rules.Has(RuleSpeedPromised) || bid.Finish < 0 || bid.Result != ID{}
 }
 
@@ -127,7 +127,7 @@ func (b *Build) promises(bid *Bid) bool {
 // time that the requester declared. Otherwise a bidder could win at a higher price with an optimistic estimate that
 // costs it nothing.
 func (b *Build) CountedFinish(bid *Bid) int64 {
-	if !b.promises(bid) {
+	if !b.promisesFinish(bid) {
 		return b.Terms.Size.Millis
 	}
 	return max(bid.Finish, -bid.Finish)
@@ -141,9 +141,9 @@ func (b *Build) CountedFinish(bid *Bid) int64 {
 // higher costs.
 const ceilingTimes = 2
 
-// watchCrowding gives the auction a price ceiling if too few workers are free for real competition. A build that has
+// setCeilingIfCrowded gives the auction a price ceiling if too few workers are free for real competition. A build that has
 // already waited long gets no ceiling, because it may really cost more than most builds.
-func (b *Build) watchCrowding(e *Env) {
+func (b *Build) setCeilingIfCrowded(e *Env) {
 	if !b.Rules.Has(RuleCeiling) || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
 		return
 	}

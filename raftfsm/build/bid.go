@@ -3,17 +3,17 @@ package build
 // Bids are sealed. A worker first sends only a hash of its bid, and reveals the bid after the bidding has closed. So no
 // worker and no coordinator can see a price and undercut it.
 
-// open records the eligible workers and the required stake, and starts the bidding.
-func (b *Build) open(e *Env) {
+// openBidding records the eligible workers and the required stake, and starts the bidding.
+func (b *Build) openBidding(e *Env) {
 	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
 		b.requeue(e)
 		return
 	}
-	b.fix(&f)
+	b.recordField(&f)
 	b.invite(e)
 	b.State, b.OpenedAt, b.Deadline = Bidding, e.Now, e.Now+e.Params.BiddingMillis
-	b.watchCrowding(e)
+	b.setCeilingIfCrowded(e)
 }
 
 // takesBids reports whether the given auction is the build's current one, and still accepts bids.
@@ -123,6 +123,6 @@ func (b *Build) endReveals(e *Env) {
 		b.noBids(e, "no bid was opened in time")
 		return
 	}
-	b.NoLots = b.Rules.Has(RuleLotsOnlyIfNeeded) && b.chance(e) == 1 && !b.tied()
-	b.arm(e)
+	b.NoLots = b.Rules.Has(RuleLotsOnlyIfNeeded) && b.drawnAmong(e) == 1 && !b.tied()
+	b.updateActDeadline(e)
 }

@@ -38,8 +38,8 @@ func (b *Build) Act() (Act, bool) {
 	return 0, false
 }
 
-// arm starts the auctioneer's deadline if a step is due and no deadline is running. If no step is due, it clears the deadline.
-func (b *Build) arm(e *Env) {
+// updateActDeadline starts the auctioneer's deadline if a step is due and no deadline is running. If no step is due, it clears the deadline.
+func (b *Build) updateActDeadline(e *Env) {
 	_, due := b.Act()
 	switch {
 	case !due:
@@ -61,12 +61,12 @@ func (b *Build) Perform(e *Env, coordinator ID, m *Auctioneer) Outcome {
 	b.ActDeadline = 0
 	switch act {
 	case ActOpen:
-		b.open(e)
+		b.openBidding(e)
 	case ActClose:
 		b.close(e)
 	case ActClear:
 		b.award(e)
 	}
-	b.arm(e)
+	b.updateActDeadline(e)
 	return Outcome{Subject: b.ID}
 }

@@ -75,9 +75,9 @@ func (e *Env) AskBond(w *Worker) escrow.Credits {
 	return reserve
 }
 
-// charge pays amount from an ask's bond to the treasury, and releases the rest of the bond. If the bond is too small,
+// chargeBond pays amount from an ask's bond to the treasury, and releases the rest of the bond. If the bond is too small,
 // the worker owes the difference.
-func (a *Ask) charge(e *Env, amount escrow.Credits, purpose string) {
+func (a *Ask) chargeBond(e *Env, amount escrow.Credits, purpose string) {
 	bond, _ := e.Ledger.Pending(a.Bond)
 	paid := min(amount, bond.Amount)
 	must(e.Ledger.Post(a.Bond, []escrow.Part{{To: e.Treasury, Amount: paid, Purpose: purpose}}))

@@ -140,9 +140,9 @@ func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 	return min(last, e.Now+graceStepMillis), answered < min(2, len(a)) && e.Now < last
 }
 
-// answers returns which parties (domains) among the invited workers have bid. It leaves out the workers that have
+// answersByDomain returns which parties (domains) among the invited workers have bid. It leaves out the workers that have
 // passed or become busy, because they cannot win.
-func (b *Build) answers(e *Env) answers {
+func (b *Build) answersByDomain(e *Env) answers {
 	all := answers{}
 	for _, id := range b.Bidders() {
 		if w := e.Peek(id); b.free(e, id, b.Stake) && b.barOf(e, w) == notBarred && !b.hasPassed(id) {
@@ -161,17 +161,17 @@ func (b *Build) hasBid(worker ID) bool {
 // nobody wants could delay the queue ten times as long.
 func (b *Build) endBidding(e *Env) {
 	if b.Rules.Has(RuleBiddingWaits) && (len(b.Bids) > 0 || b.AuctionNumber == 0 && len(e.Waiting()) == 0) {
-		if deadline, ok := b.answers(e).extend(e, b.OpenedAt); ok {
+		if deadline, ok := b.answersByDomain(e).extend(e, b.OpenedAt); ok {
 			b.Deadline = deadline
 			return
 		}
 	}
 	b.stopBids(e)
-	b.arm(e)
+	b.updateActDeadline(e)
 }
 
-// gather starts the final period in which a batch pool accepts asks (price offers) for its next epoch.
-func (p *Epoch) gather(e *Env) {
+// startGathering starts the final period in which a batch pool accepts asks (price offers) for its next epoch.
+func (p *Epoch) startGathering(e *Env) {
 	e.Touch()
 	p.State, p.Deadline = EpochGathering, e.Now+e.Params.BiddingMillis
 	if e.Rules.Has(RuleBiddingWaits) {
@@ -179,10 +179,10 @@ func (p *Epoch) gather(e *Env) {
 	}
 }
 
-// gathersOn extends the period in which a batch pool accepts asks, if too few parties have sent one, and reports
+// extendGathering extends the period in which a batch pool accepts asks, if too few parties have sent one, and reports
 // whether it did so. It does not wait for a worker that had no ask in the last epoch, because that worker has had a
 // whole epoch to send one.
-func (p *Epoch) gathersOn(e *Env) bool {
+func (p *Epoch) extendGathering(e *Env) bool {
 	if !e.Rules.Has(RuleBiddingWaits) || e.Pool.Lane != LaneBatch {
 		return false
 	}
@@ -192,7 +192,7 @@ func (p *Epoch) gathersOn(e *Env) bool {
 		if !expected {
 			_, expected = findAsk(p.Last.Asks, w.ID)
 		}
-		if sealed := p.SealedBy(w.ID); w.Idle() && !e.gone(w, ID{}) && (sealed || expected) {
+		if sealed := p.SealedBy(w.ID); w.Idle() && !e.cannotServe(w, ID{}) && (sealed || expected) {
 			all.add(w.DomainIn(e.Pool), sealed)
 		}
 	}

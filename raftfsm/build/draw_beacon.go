@@ -54,7 +54,7 @@ func (b *Build) wantsAuctioneer() bool {
 // Drawn makes the draw for which Demand requested a signature. The caller must have verified the signature. seed is the
 // SHA-256 of the signature.
 func (b *Build) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
-	b.proven(b.ID, d, signature)
+	b.recordDraw(b.ID, d, signature)
 	switch d.Purpose {
 	case PurposeAuctioneer:
 		b.Auctioneer = b.drawAuctioneer(e, seed)
@@ -73,7 +73,7 @@ func (b *Build) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	case PurposePanel:
 		b.drawPanel(e, seed)
 	}
-	b.arm(e)
+	b.updateActDeadline(e)
 }
 
 // Seal selects the committed builds of a batch pool whose validators will be drawn from the next shared beacon
@@ -96,15 +96,15 @@ func (m *Market) Seal(e *Env, committed []*Build) {
 	}
 }
 
-// unseal samples the builds that Seal has selected and draws their validators, using the beacon signature that these
+// drawSealed samples the builds that Seal has selected and draws their validators, using the beacon signature that these
 // builds share.
-func (m *Market) unseal(e *Env, d Demand, signature [48]byte, randomness [32]byte) {
+func (m *Market) drawSealed(e *Env, d Demand, signature [48]byte, randomness [32]byte) {
 	m.Sealing = false
 	for _, b := range e.Committed() {
 		if b.State != Committed || b.Seal != m.Seals {
 			continue
 		}
-		b.proven(m.ID, d, signature)
+		b.recordDraw(m.ID, d, signature)
 		if b.Terms.SamplePPM < draw.PPM && b.Sampling == 0 {
 			b.sample(SealSeed(randomness, b.ID, PurposeSample))
 		}

@@ -66,8 +66,8 @@ func (e *Env) oddsOf(t *Terms, parties int) Odds {
 	return Odds{Parties: uint32(d.Parties), Accomplices: uint32(d.Accomplices), AllowedPPM: uint32(d.AllowedPPM)}
 }
 
-// draw converts the recorded numbers to an assurance.Draw in which no validator has been asked yet.
-func (o *Odds) draw(t *Terms) assurance.Draw {
+// asDraw converts the recorded numbers to an assurance.Draw in which no validator has been asked yet.
+func (o *Odds) asDraw(t *Terms) assurance.Draw {
 	return assurance.Draw{Parties: int(o.Parties), Accomplices: int(o.Accomplices), AllowedPPM: int(o.AllowedPPM), Ordered: int(t.Validators), Others: int(o.Others)}
 }
 
@@ -77,7 +77,7 @@ func (e *Env) classTooSmall(rules Rules, t *Terms, f *Field, n, largest int) boo
 	if !rules.Has(RuleOddsKept) || !e.house() || n == largest {
 		return false
 	}
-	d := f.Odds.draw(t)
+	d := f.Odds.asDraw(t)
 	d.Others = n - 1
 	return !d.Enough(d.Ordered)
 }
@@ -123,7 +123,7 @@ func (b *Build) firstSeats(e *Env) int {
 	if !e.house() {
 		return int(b.Terms.Validators)
 	}
-	n, _ := b.Odds.draw(&b.Terms).Validators(MaxSeats) // if no number is enough, more validators would only cost time
+	n, _ := b.Odds.asDraw(&b.Terms).Validators(MaxSeats) // if no number is enough, more validators would only cost time
 	return n
 }
 
@@ -162,13 +162,13 @@ func (b *Build) addSeats(e *Env) {
 	}
 }
 
-// drawn describes the draw of the build's validators: among how many parties they were drawn, and how many were asked
+// recordedDraw describes the draw of the build's validators: among how many parties they were drawn, and how many were asked
 // and answered. The result is zero before RuleOddsKept, and for a build without validators.
-func (b *Build) drawn() assurance.Draw {
+func (b *Build) recordedDraw() assurance.Draw {
 	if b.Odds.Seats == 0 {
 		return assurance.Draw{}
 	}
-	d := b.Odds.draw(&b.Terms)
+	d := b.Odds.asDraw(&b.Terms)
 	d.Asked = int(b.Odds.Asked)
 	refused := 0
 	for i := range b.Attempts {
@@ -203,7 +203,7 @@ func (b *Build) olderDraw(p *Params) assurance.Draw {
 	shortlisted := b.Rules.Has(RuleShortlist) && len(b.Classes.Of) == 1 && parties == b.listSize() // its class may be of any size
 	if b.Classes.Domains > 0 && !shortlisted {
 		parties = int(b.Classes.Domains)
-		others = b.others()
+		others = b.peerDomains()
 	}
 	d := assurance.NewDraw(parties, int(b.Terms.Validators), p.GammaPPM, p.PMaxPPM)
 	d.Others = others

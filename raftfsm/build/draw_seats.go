@@ -52,7 +52,7 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	for b.NextName < uint32(len(b.Names)) || b.nameNewcomer(e, round) {
 		c := b.Names[b.NextName]
 		b.NextName++
-		if b.seat(e, round, seat, c) {
+		if b.trySeat(e, round, seat, c) {
 			b.noteAsked()
 			return true
 		}
@@ -60,15 +60,15 @@ func (b *Build) fillSeat(e *Env, round Round, seat uint32) bool {
 	return false
 }
 
-// seat makes a drawn worker a validator or panel member in the given seat. It returns false if the worker is absent,
+// trySeat makes a drawn worker a validator or panel member in the given seat. It returns false if the worker is absent,
 // has changed its tools, or lacks the stake. A suspended worker joins a panel only to break a tie for which no other
 // worker is left.
-func (b *Build) seat(e *Env, round Round, seat uint32, c Candidate) bool {
+func (b *Build) trySeat(e *Env, round Round, seat uint32, c Candidate) bool {
 	w := e.Worker(c.Worker)
 	if w == nil || w.Absent || b.changedMachine(e, w) || !b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) { // since RuleLeasedValidateForAll, a leased worker validates for any requester
 		return false
 	}
-	if round == RoundPanel && b.standsBy(c) && !b.lastResort(e) {
+	if round == RoundPanel && b.wasSuspended(c) && !b.lastResort(e) {
 		return false
 	}
 	hold, ok := b.seatHold(e, w, round)
@@ -109,14 +109,14 @@ func (b *Build) gaveUpBuilding(c Candidate) bool {
 
 // drawnLast reports whether a worker validates only if there are too few other workers, because it is suspended or has
 // given up this build.
-func (b *Build) drawnLast(c Candidate) bool { return b.standsBy(c) || b.gaveUpBuilding(c) }
+func (b *Build) drawnLast(c Candidate) bool { return b.wasSuspended(c) || b.gaveUpBuilding(c) }
 
 // doubtfulLast reorders the drawn names: the workers that gave up the build move to the end, and suspended workers come
 // after them. They are not left out, because that would stop a farm of three workers after one fault.
 func (b *Build) doubtfulLast(names []Candidate) []Candidate {
 	rank := func(c Candidate) int {
 		switch {
-		case b.standsBy(c):
+		case b.wasSuspended(c):
 			return 2
 		case b.gaveUpBuilding(c):
 			return 1

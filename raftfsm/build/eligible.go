@@ -27,7 +27,7 @@ type Field struct {
 // takesWork reports whether a worker can get work: it is present, is not draining, offers a platform and accepts the
 // validator's fee. Its machine kind must also have enough independent parties.
 func (e *Env) takesWork(w *Worker) bool {
-	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && !e.declines(w) && !e.tooSmall(w)
+	return !w.Absent && !w.Draining && len(w.Platforms) > 0 && !e.declinesFee(w) && !e.kindTooSmall(w)
 }
 
 // kindField holds the eligible workers (the Field) that similar builds share. ok is false if the pool cannot serve such
@@ -53,9 +53,9 @@ func (e *Env) kindField(b *Build) kindField {
 	return f
 }
 
-// fix copies the eligible workers from f to the build, together with the required stake, machine kinds, tool classes
+// recordField copies the eligible workers from f to the build, together with the required stake, machine kinds, tool classes
 // and odds.
-func (b *Build) fix(f *Field) {
+func (b *Build) recordField(f *Field) {
 	b.Eligible, b.Domains, b.Stake, b.Present, b.Kinds, b.Classes = f.Eligible, uint32(f.Domains), f.Stake, f.Present, f.Kinds, f.Classes
 	b.Odds = f.Odds
 }
@@ -97,10 +97,10 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		}
 		offered = true
 		mine := operator != "" && w.Operator == operator
-		if w.Absent || w.Draining || mine || e.declines(w) || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
+		if w.Absent || w.Draining || mine || e.declinesFee(w) || !rules.Has(RuleLeasedValidateForAll) && !w.Serves(requester) {
 			continue
 		}
-		if !e.gives(w, profile, t.Platform) {
+		if !e.supportsProfile(w, profile, t.Platform) {
 			otherSandbox = append(otherSandbox, w)
 			continue
 		}
@@ -132,7 +132,7 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	if out.Code == CodeTooFew && t.Kind != "" {
 		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"
 	}
-	if out.Code == CodeTooFew && e.Pool.Lane == LaneRate && slices.ContainsFunc(all, e.declines) {
+	if out.Code == CodeTooFew && e.Pool.Lane == LaneRate && slices.ContainsFunc(all, e.declinesFee) {
 		out.Detail += fmt.Sprintf(". Workers that ask more than the validators' rate of %s do not count (gavel pool show %s)", e.Pool.Rate.ValidatorRate, e.Pool.Name)
 	}
 	return f, out
@@ -147,14 +147,14 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	if withKinds {
 		members, leftOut = e.withoutSmallKinds(members)
 		f = e.fieldOf(members)
-		if _, out := e.requiredStake(rules, t, f.Domains, m); f.Domains < able && (out.Code == CodeTooFew || e.fewHave(t, f.Domains, able)) {
+		if _, out := e.requiredStake(rules, t, f.Domains, m); f.Domains < able && (out.Code == CodeTooFew || e.tooFewHaveStake(t, f.Domains, able)) {
 			return f, e.smallKindsRefusal(leftOut, f.Domains, able)
 		}
 	}
 	var needed escrow.Credits
 	for ; ; f = e.fieldOf(members) {
 		s, out := e.requiredStake(rules, t, f.Domains, m)
-		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.fewHave(t, f.Domains, able) {
+		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.tooFewHaveStake(t, f.Domains, able) {
 			remedy := "lower --max-price or"
 			if e.Pool.Lane == LaneRate {
 				remedy = "declare a smaller size, sample more builds, lower"
@@ -167,7 +167,7 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 		if withKinds && s > 0 {
 			f.Kinds = e.kindsOf(f.Eligible)
 			f.Kinds.LeftOut = leftOut
-			s = min(s+f.Kinds.stake(e.Params, t), escrow.MaxCredits)
+			s = min(s+f.Kinds.extraStake(e.Params, t), escrow.MaxCredits)
 		}
 		needed = s
 		f.Stake = s

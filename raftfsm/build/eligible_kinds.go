@@ -98,8 +98,8 @@ func TakeCensus(p *Params, pool *Pool, workers []*Worker, kindOf func(worker ID)
 // kind's honest parties must outnumber all colluders of the pool.
 func (c *Census) Needed() int { return 2*c.Colluders + 1 }
 
-// tooSmall reports whether a worker's machine kind has too few independent parties to run builds that require stake.
-func (e *Env) tooSmall(w *Worker) bool {
+// kindTooSmall reports whether a worker's machine kind has too few independent parties to run builds that require stake.
+func (e *Env) kindTooSmall(w *Worker) bool {
 	if e.Kind == nil || e.house() {
 		return false
 	}
@@ -119,7 +119,7 @@ func (e *Env) counted() *Census {
 func (e *Env) withoutSmallKinds(members []*Worker) (rest []*Worker, leftOut []string) {
 	small := map[string]bool{}
 	for _, w := range members {
-		if e.tooSmall(w) {
+		if e.kindTooSmall(w) {
 			small[e.Kind(w.ID)] = true
 		} else {
 			rest = append(rest, w)
@@ -151,9 +151,9 @@ func (e *Env) kindsOf(eligible []Candidate) (k Kinds) {
 	return k
 }
 
-// stake returns the amount that is added to a build's required stake if its workers have machine kinds. With it, a
+// extraStake returns the amount that is added to a build's required stake if its workers have machine kinds. With it, a
 // guilty worker can pay for a further panel of its own kind.
-func (k *Kinds) stake(p *Params, t *Terms) escrow.Credits {
+func (k *Kinds) extraStake(p *Params, t *Terms) escrow.Credits {
 	if len(k.Of) == 0 {
 		return 0
 	}

@@ -144,8 +144,8 @@ func mostlyOneUser[W any](workers []W, stated func(W) Sandbox) bool {
 	return some && lead >= 0
 }
 
-// gives reports whether a worker supports sandbox profile p on a platform.
-func (e *Env) gives(w *Worker, p Profile, platform string) bool {
+// supportsProfile reports whether a worker supports sandbox profile p on a platform.
+func (e *Env) supportsProfile(w *Worker, p Profile, platform string) bool {
 	return p.Number == 0 || e.Sandbox(w.ID).Gives(p, platform, e.Pool.Lane)
 }
 
@@ -162,7 +162,7 @@ func (e *Env) profileHint(p Profile, platform string, leftOut []*Worker) string 
 		return ""
 	}
 	other, remedy := Profile{p.Number, true}, "Upgrade them (gavel worker list says what each one lacks)"
-	if slices.ContainsFunc(leftOut, func(w *Worker) bool { return e.gives(w, other, platform) }) {
+	if slices.ContainsFunc(leftOut, func(w *Worker) bool { return e.supportsProfile(w, other, platform) }) {
 		remedy = fmt.Sprintf("Run them as root, or the admin types gavel pool set %s --sandbox-profile %v", e.Pool.Name, other)
 	}
 	return fmt.Sprintf(". Workers that do not give the pool's sandbox profile %v do not count: there are %d, such as %s. %s", p, len(leftOut), leftOut[0].Name, remedy)

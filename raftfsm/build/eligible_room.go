@@ -55,28 +55,28 @@ func (r Room) TooSmall(platform string, inputBytes uint64) bool {
 	return r != Room{} && inputBytes > r.InputBytes+r.ImageBytes
 }
 
-// bulk is the space and memory that a build needs, rounded up to powers of two, so that builds of similar size have the
+// sizeClass is the space and memory that a build needs, rounded up to powers of two, so that builds of similar size have the
 // same eligible workers. The zero value fits on every machine.
-type bulk struct{ inputBytes, memoryBytes uint64 }
+type sizeClass struct{ inputBytes, memoryBytes uint64 }
 
-func bulkOf(rules Rules, t *Terms) bulk {
+func bulkOf(rules Rules, t *Terms) sizeClass {
 	up := func(n uint64) uint64 {
 		if n <= leastBulkBytes || !rules.Has(RuleRoom) || len(t.Value.Steps) == 0 { // only terms with prices have a value
 			return 0
 		}
 		return 1 << bits.Len64(n-1)
 	}
-	return bulk{up(t.InputBytes), up(t.Size.MemoryBytes)}
+	return sizeClass{up(t.InputBytes), up(t.Size.MemoryBytes)}
 }
 
 // cannotHold reports whether even the smallest build of size class b does not fit into r.
-func (r Room) cannotHold(platform string, b bulk) bool {
+func (r Room) cannotHold(platform string, b sizeClass) bool {
 	return b.inputBytes > 0 && r.TooSmall(platform, b.inputBytes/2+1)
 }
 
 // surelyHolds reports whether every build of size class b fits into r. It assumes the worst case, because a build's
 // terms do not say how much of the inputs is the image.
-func (r Room) surelyHolds(platform string, b bulk) bool {
+func (r Room) surelyHolds(platform string, b sizeClass) bool {
 	return r == Room{} || b.inputBytes <= r.InputBytes && b.memoryBytes <= r.MemoryBytes && (platform == PlatformHost || b.inputBytes*unpackedTimes <= r.ImageBytes)
 }
 
@@ -86,7 +86,7 @@ func (r Room) surelyHolds(platform string, b bulk) bool {
 func (e *Env) withRoom(rules Rules, t *Terms, members []*Worker, stake stakeOf) (stakeOf, int) {
 	b := bulkOf(rules, t)
 	doubtful := func(w *Worker) bool { return !e.Sandbox(w.ID).Room.surelyHolds(t.Platform, b) }
-	if b == (bulk{}) || !slices.ContainsFunc(members, doubtful) {
+	if b == (sizeClass{}) || !slices.ContainsFunc(members, doubtful) {
 		return stake, 0
 	}
 	able := slices.DeleteFunc(slices.Clone(members), func(w *Worker) bool { return e.Sandbox(w.ID).Room.cannotHold(t.Platform, b) })

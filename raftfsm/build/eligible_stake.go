@@ -37,10 +37,10 @@ func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
 	return f, out
 }
 
-// fewHave reports whether a build with a value at risk must be refused because too many parties (domains) lack its
+// tooFewHaveStake reports whether a build with a value at risk must be refused because too many parties (domains) lack its
 // stake. That is so if their share exceeds γ, the share that is assumed to collude. The parties that have the stake
 // could then all be colluders. Up to γ the build goes on, so that colluders cannot block it.
-func (e *Env) fewHave(t *Terms, domains, able int) bool {
+func (e *Env) tooFewHaveStake(t *Terms, domains, able int) bool {
 	return t.ValueAtRisk > 0 && int64(able-domains)*auction.PPM > int64(e.Params.GammaPPM)*int64(able)
 }
 
@@ -66,8 +66,8 @@ func (e *Env) wholeStake(w *Worker) escrow.Credits {
 	return whole
 }
 
-// accepts returns the largest stake that a worker is willing to put at risk for one build.
-func (e *Env) accepts(worker ID) escrow.Credits {
+// stakeLimit returns the largest stake that a worker is willing to put at risk for one build.
+func (e *Env) stakeLimit(worker ID) escrow.Credits {
 	if !e.Rules.Has(RuleStakeLimit) || e.Accepts == nil {
 		return escrow.MaxCredits
 	}

@@ -36,9 +36,9 @@ func ToolClass(class string) string {
 	return class
 }
 
-// alike reports whether a machine of class a may validate a result from class b. It ignores the stamps, which differ
+// sameTools reports whether a machine of class a may validate a result from class b. It ignores the stamps, which differ
 // between machines that installed the same tools at different times.
-func (r Rules) alike(a, b string) bool {
+func (r Rules) sameTools(a, b string) bool {
 	if r.Has(RuleOneClass) {
 		return ToolClass(a) == ToolClass(b)
 	}
@@ -101,7 +101,7 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 	if f.Classes = e.classesOf(rules, t.Platform, f.Eligible); len(f.Classes.Of) < 2 {
 		return f
 	}
-	colluders, forKinds := auction.Colluders(uint64(e.Params.GammaPPM), f.Domains-1), f.Kinds.stake(e.Params, t)
+	colluders, forKinds := auction.Colluders(uint64(e.Params.GammaPPM), f.Domains-1), f.Kinds.extraStake(e.Params, t)
 	has := make([]escrow.Credits, len(f.Eligible))
 	for i, c := range f.Eligible {
 		if !e.house() {
@@ -151,7 +151,7 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 		g.Kinds = e.kindsOf(g.Eligible)
 	}
 	g.Classes.Of, g.Kinds.LeftOut = shortened(g.Classes.Of), f.Kinds.LeftOut
-	g.Stake += g.Kinds.stake(e.Params, t)
+	g.Stake += g.Kinds.extraStake(e.Params, t)
 	return g
 }
 
@@ -202,7 +202,7 @@ func (b *Build) classOf(c Candidate) (class string, ok bool) {
 // support the build's sandbox profile.
 func (b *Build) changedMachine(e *Env, w *Worker) bool {
 	class, ok := b.classOf(Candidate{Domain: w.DomainIn(e.Pool), Worker: w.ID})
-	return ok && class != ToolClass(w.Class) || !e.gives(w, b.Profile, b.Terms.Platform)
+	return ok && class != ToolClass(w.Class) || !e.supportsProfile(w, b.Profile, b.Terms.Platform)
 }
 
 // peers returns the eligible workers that may validate the builder's result. These are the workers of the builder's
@@ -227,8 +227,8 @@ func (b *Build) colluders(e *Env) int {
 	return auction.Colluders(uint64(e.Params.GammaPPM), int(max(b.Domains, b.Classes.Domains))-1)
 }
 
-// others returns how many independent parties (domains) may validate the builder's result.
-func (b *Build) others() int {
+// peerDomains returns how many independent parties (domains) may validate the builder's result.
+func (b *Build) peerDomains() int {
 	if len(b.Classes.Of) < 2 {
 		return int(b.Domains) - 1
 	}
@@ -246,7 +246,7 @@ func (b *Build) onlyToolsDiffer() bool {
 		for _, o := range votes[:i] {
 			if a.Result() != o.Result() {
 				differ = true
-				if b.Rules.alike(a.Class, o.Class) {
+				if b.Rules.sameTools(a.Class, o.Class) {
 					return false
 				}
 			}
@@ -259,7 +259,7 @@ func (b *Build) onlyToolsDiffer() bool {
 // tool classes. That is ruled out only if the voter's own class refutes the vote. This takes more parties than can
 // collude, because colluders could claim the class of an honest worker.
 func (b *Build) toolsMayExplain(e *Env, judged ID) bool {
-	if !b.Classes.across() || b.limits(judged) {
+	if !b.Classes.across() || b.isLimitResult(judged) {
 		return false
 	}
 	votes, with := b.votes(), map[string]int{}
@@ -278,7 +278,7 @@ func (b *Build) toolsMayExplain(e *Env, judged ID) bool {
 // build seldom agrees. If that panel were paid anyway, workers could earn the fees of a dispute by making up results.
 func (b *Build) votedAcross(e *Env) bool {
 	votes := b.votes()
-	return b.Classes.across() && !e.house() && slices.ContainsFunc(votes, func(a *Attempt) bool { return !b.Rules.alike(a.Class, votes[0].Class) })
+	return b.Classes.across() && !e.house() && slices.ContainsFunc(votes, func(a *Attempt) bool { return !b.Rules.sameTools(a.Class, votes[0].Class) })
 }
 
 // toolsDiffer reports whether the build has ended because machines with different tools gave different results.
@@ -287,5 +287,5 @@ func (b *Build) toolsDiffer() bool { return b.Reason == ReasonToolsDiffer }
 // OtherTools reports whether a build without an image was confirmed only by workers whose tools differ from the given
 // class.
 func (b *Build) OtherTools(class string) bool {
-	return len(b.Classes.Of) > 0 && !slices.ContainsFunc(b.Agreeing(), func(i int) bool { return b.Rules.alike(b.Attempts[i].Class, class) })
+	return len(b.Classes.Of) > 0 && !slices.ContainsFunc(b.Agreeing(), func(i int) bool { return b.Rules.sameTools(b.Attempts[i].Class, class) })
 }

@@ -44,10 +44,10 @@ func findAsk(asks []Ask, worker ID) (int, bool) {
 	return slices.BinarySearchFunc(asks, worker, func(a Ask, id ID) int { return wire.Compare32(a.Worker, id) })
 }
 
-// bond locks a part of a worker's stake, normally the pool's reserve, as the bond for its ask. The bond is held until
+// holdAskBond locks a part of a worker's stake, normally the pool's reserve, as the bond for its ask. The bond is held until
 // the ask is revealed, or since RulesSecured until the epoch ends. The bond does not depend on the ask's price, so that
 // it does not leak the price. A worker that does not reveal its ask loses its bond.
-func (m *Market) bond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
+func (m *Market) holdAskBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	id, bond := m.transferID(e, m.Epoch.Bonds+1, "ask bond", w.ID, e.Treasury), e.AskBond(w)
 	if free := e.FreeStake(w); free < bond {
 		return id, Refuse(CodeStakeShort, "an offer (ask) in pool %q needs a bond of %s credits, but the free stake is %s", e.Pool.Name, bond, free)
@@ -78,7 +78,7 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 	if len(m.Epoch.Next) >= MaxWorkers {
 		return Refuse(CodeBusy, "epoch %d has reached its limit of %d offers (asks)", p.Epoch, MaxWorkers)
 	}
-	bond, out := m.bond(e, worker)
+	bond, out := m.holdAskBond(e, worker)
 	if out.Code != Done {
 		return out
 	}
@@ -91,7 +91,7 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 // OpenAsk reveals a worker's sealed ask (its price offer). It refuses values that do not match the commitment. The
 // worker loses its bond unless it reveals matching values before the deadline.
 func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
-	if at := m.Epoch.late(worker.ID); at >= 0 && m.Epoch.Late[at].Epoch == p.Epoch {
+	if at := m.Epoch.lateIndex(worker.ID); at >= 0 && m.Epoch.Late[at].Epoch == p.Epoch {
 		return m.openLate(e, at, p)
 	}
 	i, found := findAsk(m.Epoch.Asks, worker.ID)
@@ -114,22 +114,22 @@ func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	e.TouchPart(PartAsk, worker.ID)
 	a.Opened, a.Nonce, a.Price, a.Capacity = true, p.Nonce, p.Price, p.Capacity
 	if !e.Rules.Has(RuleAskBondKept) {
-		a.unbind(e, 0)
+		a.releaseBond(e, 0)
 	}
 	if !slices.ContainsFunc(m.Epoch.Asks, func(a Ask) bool { return !a.Opened }) {
-		m.remake(e, func() { m.Epoch.opened(e) })
+		m.touchAllAround(e, func() { m.Epoch.endOpening(e) })
 		m.gatherRates(e)
 	}
 	return Outcome{Subject: m.ID}
 }
 
-// unbind releases an ask's bond, if the ask still has one. If fine is above 0, the worker pays that fine from the bond.
-func (a *Ask) unbind(e *Env, fine escrow.Credits) {
+// releaseBond releases an ask's bond, if the ask still has one. If fine is above 0, the worker pays that fine from the bond.
+func (a *Ask) releaseBond(e *Env, fine escrow.Credits) {
 	if a.Bond == (escrow.TransferID{}) {
 		return
 	}
 	if fine > 0 {
-		a.charge(e, fine, "default")
+		a.chargeBond(e, fine, "default")
 	} else {
 		must(e.Ledger.Void(a.Bond))
 	}
@@ -137,8 +137,8 @@ func (a *Ask) unbind(e *Env, fine escrow.Credits) {
 	a.Bond = escrow.TransferID{}
 }
 
-// opened ends the period in which workers reveal their asks. Workers whose asks are still sealed forfeit their bonds.
-func (p *Epoch) opened(e *Env) {
+// endOpening ends the period in which workers reveal their asks. Workers whose asks are still sealed forfeit their bonds.
+func (p *Epoch) endOpening(e *Env) {
 	p.Deadline = 0
 	var open []Ask
 	for i := range p.Asks {
@@ -156,7 +156,7 @@ func (p *Epoch) opened(e *Env) {
 	}
 	p.State = EpochTied
 	if e.Pool.Lane == LaneRate {
-		p.stand(e)
+		p.installRates(e)
 	}
 }
 
@@ -176,7 +176,7 @@ func (m *Market) Withdraw(e *Env, worker ID) {
 // late ask from an earlier epoch also counts as away.
 func (p *Epoch) dropGone(e *Env) {
 	p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool {
-		if !e.cannotAsk(e.Peek(a.Worker)) && p.late(a.Worker) < 0 {
+		if !e.cannotAsk(e.Peek(a.Worker)) && p.lateIndex(a.Worker) < 0 {
 			return false
 		}
 		must(e.Ledger.Void(a.Bond))
@@ -242,15 +242,15 @@ func (p *Epoch) codeState(c *wire.Coder) {
 	}
 }
 
-// late returns the index of a worker's ask in p.Late, or −1.
-func (p *Epoch) late(worker ID) int {
+// lateIndex returns the index of a worker's ask in p.Late, or −1.
+func (p *Epoch) lateIndex(worker ID) int {
 	return slices.IndexFunc(p.Late, func(l LateAsk) bool { return l.Worker == worker })
 }
 
 // Opens returns the number of the epoch for which a worker must reveal its ask now to keep its bond, or 0 if there is
 // none.
 func (p *Epoch) Opens(worker ID) uint64 {
-	if i := p.late(worker); i >= 0 {
+	if i := p.lateIndex(worker); i >= 0 {
 		return p.Late[i].Epoch
 	}
 	if p.MustOpen(worker) {
@@ -282,7 +282,7 @@ func (p *Epoch) expireOpening(e *Env) {
 		}
 		p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool { return !a.Opened })
 	}
-	p.opened(e)
+	p.endOpening(e)
 }
 
 // canGoOn reports whether the epoch may continue without the asks that are still sealed. It may if these are few enough
@@ -309,7 +309,7 @@ func (m *Market) openLate(e *Env, at int, p *OpenAsk) Outcome {
 	if AskCommitment(e.Cluster, m.ID, p.Epoch, l.Worker, p.Price, p.Capacity, p.Nonce) != l.Commitment {
 		return Refuse(CodeNoMatch, "the revealed offer does not match the sealed offer")
 	}
-	l.unbind(e, 0)
+	l.releaseBond(e, 0)
 	m.Epoch.Late = slices.Delete(m.Epoch.Late, at, at+1)
 	return Outcome{Subject: m.ID}
 }
@@ -331,6 +331,6 @@ func (p *Epoch) expireLate(e *Env) {
 
 // forfeit fines a worker that never revealed its ask.
 func (a *Ask) forfeit(e *Env) {
-	a.charge(e, e.askForfeit(), "forfeit")
+	a.chargeBond(e, e.askForfeit(), "forfeit")
 	must(e.Ledger.Retire(a.Bond))
 }

@@ -18,7 +18,7 @@ type kind struct {
 	reserve, risk      escrow.Credits
 	prices             Prices
 	profile            Profile
-	bulk               bulk
+	bulk               sizeClass
 	// These fields record which of the rules that affect eligibility apply to the build.
 	heldStake, kinds, halfStake, oneClass bool
 	// varied is true if the required stake includes the higher fees of a build that also runs in a varied environment.
@@ -52,7 +52,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 		return
 	}
 	if p.State == EpochIdle {
-		p.gather(e)
+		p.startGathering(e)
 	}
 	if p.State != EpochRunning {
 		return
@@ -89,7 +89,7 @@ func (m *Market) Allot(e *Env, waiting []*Build) {
 		}
 		if given {
 			left--
-			b.chargeBehind(waiting[i+1 : min(i+2, len(waiting))]) // the next one has the highest extra of those behind, because the queue is ordered by it
+			b.setPriorityCharge(waiting[i+1 : min(i+2, len(waiting))]) // the next one has the highest extra of those behind, because the queue is ordered by it
 			continue
 		}
 		b.NotBefore = max(e.Now+1, min(p.Deadline, e.Now+retriesApart*e.Params.RetryMillis))
@@ -110,20 +110,20 @@ func (p *Epoch) capacityLeft() (units uint64) {
 // closeGone closes the asks of workers that went away or are leased, so that they get no more builds in this epoch.
 func (p *Epoch) closeGone(e *Env) {
 	for i := range p.Asks {
-		if a := &p.Asks[i]; !a.Closed && e.gone(e.Peek(a.Worker), ID{}) {
-			p.close(e, i)
+		if a := &p.Asks[i]; !a.Closed && e.cannotServe(e.Peek(a.Worker), ID{}) {
+			p.closeAsk(e, i)
 		}
 	}
 }
 
-// gone reports whether a worker cannot serve a requester's builds, although its ask promised to. The zero requester
+// cannotServe reports whether a worker cannot serve a requester's builds, although its ask promised to. The zero requester
 // means any requester.
-func (e *Env) gone(w *Worker, requester ID) bool {
+func (e *Env) cannotServe(w *Worker, requester ID) bool {
 	return w == nil || !w.In(e.Pool) || w.Absent || w.Draining || !w.Serves(requester)
 }
 
-// close marks the ask with the given index as closed, so that it gets no more builds in this epoch.
-func (p *Epoch) close(e *Env, ask int) {
+// closeAsk marks the ask with the given index as closed, so that it gets no more builds in this epoch.
+func (p *Epoch) closeAsk(e *Env, ask int) {
 	a := &p.Asks[ask]
 	e.TouchPart(PartAsk, a.Worker)
 	a.Closed = true
@@ -138,15 +138,15 @@ func (p *Epoch) lotOf(e *Env, b *Build) int {
 	if !f.ok {
 		return -1
 	}
-	if lot, ok := p.lot(e, f.Eligible); ok {
+	if lot, ok := p.findOrAddLot(e, f.Eligible); ok {
 		return lot
 	}
 	return -1
 }
 
-// lot returns the index of the Lot that consists of the eligible workers' asks, and creates that Lot if needed. Closed
+// findOrAddLot returns the index of the Lot that consists of the eligible workers' asks, and creates that Lot if needed. Closed
 // asks belong to every Lot, because they may have been given builds from it before they were closed.
-func (p *Epoch) lot(e *Env, eligible []Candidate) (int, bool) {
+func (p *Epoch) findOrAddLot(e *Env, eligible []Candidate) (int, bool) {
 	able := map[ID]bool{}
 	for _, c := range eligible {
 		able[c.Worker] = true
@@ -201,12 +201,12 @@ func (p *Epoch) allotToCheapest(e *Env, b *Build, lot int) bool {
 	if !found {
 		panic("build: broken invariant: an ask stands that was not made")
 	}
-	p.place(e, b, lot, i)
+	p.allotToAsk(e, b, lot, i)
 	return true
 }
 
-// place allots a build to ask i, and records it as a unit of the given Lot.
-func (p *Epoch) place(e *Env, b *Build, lot, i int) {
+// allotToAsk allots a build to ask i, and records it as a unit of the given Lot.
+func (p *Epoch) allotToAsk(e *Env, b *Build, lot, i int) {
 	a := &p.Asks[i]
 	e.TouchPart(PartAsk, a.Worker)
 	e.TouchPart(PartLot, lotID(lot))
@@ -244,7 +244,7 @@ func (p *Epoch) othersLot(e *Env, b *Build) (int, bool) {
 		failed[b.Attempts[i].Domain] = true
 	}
 	others := slices.DeleteFunc(slices.Clone(e.kindField(b).Eligible), func(c Candidate) bool { return failed[c.Domain] })
-	return p.lot(e, others)
+	return p.findOrAddLot(e, others)
 }
 
 // Begin starts the allotted builds whose worker has a free slot and the required free stake. allotted lists each
@@ -255,7 +255,7 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 	for _, id := range wire.SortedKeys(allotted, wire.Compare32) {
 		w, refused := e.Peek(id), map[kind]bool{}
 		for _, b := range allotted[id] {
-			away := e.gone(w, b.Requester)
+			away := e.cannotServe(w, b.Requester)
 			if !away && !w.Idle() {
 				if w.LeasedTo == (ID{}) {
 					break // the worker is busy, so all its other builds wait too
@@ -273,48 +273,48 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 			switch {
 			case begun:
 				e.Build(b.ID)
-			case able && (w.Engaged > 0 || m.runs(b)): // try again with a later entry
+			case able && (w.Engaged > 0 || m.epochRunning(b)): // try again with a later entry
 				refused[k] = true
 			default:
-				m.leave(e, b, w)
-				m.unplace(e, b)
-				b.withdraw(e)
+				m.fineLeaver(e, b, w)
+				m.unallot(e, b)
+				b.clearAllotment(e)
 			}
 		}
 	}
 }
 
-// leave fines a worker that cannot begin a build that its ask promised, because it has left or has reduced its offer.
+// fineLeaver fines a worker that cannot begin a build that its ask promised, because it has left or has reduced its offer.
 // The fine equals that of a builder that falls silent, and is charged at most once per epoch.
-func (m *Market) leave(e *Env, b *Build, w *Worker) {
-	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.gives(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.accepts(w.ID) >= e.wholeStake(w) &&
+func (m *Market) fineLeaver(e *Env, b *Build, w *Worker) {
+	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.supportsProfile(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.stakeLimit(w.ID) >= e.wholeStake(w) &&
 		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {
 		return // it is leased, or others have left, and a build now takes more stake than it has
 	}
-	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.runs(b) && b.Rules.Has(RuleAskBondKept) {
+	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.epochRunning(b) && b.Rules.Has(RuleAskBondKept) {
 		e.TouchPart(PartAsk, b.Allotted)
-		m.Epoch.Asks[i].unbind(e, min(e.Pool.Batch.Reserve, e.Params.ValidatorFee))
+		m.Epoch.Asks[i].releaseBond(e, min(e.Pool.Batch.Reserve, e.Params.ValidatorFee))
 	}
 }
 
-// runs reports whether the epoch in which a build was allotted is still running.
-func (m *Market) runs(b *Build) bool {
+// epochRunning reports whether the epoch in which a build was allotted is still running.
+func (m *Market) epochRunning(b *Build) bool {
 	return m.Epoch.State == EpochRunning && m.Epoch.Number == b.Epoch
 }
 
-// withdraw removes the allotment of a build that has not begun, so that the build waits in the queue again.
-func (b *Build) withdraw(e *Env) {
+// clearAllotment removes the allotment of a build that has not begun, so that the build waits in the queue again.
+func (b *Build) clearAllotment(e *Env) {
 	b.Allotted, b.Epoch, b.Price, b.Priced, b.Share, b.PriorityCharge = ID{}, 0, 0, false, 0, 0
 	b.Deadline = b.Terms.DeadlineMillis
 	e.Build(b.ID)
 }
 
-// unplace takes a build back from a worker that failed to run it. The worker gets no more builds in this epoch, and the
+// unallot takes a build back from a worker that failed to run it. The worker gets no more builds in this epoch, and the
 // build goes to the next cheapest ask. If the epoch is already over, its prices stay unchanged, and the build waits for
 // another epoch.
-func (m *Market) unplace(e *Env, b *Build) {
+func (m *Market) unallot(e *Env, b *Build) {
 	p := &m.Epoch
-	if !m.runs(b) {
+	if !m.epochRunning(b) {
 		return
 	}
 	i, found := findUnit(p.Units, b.ID)
@@ -323,7 +323,7 @@ func (m *Market) unplace(e *Env, b *Build) {
 	}
 	u := p.Units[i]
 	p.Asks[u.Ask].Given--
-	p.close(e, int(u.Ask))
+	p.closeAsk(e, int(u.Ask))
 	e.TouchPart(PartLot, lotID(int(u.Lot)))
 	e.TouchPart(PartUnit, b.ID)
 	p.Lots[u.Lot].Units--

@@ -56,7 +56,7 @@ func (p *Epoch) beginFree(e *Env, b *Build, lot int, busy busyAsks) bool {
 				cheaper.Passed = true
 			}
 		}
-		p.place(e, b, lot, c.order[c.seen])
+		p.allotToAsk(e, b, lot, c.order[c.seen])
 		b.appoint(e, a.Worker, a.Price)
 		return true
 	}
@@ -96,9 +96,9 @@ func (a *Ask) codeFlags(c *wire.Coder) {
 	}
 }
 
-// spills reports whether a lease holder's build goes to the auction, because the holder's leased workers are busy and
+// overflowsToAuction reports whether a lease holder's build goes to the auction, because the holder's leased workers are busy and
 // another worker is free. A build with a maximum price of 0 waits for a leased worker instead.
-func (b *Build) spills(e *Env) bool {
+func (b *Build) overflowsToAuction(e *Env) bool {
 	if !b.Rules.Has(RuleFreeWorkerFirst) || b.State != Queued || b.Terms.Reserve == 0 {
 		return false
 	}
@@ -139,8 +139,8 @@ func (b *Build) takeBack(e *Env) bool {
 	if !b.Rules.Has(RuleOverdueMoves) || b.Allotted == (ID{}) || e.Now >= b.Terms.DeadlineMillis {
 		return false
 	}
-	e.Market.unplace(e, b)
-	b.withdraw(e)
+	e.Market.unallot(e, b)
+	b.clearAllotment(e)
 	return true
 }
 
@@ -155,7 +155,7 @@ func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
 	if !ok {
 		f := e.kindField(b)
 		free := slices.DeleteFunc(slices.Clone(f.Eligible), func(c Candidate) bool { return !b.free(e, c.Worker, f.Stake) })
-		if lot, ok = p.lot(e, free); !ok {
+		if lot, ok = p.findOrAddLot(e, free); !ok {
 			lot = -1
 		}
 		lots[k] = lot

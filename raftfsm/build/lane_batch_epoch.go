@@ -214,9 +214,9 @@ func TieOf(sigma [48]byte, operator ID) ID {
 	return wire.NewHasher("tie").Var(sigma[:]).Fixed(operator).Sum()
 }
 
-// tied gives each ask its tie-breaker, and starts the epoch. The tie-breakers come from the beacon signature sigma,
+// breakTiesAndStart gives each ask its tie-breaker, and starts the epoch. The tie-breakers come from the beacon signature sigma,
 // which nobody knew when the asks were sealed.
-func (p *Epoch) tied(e *Env, sigma [48]byte) {
+func (p *Epoch) breakTiesAndStart(e *Env, sigma [48]byte) {
 	for i := range p.Asks {
 		a := &p.Asks[i]
 		var operator string
@@ -235,7 +235,7 @@ func (p *Epoch) expire(e *Env) {
 	p.Deadline = 0
 	switch p.State {
 	case EpochGathering:
-		if p.gathersOn(e) {
+		if p.extendGathering(e) {
 			return
 		}
 		if len(p.Next) == 0 {
@@ -253,13 +253,13 @@ func (p *Epoch) expire(e *Env) {
 	case EpochOpening:
 		p.expireOpening(e)
 	case EpochRunning:
-		p.clear(e)
+		p.fixPrices(e)
 	}
 }
 
-// clear fixes the prices at the end of an epoch. It prices each Lot separately by the pool's pricing rule. In each Lot,
+// fixPrices fixes the prices at the end of an epoch. It prices each Lot separately by the pool's pricing rule. In each Lot,
 // an ask takes part with the capacity that other Lots have not used.
-func (p *Epoch) clear(e *Env) {
+func (p *Epoch) fixPrices(e *Env) {
 	given := make([][]uint64, len(p.Lots)) // by lot and ask
 	for i := range given {
 		given[i] = make([]uint64, len(p.Asks))
@@ -272,7 +272,7 @@ func (p *Epoch) clear(e *Env) {
 		rates[i] = p.clearLot(e, &p.Lots[i], given[i])
 	}
 	for i := range p.Asks {
-		p.Asks[i].unbind(e, 0)
+		p.Asks[i].releaseBond(e, 0)
 	}
 	number, units := p.Number, p.Units
 	p.Last = &Clearing{Number: p.Number, ClosedAt: e.Now, Sigma: p.Sigma, Reserve: e.Pool.Batch.Reserve, Asks: p.Asks, Lots: p.Lots, Units: p.Units}

@@ -62,9 +62,9 @@ func (r *Reservation) deadline() int64 {
 	return r.Until
 }
 
-// reserve inserts a lease into m.Leases, which is sorted by start time. So if one lease of a worker ends as another
+// insertLease inserts a lease into m.Leases, which is sorted by start time. So if one lease of a worker ends as another
 // begins, the ending lease is handled first.
-func (m *Market) reserve(r Reservation) {
+func (m *Market) insertLease(r Reservation) {
 	at := len(m.Leases)
 	for at > 0 && m.Leases[at-1].From > r.From {
 		at--
@@ -81,7 +81,7 @@ func (m *Market) expireLeases(e *Env) {
 			continue
 		}
 		w := e.Worker(r.Worker)
-		r.pay(e, w)
+		r.payPeriod(e, w)
 		if r.Begun == uint32(max(1, len(r.Holds))) {
 			if w != nil && w.LeasedTo == r.Holder {
 				w.LeasedTo = ID{}
@@ -91,14 +91,14 @@ func (m *Market) expireLeases(e *Env) {
 			m.Leases = slices.Delete(m.Leases, i, i+1)
 			return
 		}
-		m.begin(e, r, w)
+		m.beginPeriod(e, r, w)
 		return
 	}
 }
 
-// pay settles the lease's current period, if one has begun. The worker is paid if it served the holder and still takes
+// payPeriod settles the lease's current period, if one has begun. The worker is paid if it served the holder and still takes
 // work. Otherwise the holder gets the amount back.
-func (r *Reservation) pay(e *Env, w *Worker) {
+func (r *Reservation) payPeriod(e *Env, w *Worker) {
 	if r.Begun == 0 || len(r.Holds) == 0 {
 		return
 	}
@@ -112,9 +112,9 @@ func (r *Reservation) pay(e *Env, w *Worker) {
 	must(e.Ledger.Retire(hold))
 }
 
-// begin begins the next period of a lease. From now on the worker builds only for the lease's holder, provided that the
+// beginPeriod begins the next period of a lease. From now on the worker builds only for the lease's holder, provided that the
 // worker still takes work.
-func (m *Market) begin(e *Env, r *Reservation, w *Worker) {
+func (m *Market) beginPeriod(e *Env, r *Reservation, w *Worker) {
 	r.Begun++
 	switch there := w != nil && e.mayBeLeased(w) && w.Serves(r.Holder); {
 	case there:
@@ -128,7 +128,7 @@ func (m *Market) begin(e *Env, r *Reservation, w *Worker) {
 // auction, in the same order. These are the builds whose requesters have no leased worker, and the builds that no
 // leased worker can serve.
 func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
-	serving := m.serving(e)
+	serving := m.leasedByHolder(e)
 	if len(serving) == 0 {
 		return waiting
 	}
@@ -145,7 +145,7 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 			if len(able) == maxKinds {
 				continue // a later entry looks at it
 			}
-			able[k] = e.ableOf(b, mine)
+			able[k] = e.eligibleAmong(b, mine)
 		}
 		if mine = b.untried(able[k]); len(mine) == 0 {
 			rest = append(rest, b)
@@ -161,7 +161,7 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 				break
 			}
 		}
-		if b.spills(e) {
+		if b.overflowsToAuction(e) {
 			rest = append(rest, b)
 		}
 	}
@@ -189,13 +189,13 @@ func (b *Build) fineLeasedLimit(e *Env) {
 	if !b.Rules.Has(RuleLeasedLimitFined) || e.Pool.Lane != LaneLease || !b.Posted || a == nil || !a.limited() || b.timesVary() {
 		return
 	}
-	if _, ends := b.ends(); ends {
+	if _, ends := b.judgedWithinLimits(); ends {
 		e.owe(a.Worker, min(b.Stake, e.Params.ValidatorFee))
 	}
 }
 
-// serving lists the leased workers by holder.
-func (m *Market) serving(e *Env) map[ID][]*Worker {
+// leasedByHolder lists the leased workers by holder.
+func (m *Market) leasedByHolder(e *Env) map[ID][]*Worker {
 	out := map[ID][]*Worker{}
 	for i := range m.Leases {
 		r := &m.Leases[i]
@@ -206,9 +206,9 @@ func (m *Market) serving(e *Env) map[ID][]*Worker {
 	return out
 }
 
-// ableOf returns the workers in mine that can serve b, now or after their current work. mine are the workers that b's
+// eligibleAmong returns the workers in mine that can serve b, now or after their current work. mine are the workers that b's
 // requester has leased. The build waits for one of the returned workers.
-func (e *Env) ableOf(b *Build, mine []*Worker) []*Worker {
+func (e *Env) eligibleAmong(b *Build, mine []*Worker) []*Worker {
 	f := e.kindField(b)
 	if !f.ok {
 		return nil
@@ -245,8 +245,8 @@ func (m *Market) Lend(e *Env, p *Lend) Outcome {
 	// It does not matter to anybody which worker is lent, so farm time is random enough.
 	worker := DrawnWorker(wire.NewHasher("lend").Fixed(m.ID).I64(e.Now).Sum(), free)
 	r := Reservation{Holder: p.Holder, Worker: worker, From: e.Now, Until: e.Now + int64(p.Periods)*e.Pool.Lease.PeriodMillis, Community: true}
-	m.reserve(r)
+	m.insertLease(r)
 	i := slices.IndexFunc(m.Leases, func(x Reservation) bool { return x.Worker == worker })
-	m.begin(e, &m.Leases[i], e.Worker(worker))
+	m.beginPeriod(e, &m.Leases[i], e.Worker(worker))
 	return Outcome{Subject: m.ID}
 }

@@ -78,13 +78,13 @@ func (l *CandleClose) Code(c *wire.Coder) {
 	wire.List(c, &l.Free, MaxWorkers, func(c *wire.Coder, id *ID) { c.Bytes32(id) })
 	c.Bytes32(&l.Worker)
 	wire.Records(c, &l.Won, auction.MaxPeriods)
-	if c.Decoding() && c.Err() == nil && (!byTime(l.Bids) || !slices.IsSortedFunc(l.Free, wire.Compare32)) {
+	if c.Decoding() && c.Err() == nil && (!sortedByTime(l.Bids) || !slices.IsSortedFunc(l.Free, wire.Compare32)) {
 		c.Refuse("the bids or workers of a closed candle auction are out of order")
 	}
 }
 
-// byTime reports whether bids are sorted by the time at which they were accepted.
-func byTime(bids []HeldBid) bool {
+// sortedByTime reports whether bids are sorted by the time at which they were accepted.
+func sortedByTime(bids []HeldBid) bool {
 	return slices.IsSortedFunc(bids, func(a, b HeldBid) int { return cmp.Compare(a.At, b.At) })
 }
 
@@ -143,7 +143,7 @@ func (a *Candle) Code(c *wire.Coder) {
 		}
 		a.Last.Code(c)
 	}
-	if c.Decoding() && c.Err() == nil && (a.State > CandleClosing || !byTime(a.Bids)) {
+	if c.Decoding() && c.Err() == nil && (a.State > CandleClosing || !sortedByTime(a.Bids)) {
 		c.Refuse("a candle auction has an invalid state (%d), or its bids are out of order", a.State)
 	}
 }
@@ -173,7 +173,7 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 		return Refuse(CodeBusy, "auction %d allows %d bids per account, and this account has used them all: bid in larger steps", a.Number, maxBidsEach)
 	}
 	if a.State == CandleIdle {
-		if out := m.slotFree(e); out.Code != Done {
+		if out := m.checkSlotFree(e); out.Code != Done {
 			return out
 		}
 		if e.Rules.Has(RuleLeasesLeaveWorkers) && len(m.leasable(e, []auction.CandleBid{{Bidder: bidder}})) == 0 {
@@ -185,7 +185,7 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	if a.State != CandleIdle {
 		book = a.Book.Clone()
 	}
-	if out := a.raises(&book, bid); out.Code != Done {
+	if out := a.checkRaise(&book, bid); out.Code != Done {
 		return out
 	}
 	if err := book.Place(bid); err != nil {
@@ -212,8 +212,8 @@ func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// raises checks that a bid exceeds the best bid for the same range of periods by the minimum increment.
-func (a *Candle) raises(book *auction.CandleBook, bid auction.CandleBid) Outcome {
+// checkRaise checks that a bid exceeds the best bid for the same range of periods by the minimum increment.
+func (a *Candle) checkRaise(book *auction.CandleBook, bid auction.CandleBid) Outcome {
 	for _, best := range book.Best {
 		if best.First != bid.First || best.Last != bid.Last {
 			continue
@@ -245,9 +245,9 @@ func (a *Candle) MayBid(bidder ID) bool {
 	return n < maxBidsEach
 }
 
-// slotFree returns a refusal if all lease slots that can be auctioned are taken. The slots for community projects are
+// checkSlotFree returns a refusal if all lease slots that can be auctioned are taken. The slots for community projects are
 // not auctioned.
-func (m *Market) slotFree(e *Env) Outcome {
+func (m *Market) checkSlotFree(e *Env) Outcome {
 	_, slots := auction.CommunitySlots(uint64(e.Pool.Lease.Slots))
 	if used := m.slotsUsed(false); used >= slots {
 		return Refuse(CodeBusy, "all %d lease slots of pool %q are taken: bid again when a lease ends", slots, e.Pool.Name)
@@ -286,7 +286,7 @@ func (m *Market) closeCandle(e *Env, sigma [48]byte, seed [32]byte) {
 	l := &CandleClose{Number: a.Number, EndingAt: a.EndingAt, DrawnAt: e.Now, Sigma: sigma, Bids: a.Bids}
 	l.Step = uint32(auction.CloseSample(seed, int(e.Pool.Lease.Samples)))
 	for _, b := range a.Bids {
-		e.giveBack(b.Hold)
+		e.releaseHolds(b.Hold)
 	}
 	book, err := l.Book(&e.Pool.Lease)
 	must(err)
@@ -312,9 +312,9 @@ func (m *Market) closeCandle(e *Env, sigma [48]byte, seed [32]byte) {
 			r.Holds = append(r.Holds, id)
 		}
 		if r.From <= e.Now { // at once, so that what its holder submits before the next tick goes to the leased worker
-			m.begin(e, &r, e.Worker(r.Worker))
+			m.beginPeriod(e, &r, e.Worker(r.Worker))
 		}
-		m.reserve(r)
+		m.insertLease(r)
 		e.quote(QuoteLease, w.PerPeriod, uint64(w.Last-w.First+1))
 	}
 	*a = Candle{Number: a.Number, Last: l}
@@ -396,13 +396,13 @@ func (r *Reservation) lockDeposit(e *Env, id escrow.TransferID) {
 // returnDeposit gives the holder its deposit back, if the lease has one.
 func (r *Reservation) returnDeposit(e *Env) {
 	if r.Deposit > 0 {
-		e.giveBack(r.DepositHold)
+		e.releaseHolds(r.DepositHold)
 	}
 }
 
-// giveBack releases a market's ledger holds, so that their owners get the credits back, and removes the holds from the
+// releaseHolds releases a market's ledger holds, so that their owners get the credits back, and removes the holds from the
 // ledger.
-func (e *Env) giveBack(holds ...escrow.TransferID) {
+func (e *Env) releaseHolds(holds ...escrow.TransferID) {
 	for _, id := range holds {
 		must(e.Ledger.Void(id))
 		must(e.Ledger.Retire(id))

@@ -155,7 +155,7 @@ func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 	if !found && len(l.Holders) >= maxHolders {
 		return Refuse(CodeBusy, "%d accounts hold tickets, which is the limit: wait for a draw", maxHolders)
 	}
-	if out := l.room(owner, p.Count, rules.Rule); out.Code != Done {
+	if out := l.checkTicketLimits(owner, p.Count, rules.Rule); out.Code != Done {
 		return out
 	}
 	cost, err := auction.TicketCost(rules.Price, p.Count)
@@ -187,8 +187,8 @@ func (m *Market) Buy(e *Env, owner ID, p *BuyTickets) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// room returns a refusal if count more tickets would exceed a limit of the pool or of the owner.
-func (l *Lottery) room(owner ID, count uint64, rule auction.TicketRule) Outcome {
+// checkTicketLimits returns a refusal if count more tickets would exceed a limit of the pool or of the owner.
+func (l *Lottery) checkTicketLimits(owner ID, count uint64, rule auction.TicketRule) Outcome {
 	tickets, held, own := count, count, count
 	for i := range l.Holders {
 		h := &l.Holders[i]
@@ -232,15 +232,15 @@ func (m *Market) Admitted(e *Env, waiting []*Build, places int) []*Build {
 		}
 		b := own[0]
 		byOwner[b.Requester] = own[1:]
-		m.take(e, b)
+		m.assignFirstSlot(e, b)
 		out = append(out, b)
 	}
-	m.await(e, byOwner)
+	m.requestDraw(e, byOwner)
 	return out
 }
 
-// take gives the first upcoming lottery slot to a build.
-func (m *Market) take(e *Env, b *Build) {
+// assignFirstSlot gives the first upcoming lottery slot to a build.
+func (m *Market) assignFirstSlot(e *Env, b *Build) {
 	l := &m.Lottery
 	e.Touch()
 	s := l.Upcoming[0]
@@ -277,8 +277,8 @@ func (l *Lottery) entrants(waiting map[ID][]*Build) []auction.Holding {
 	return out
 }
 
-// others reports whether the first upcoming slot keeps another account's builds waiting.
-func (l *Lottery) others(waiting map[ID][]*Build) bool {
+// firstSlotBlocksOthers reports whether the first upcoming slot keeps another account's builds waiting.
+func (l *Lottery) firstSlotBlocksOthers(waiting map[ID][]*Build) bool {
 	for _, s := range l.Upcoming[1:] {
 		if s.Owner != l.Upcoming[0].Owner && len(waiting[s.Owner]) > 0 {
 			return true
@@ -287,9 +287,9 @@ func (l *Lottery) others(waiting map[ID][]*Build) bool {
 	return len(l.entrants(waiting)) > 0
 }
 
-// await requests a lottery draw if builds need slots, and fixes which tickets take part. If the first slot's owner has
+// requestDraw requests a lottery draw if builds need slots, and fixes which tickets take part. If the first slot's owner has
 // nothing to build while other accounts wait, it also sets the deadline for using that slot.
-func (m *Market) await(e *Env, waiting map[ID][]*Build) {
+func (m *Market) requestDraw(e *Env, waiting map[ID][]*Build) {
 	l := &m.Lottery
 	if !l.Awaiting && len(l.Upcoming) <= int(e.Pool.Lottery.Lookahead) {
 		if in := l.entrants(waiting); len(in) > 0 {
@@ -298,7 +298,7 @@ func (m *Market) await(e *Env, waiting map[ID][]*Build) {
 			l.Draws++
 		}
 	}
-	if len(l.Upcoming) > 0 && l.Deadline == 0 && len(waiting[l.Upcoming[0].Owner]) == 0 && l.others(waiting) {
+	if len(l.Upcoming) > 0 && l.Deadline == 0 && len(waiting[l.Upcoming[0].Owner]) == 0 && l.firstSlotBlocksOthers(waiting) {
 		e.Touch()
 		l.Deadline = e.Now + e.Pool.Lottery.SlotMillis
 	}
@@ -355,7 +355,7 @@ func (m *Market) expireLottery(e *Env) {
 			waiting[b.Requester] = append(waiting[b.Requester], b)
 		}
 	}
-	if len(waiting[l.Upcoming[0].Owner]) > 0 || !l.others(waiting) {
+	if len(waiting[l.Upcoming[0].Owner]) > 0 || !l.firstSlotBlocksOthers(waiting) {
 		return // await sets a new deadline if that changes
 	}
 	l.Upcoming = l.Upcoming[1:]

@@ -106,7 +106,7 @@ func (p *Pool) LeastBudget(farm *Params, t *Terms) escrow.Credits {
 	if p.Lane != LaneRate {
 		return t.MinBudget(farm.In(p))
 	}
-	runs, err := p.Rate.Most(t).MulDivFloor(t.rebuilds()+1, 1)
+	runs, err := p.Rate.Most(t).MulDivFloor(t.maxValidatorFees()+1, 1)
 	if err != nil {
 		return maxAmount + 1
 	}

@@ -30,9 +30,9 @@ func (p *Pool) askStake() escrow.Credits {
 // worker may still ask in a rate pool, because it validates for all requesters there.
 func (e *Env) cannotAsk(w *Worker) bool {
 	if w != nil && e.Pool.Lane == LaneRate {
-		return e.gone(w, w.LeasedTo)
+		return e.cannotServe(w, w.LeasedTo)
 	}
-	return e.gone(w, ID{})
+	return e.cannotServe(w, ID{})
 }
 
 // Rates returns the asks (workers' price offers) that are in force in a rate pool, sorted by worker. Callers must not
@@ -56,11 +56,11 @@ func (m *Market) Rate(worker ID) (rate escrow.Credits, stands bool) {
 // yet.
 func (p *Epoch) Awaits(worker ID) bool {
 	_, opening := findAsk(p.Asks, worker)
-	return opening || p.SealedBy(worker) || p.late(worker) >= 0
+	return opening || p.SealedBy(worker) || p.lateIndex(worker) >= 0
 }
 
-// declines reports whether a worker demands more than the pool pays its validators.
-func (e *Env) declines(w *Worker) bool {
+// declinesFee reports whether a worker demands more than the pool pays its validators.
+func (e *Env) declinesFee(w *Worker) bool {
 	if e.Pool.Lane != LaneRate {
 		return w.MinFee > e.Params.ValidatorFee
 	}
@@ -85,9 +85,9 @@ func (m *Market) gatherRates(e *Env) {
 	}
 }
 
-// stand ends an epoch of a rate pool. The revealed asks replace their workers' earlier asks, and their bonds are
+// installRates ends an epoch of a rate pool. The revealed asks replace their workers' earlier asks, and their bonds are
 // released.
-func (p *Epoch) stand(e *Env) {
+func (p *Epoch) installRates(e *Env) {
 	var asks []Ask
 	for _, a := range e.Market.Rates() {
 		if _, replaced := findAsk(p.Asks, a.Worker); !replaced && e.Peek(a.Worker) != nil {
@@ -95,7 +95,7 @@ func (p *Epoch) stand(e *Env) {
 		}
 	}
 	for _, a := range p.Asks {
-		a.unbind(e, 0)
+		a.releaseBond(e, 0)
 		if w := e.Peek(a.Worker); w != nil {
 			a.Operator = wire.NewHasher("operator").Text(w.Operator).Sum()
 			asks = append(asks, a)

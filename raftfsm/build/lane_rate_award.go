@@ -46,7 +46,7 @@ func (e *Env) forTerms(t *Terms) *Env {
 // for a draw of their builder; each of them will take a slot. spared is the number of slots to leave free for other
 // pools. A build costs O(workers) only if some free worker may suit it, and Award skips at most maxKinds such builds.
 func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
-	free := freeWorkers{holders: map[ID]bool{}, stakes: map[need]escrow.Credits{}}
+	free := freeWorkers{holders: map[ID]bool{}, stakes: map[builderRequirements]escrow.Credits{}}
 	slots := -drawing - spared
 	for _, a := range m.Rates() {
 		if w := e.Peek(a.Worker); w != nil && w.Idle() && (a.Price <= e.Pool.Rate.ValidatorRate || e.Prices.Set) { // an earlier build may pay more
@@ -66,7 +66,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 			continue
 		}
 		slots--
-		e.Build(b.ID).chargeBehind(waiting[i+1 : min(i+2, len(waiting))])
+		e.Build(b.ID).setPriorityCharge(waiting[i+1 : min(i+2, len(waiting))])
 		if drawing > 0 || needsDraw(own.Pool, bids) { // no build overtakes one that waits for its draw
 			b.Dispatched = true
 			drawing++
@@ -96,12 +96,12 @@ func (b *Build) needsAsMuch(o *Build) bool {
 // freeWorkers holds the workers of a rate pool that have a free slot and ask for at most the validators' rate.
 type freeWorkers struct {
 	all     []*Worker
-	holders map[ID]bool             // the accounts that have leased one
-	stakes  map[need]escrow.Credits // caches mostStake
+	holders map[ID]bool                            // the accounts that have leased one
+	stakes  map[builderRequirements]escrow.Credits // caches mostStake
 }
 
-// need holds a build's requirements for its builder, apart from stake.
-type need struct {
+// builderRequirements holds a build's requirements for its builder, apart from stake.
+type builderRequirements struct {
 	platform, kind, operator string
 	holder                   ID // the requester, if it has leased a free worker
 }
@@ -109,7 +109,7 @@ type need struct {
 // mostStake returns the largest stake that any free worker which suits the build can lock, or −1 if no free worker
 // suits it.
 func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
-	n := need{platform: b.Terms.Platform, kind: b.Terms.Kind, operator: b.Operator}
+	n := builderRequirements{platform: b.Terms.Platform, kind: b.Terms.Kind, operator: b.Operator}
 	if f.holders[b.Requester] {
 		n.holder = b.Requester
 	}
@@ -118,7 +118,7 @@ func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
 		most = -1
 		for _, w := range f.all {
 			if w.Idle() && w.Offers(n.platform) && e.ofKind(w, n.kind) && w.Serves(n.holder) && (n.operator == "" || w.Operator != n.operator) {
-				most = max(most, min(e.FreeStake(w), e.accepts(w.ID)))
+				most = max(most, min(e.FreeStake(w), e.stakeLimit(w.ID)))
 			}
 		}
 		f.stakes[n] = most
@@ -175,17 +175,17 @@ func (b *Build) awaitsFirstAsks(e *Env, f *Field) bool {
 	return lacking && (len(m.Index) == 0 || len(operators) < 2)
 }
 
-// rank ranks the asks of a rate pool by clearing them as a second-price auction, with the validators' rate as the
+// rankAsks ranks the asks of a rate pool by clearing them as a second-price auction, with the validators' rate as the
 // maximum price.
-func rank(p *Pool, bids []auction.Bid, sigma [48]byte) auction.Outcome {
+func rankAsks(p *Pool, bids []auction.Bid, sigma [48]byte) auction.Outcome {
 	outcome, err := auction.Clear(bids, auction.Constant(p.Rate.ValidatorRate), sigma[:])
 	must(err) // one ask for each worker, and its range was checked when it was opened
 	return outcome
 }
 
-// leading returns the best ask of each of the first m+1 operators, where the builder is drawn among the best m. The
+// leadingAsks returns the best ask of each of the first m+1 operators, where the builder is drawn among the best m. The
 // remaining asks affect neither the winner nor the price.
-func leading(p *Pool, o auction.Outcome) (best []auction.Ranked) {
+func leadingAsks(p *Pool, o auction.Outcome) (best []auction.Ranked) {
 	for _, r := range o.Ranking {
 		if len(best) <= int(max(1, p.Settings.Chance)) && !slices.ContainsFunc(best, func(x auction.Ranked) bool { return x.Operator == r.Operator }) {
 			best = append(best, r)
@@ -196,7 +196,7 @@ func leading(p *Pool, o auction.Outcome) (best []auction.Ranked) {
 
 // needsDraw reports whether more than one operator could win, so that the builder must be drawn.
 func needsDraw(p *Pool, bids []auction.Bid) bool {
-	best := leading(p, rank(p, bids, [48]byte{}))
+	best := leadingAsks(p, rankAsks(p, bids, [48]byte{}))
 	return len(best) > 2 || len(best) == 2 && best[0].Price == best[1].Price
 }
 
@@ -215,15 +215,15 @@ func (b *Build) drawRate(e *Env, signature [48]byte, seed [32]byte) {
 // awardRate gives a build of a rate pool to the winning ask, and fixes the rate at which the builder is paid. The build
 // records the best asks as its bids.
 func (b *Build) awardRate(e *Env, f *Field, bids []auction.Bid, seed [32]byte) {
-	outcome := rank(e.Pool, bids, b.Sigma).Among(int(e.Pool.Settings.Chance), seed)
+	outcome := rankAsks(e.Pool, bids, b.Sigma).Among(int(e.Pool.Settings.Chance), seed)
 	winner, _ := outcome.Winner()
-	for i, r := range leading(e.Pool, outcome) {
+	for i, r := range leadingAsks(e.Pool, outcome) {
 		b.Bids = append(b.Bids, Bid{Worker: r.Worker, Domain: e.Peek(r.Worker).DomainIn(e.Pool), Revealed: true, Price: r.Price})
 		if r.Worker == winner.Worker {
 			b.Winner = uint32(i)
 		}
 	}
-	b.fix(f)
+	b.recordField(f)
 	b.Dispatched, b.Posted, b.Priced, b.Epoch = false, true, true, e.Market.Epoch.Last.Number
 	b.Price, b.Share = winner.Price, e.Pool.Rate.ValidatorRate-outcome.Reference
 	if b.OpenedAt == 0 {

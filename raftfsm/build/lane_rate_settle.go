@@ -24,12 +24,12 @@ func (b *Build) PaidMillis(p *Pool, a *Attempt) int64 {
 		}
 		return min(b.VerdictAt-a.StartedAt, p.LimitMillis(&b.Terms))
 	}
-	return median(append(b.reports(p, a), b.Terms.Size.Millis))
+	return median(append(b.timesOfOthers(p, a), b.Terms.Size.Millis))
 }
 
-// reports returns the running times that workers other than a's have reported. Each is capped at the time that the farm
+// timesOfOthers returns the running times that workers other than a's have reported. Each is capped at the time that the farm
 // observed, and at the time limit.
-func (b *Build) reports(p *Pool, a *Attempt) (times []int64) {
+func (b *Build) timesOfOthers(p *Pool, a *Attempt) (times []int64) {
 	limit := p.LimitMillis(&b.Terms)
 	for i := range b.Attempts {
 		if o := &b.Attempts[i]; o.Worker != a.Worker && o.State == AttemptOpened && o.Round != RoundRecheck && o.Opening.Work.Millis > 0 {
@@ -67,7 +67,7 @@ func (e *Env) mostFee(t *Terms) escrow.Credits {
 // that may be less than twice as slow as the others is not fined, and only loses its pay. That exception does not apply
 // to the builder of a build that may go unchecked.
 func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
-	if _, ends := b.ends(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.limits(b.Delivered)) {
+	if _, ends := b.judgedWithinLimits(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.isLimitResult(b.Delivered)) {
 		return
 	}
 	for i := range b.Attempts {
@@ -95,7 +95,7 @@ func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
 		return false
 	}
 	judged, ok := b.judged()
-	return ok && b.limits(judged)
+	return ok && b.isLimitResult(judged)
 }
 
 // endedFirst reports whether a worker's first run of the build finished without hitting a limit.

@@ -115,8 +115,8 @@ func (m *Market) Offer(e *Env, seller ID, p *MakeOffer) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// offer returns the open resale offer with the given number, or a refusal.
-func (m *Market) offer(number uint64) (*Offer, Outcome) {
+// findOffer returns the open resale offer with the given number, or a refusal.
+func (m *Market) findOffer(number uint64) (*Offer, Outcome) {
 	if i := slices.IndexFunc(m.Resale.Offers, func(o Offer) bool { return o.Number == number }); i >= 0 {
 		return &m.Resale.Offers[i], Outcome{}
 	}
@@ -128,7 +128,7 @@ func (m *Market) offer(number uint64) (*Offer, Outcome) {
 
 // WithdrawOffer ends an offer of the sender.
 func (m *Market) WithdrawOffer(sender ID, p *WithdrawOffer) Outcome {
-	o, out := m.offer(p.Offer)
+	o, out := m.findOffer(p.Offer)
 	if o == nil {
 		return out
 	}
@@ -162,7 +162,7 @@ func (m *Market) trimTicketOffers() {
 
 // Take accepts a resale offer. Either both the payment and the lease or tickets are transferred, or nothing changes.
 func (m *Market) Take(e *Env, buyer ID, p *TakeOffer) Outcome {
-	o, out := m.offer(p.Offer)
+	o, out := m.findOffer(p.Offer)
 	switch {
 	case o == nil:
 		return out
@@ -195,7 +195,7 @@ func (m *Market) takeLease(e *Env, buyer ID, o Offer, periods uint64) Outcome {
 		return out
 	}
 	rents := r.Holds[uint64(len(r.Holds))-periods:]
-	e.giveBack(rents...)
+	e.releaseHolds(rents...)
 	r.returnDeposit(e)
 	r.Holder = buyer
 	for i := range rents {
@@ -245,7 +245,7 @@ func (m *Market) takeTickets(e *Env, buyer ID, o *Offer, count uint64) Outcome {
 	from := &l.Holders[i]
 	from.Tickets -= count
 	if len(from.Holds) > 0 {
-		e.giveBack(from.Holds[from.Tickets:]...)
+		e.releaseHolds(from.Holds[from.Tickets:]...)
 		from.Holds = from.Holds[:from.Tickets]
 	}
 	if from.Tickets == 0 {

@@ -106,7 +106,7 @@ func (b *Build) expireState(e *Env) {
 	b.Deadline = 0
 	switch b.State {
 	case Queued:
-		if !b.takeBack(e) && !b.endPatience(e) {
+		if !b.takeBack(e) && !b.endWaitForWorkers(e) {
 			b.conclude(e, Expired, "no award was made before the deadline")
 		}
 	case Bidding:
@@ -126,12 +126,12 @@ func (b *Build) expireState(e *Env) {
 // behind it in the queue.
 func (b *Build) Dispatch(others []*Build) {
 	b.Dispatched = true
-	b.chargeBehind(others)
+	b.setPriorityCharge(others)
 }
 
-// chargeBehind sets the amount that the build pays for its place in the queue, if it is awarded. That is the highest
+// setPriorityCharge sets the amount that the build pays for its place in the queue, if it is awarded. That is the highest
 // priority fee among the builds behind it, but at most its own (a generalised second price).
-func (b *Build) chargeBehind(others []*Build) {
+func (b *Build) setPriorityCharge(others []*Build) {
 	b.PriorityCharge = 0
 	for _, o := range others {
 		if o != b {

@@ -138,9 +138,9 @@ func (m *Market) Demand() (Demand, bool) {
 func (m *Market) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	switch d.Purpose {
 	case PurposeSeal:
-		m.unseal(e, d, signature, seed)
+		m.drawSealed(e, d, signature, seed)
 	case PurposeAsks:
-		m.remake(e, func() { m.Epoch.tied(e, signature) })
+		m.touchAllAround(e, func() { m.Epoch.breakTiesAndStart(e, signature) })
 	case PurposeCandle:
 		m.closeCandle(e, signature, seed)
 	case PurposeLottery:
@@ -170,7 +170,7 @@ func (m *Market) Expire(e *Env) {
 	due := func(t int64) bool { return t > 0 && t <= e.Now }
 	switch {
 	case due(m.Epoch.Deadline):
-		m.remake(e, func() { m.Epoch.expire(e) })
+		m.touchAllAround(e, func() { m.Epoch.expire(e) })
 		m.gatherRates(e)
 	case due(m.Epoch.lateDeadline()):
 		m.Epoch.expireLate(e)

@@ -61,10 +61,10 @@ func (s *Sales) Add(sale Sale) {
 	s.List = append(s.List, sale)
 }
 
-// going returns the median price of the last day's sales, weighted by the amounts paid, or 0 if nothing was sold. No
+// weightedMedianPrice returns the median price of the last day's sales, weighted by the amounts paid, or 0 if nothing was sold. No
 // seller has more weight than the median seller, so that a few sellers cannot set the price by ordering builds from
 // themselves.
-func going(now int64, all []Sale) escrow.Credits {
+func weightedMedianPrice(now int64, all []Sale) escrow.Credits {
 	all = slices.DeleteFunc(slices.Clone(all), func(s Sale) bool { return s.At <= now-saleMillis })
 	slices.SortStableFunc(all, func(a, b Sale) int { return cmp.Compare(a.Price, b.Price) })
 	spent := map[ID]escrow.Credits{}
@@ -99,8 +99,8 @@ func going(now int64, all []Sale) escrow.Credits {
 	return 0
 }
 
-// sold records the price that a builder was paid for a build.
-func (e *Env) sold(builder ID, price escrow.Credits) {
+// recordSale records the price that a builder was paid for a build.
+func (e *Env) recordSale(builder ID, price escrow.Credits) {
 	if e.Sold == nil || !e.Rules.Has(RuleGoingPrice) {
 		return
 	}
@@ -116,7 +116,7 @@ func (e *Env) goingPrice() escrow.Credits {
 	if e.Sales == nil {
 		return e.Params.ValidatorFee
 	}
-	return max(e.Params.ValidatorFee, going(e.Now, e.Sales()))
+	return max(e.Params.ValidatorFee, weightedMedianPrice(e.Now, e.Sales()))
 }
 
 // leastLease returns the minimum bid for one lease period. Each hour of the period must cost at least the going price
@@ -140,6 +140,6 @@ func (b *Build) noteSale(e *Env, price escrow.Credits) {
 	}
 	e.quote(QuotePaid, price, 1)
 	if b.Ceiling == 0 { // a capped price is not recorded as a sale, because it would raise the next auction's cap
-		e.sold(b.Builder().Worker, price)
+		e.recordSale(b.Builder().Worker, price)
 	}
 }

@@ -28,7 +28,7 @@ func TestGoingPrice(t *testing.T) {
 		{"with a coalition", 2, append(bought.List, honest...), 14},
 		{"free builds", 2, []Sale{sale(1, 0), sale(2, 0)}, 0},
 	} {
-		if got := going(c.now, c.all); got != c.want {
+		if got := weightedMedianPrice(c.now, c.all); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}

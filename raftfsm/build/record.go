@@ -63,9 +63,9 @@ func (p *DrawProof) Code(c *wire.Coder) {
 	wire.Fixed48(c, &p.Signature)
 }
 
-// proven stores a beacon signature in the build, as proof of a draw. The build keeps only the latest signature for each
+// recordDraw stores a beacon signature in the build, as proof of a draw. The build keeps only the latest signature for each
 // purpose. Earlier ones, such as for auctioneers that were replaced, are in the transparency log.
-func (b *Build) proven(subject ID, d Demand, signature [48]byte) {
+func (b *Build) recordDraw(subject ID, d Demand, signature [48]byte) {
 	b.Draws = slices.DeleteFunc(b.Draws, func(p DrawProof) bool { return p.Purpose == d.Purpose })
 	b.Draws = append(b.Draws, DrawProof{subject, d.Purpose, d.Round, signature})
 }

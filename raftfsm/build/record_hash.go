@@ -129,9 +129,9 @@ func (m *Market) EachPart(visit func(part Part, name ID)) {
 	}
 }
 
-// remake runs a transition that may change many records of the market. It marks all records that exist before or after
+// touchAllAround runs a transition that may change many records of the market. It marks all records that exist before or after
 // the transition as changed.
-func (m *Market) remake(e *Env, transition func()) {
+func (m *Market) touchAllAround(e *Env, transition func()) {
 	m.EachPart(e.TouchPart)
 	transition()
 	m.EachPart(e.TouchPart)

@@ -10,10 +10,10 @@ import (
 // An assignment asks one worker to run the build once. The worker starts it, sends heartbeats, and commits to a result. If it
 // falls silent or gives up, another worker takes its place.
 
-// bound returns the longest time that an attempt may take. It adds up the time limit for each run that the attempt may
+// maxAttemptMillis returns the longest time that an attempt may take. It adds up the time limit for each run that the attempt may
 // need, a grace period, and some time for each MB of input.
-func (b *Build) bound(e *Env, round Round, seat uint32) int64 {
-	builds := int64(b.rechecks(round))
+func (b *Build) maxAttemptMillis(e *Env, round Round, seat uint32) int64 {
+	builds := int64(b.maxRuns(round))
 	if b.varies(round, seat) {
 		builds = VariedBuilds
 	}
@@ -45,7 +45,7 @@ func (b *Build) engage(e *Env, a *Attempt) {
 	if w := e.Worker(a.Worker); w != nil {
 		waiting = int64(w.Engaged)
 	}
-	a.LeaseUntil, a.BoundUntil = e.Now+b.Lease(e.Params), e.Now+b.bound(e, a.Round, a.Seat)*(1+waiting)
+	a.LeaseUntil, a.BoundUntil = e.Now+b.Lease(e.Params), e.Now+b.maxAttemptMillis(e, a.Round, a.Seat)*(1+waiting)
 	e.engage(a.Worker)
 }
 
@@ -55,12 +55,12 @@ func megabytes(n uint64) int64 { return int64((n + 1<<20 - 1) >> 20) }
 // Start records that a worker has started to run the command of its assignment, and renews the assignment's timeout.
 func (b *Build) Start(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
-	if out := a.held(worker); out.Code != Done {
+	if out := a.checkActiveFor(worker); out.Code != Done {
 		return out
 	}
 	if a.State == AttemptAssigned {
 		b.Undefer(e, a)
-		a.State, a.StartedAt, a.BoundUntil = AttemptStarted, e.Now, e.Now+b.bound(e, a.Round, a.Seat)
+		a.State, a.StartedAt, a.BoundUntil = AttemptStarted, e.Now, e.Now+b.maxAttemptMillis(e, a.Round, a.Seat)
 		switch {
 		case b.State == Awarded:
 			b.State = Running
@@ -72,8 +72,8 @@ func (b *Build) Start(e *Env, worker, lease ID) Outcome {
 	return Outcome{Subject: lease}
 }
 
-// held checks that the assignment is active and belongs to the worker.
-func (a *Attempt) held(worker ID) Outcome {
+// checkActiveFor checks that the assignment is active and belongs to the worker.
+func (a *Attempt) checkActiveFor(worker ID) Outcome {
 	switch {
 	case a == nil || a.Worker != worker:
 		return Refuse(CodeNotAllowed, "this worker has no such assignment")
@@ -90,7 +90,7 @@ func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
 		a.LeaseUntil = max(a.LeaseUntil, e.Now+b.Lease(e.Params)) // the last uploader's lease is longer
 		return Outcome{Subject: lease}
 	}
-	if out := a.held(worker); out.Code != Done {
+	if out := a.checkActiveFor(worker); out.Code != Done {
 		return out
 	}
 	b.shareTime(e, a)
@@ -105,10 +105,10 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	if a != nil && a.Worker == worker && a.Commitment == m.Commitment && a.CommittedAt > 0 {
 		return Outcome{Subject: m.Lease}
 	}
-	if out := a.held(worker); out.Code != Done {
+	if out := a.checkActiveFor(worker); out.Code != Done {
 		return out
 	}
-	if a.State != AttemptStarted && !b.rebuilds(a) { // a rebuild in idle time is started by its commitment
+	if a.State != AttemptStarted && !b.isProvisionalRebuild(a) { // a rebuild in idle time is started by its commitment
 		return Refuse(CodeWrongState, "a worker must start an assignment before committing to a result")
 	}
 	lodged := Lodgement{beforeRows: !b.Rules.Has(RuleRowsCompared)}
@@ -118,7 +118,7 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	if len(lodged.Sealed) != len(e.Coordinators) {
 		return Refuse(CodeMalformed, "the result is sealed for %d coordinators, want %d", len(lodged.Sealed), len(e.Coordinators))
 	}
-	if promised := b.promised(a); promised != (ID{}) && promised != m.Commitment {
+	if promised := b.promisedResult(a); promised != (ID{}) && promised != m.Commitment {
 		return Refuse(CodeNoMatch, "the commitment differs from the result that this worker promised in its winning bid")
 	}
 	if w := e.Peek(worker); w != nil && a.Round != RoundRecheck && b.changedMachine(e, w) {
@@ -147,9 +147,9 @@ func (b *Build) Commit(e *Env, worker ID, m *Commit) Outcome {
 	return Outcome{Subject: m.Lease}
 }
 
-// promised returns the commitment to an already finished result that the builder's winning bid contained. It returns
+// promisedResult returns the commitment to an already finished result that the builder's winning bid contained. It returns
 // zero if the bid had none, or if a is not the builder's attempt.
-func (b *Build) promised(a *Attempt) ID {
+func (b *Build) promisedResult(a *Attempt) ID {
 	if a.Round != RoundFirst || a.Seat != 0 || b.Posted || int(b.Winner) >= len(b.Bids) {
 		return ID{}
 	}
@@ -160,7 +160,7 @@ func (b *Build) promised(a *Attempt) ID {
 // tried again for this build.
 func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 	a := b.Attempt(lease)
-	if out := a.held(worker); out.Code != Done {
+	if out := a.checkActiveFor(worker); out.Code != Done {
 		return out
 	}
 	a.GaveUp = b.Rules.Has(RuleSilentTriedAgain)
@@ -184,22 +184,22 @@ func (b *Build) lapse(e *Env, a *Attempt) {
 		}
 		b.advance(e)
 	case a.Seat == 0:
-		b.defaulted(e, a)
+		b.replaceBuilder(e, a)
 	default:
 		b.silentSeat(e, a)
 	}
 }
 
-// defaulted finds a new builder after the winner gave up or fell silent before committing to a result.
-func (b *Build) defaulted(e *Env, a *Attempt) {
+// replaceBuilder finds a new builder after the winner gave up or fell silent before committing to a result.
+func (b *Build) replaceBuilder(e *Env, a *Attempt) {
 	switch {
 	case e.Pool.Lane.Draws():
 		b.forfeitSilence(e, a)
-		b.nextMachine(e)
+		b.awardToNextDrawn(e)
 		return
 	case b.Posted:
 		b.forfeitSilence(e, a)
-		e.Market.unplace(e, b)
+		e.Market.unallot(e, b)
 		b.requeue(e)
 		return
 	}

@@ -15,7 +15,7 @@ import (
 // part of a dispute, and never waits.
 func (b *Build) deferLast(e *Env) bool {
 	a := &b.Attempts[len(b.Attempts)-1]
-	if !b.rebuilds(a) || b.Builder().State != AttemptCommitted || e.Defer == nil {
+	if !b.isProvisionalRebuild(a) || b.Builder().State != AttemptCommitted || e.Defer == nil {
 		return false
 	}
 	due, ok := e.Defer(a.Worker)
@@ -25,9 +25,9 @@ func (b *Build) deferLast(e *Env) bool {
 	return ok
 }
 
-// rebuilds reports whether a is a validator's first run of a provisional build, whose requester gets an answer before
+// isProvisionalRebuild reports whether a is a validator's first run of a provisional build, whose requester gets an answer before
 // the verdict.
-func (b *Build) rebuilds(a *Attempt) bool {
+func (b *Build) isProvisionalRebuild(a *Attempt) bool {
 	return b.Terms.Provisional && a.Round == RoundFirst && a.Seat > 0
 }
 

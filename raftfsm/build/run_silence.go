@@ -116,7 +116,7 @@ func (b *Build) spareNames() (spare []Candidate) {
 // worker to the drawn order.
 func (b *Build) reseat(e *Env, seat uint32) bool {
 	for _, c := range b.spareNames() {
-		if b.seat(e, RoundFirst, seat, c) {
+		if b.trySeat(e, RoundFirst, seat, c) {
 			b.Names = append(slices.Clone(b.Names), c) // a list is replaced and never changed
 			b.NextName++
 			b.noteAsked()
@@ -286,6 +286,6 @@ func (b *Build) Involves(worker ID) bool {
 func (m *Market) Involves(worker ID) bool {
 	p := &m.Epoch
 	_, asked := findAsk(p.Asks, worker)
-	return asked && p.State >= EpochOpening || p.SealedBy(worker) || p.late(worker) >= 0 ||
+	return asked && p.State >= EpochOpening || p.SealedBy(worker) || p.lateIndex(worker) >= 0 ||
 		slices.ContainsFunc(m.Leases, func(r Reservation) bool { return r.Worker == worker || r.Holder == worker })
 }

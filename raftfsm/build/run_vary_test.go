@@ -152,7 +152,7 @@ func TestVariedBuildsCostAndTakeMore(t *testing.T) {
 		seat  uint32
 		want  int64
 	}{{RoundFirst, 0, once}, {RoundFirst, 1, once + 14_000}, {RoundRecheck, 1, once}, {RoundPanel, 1, once + 14_000}} {
-		if got := b.bound(e, c.round, c.seat); got != c.want {
+		if got := b.maxAttemptMillis(e, c.round, c.seat); got != c.want {
 			t.Errorf("%v seat %d may take %d ms, want %d", c.round, c.seat, got, c.want)
 		}
 	}

@@ -74,7 +74,7 @@ func (b *Build) timesVary() bool { return len(b.Terms.Warm) > 0 }
 // spareWarm cancels the stake losses of runs that differ from the judged result only with a reused cache. Such runs
 // lose only their pay. Call it after shareDispute, because these runs owe no share of the dispute's cost either.
 func (b *Build) spareWarm(e *Env, losses map[int]escrow.Credits) {
-	judged, ends := b.ends()
+	judged, ends := b.judgedWithinLimits()
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; ends && !e.house() && !a.Slashed && a.strays(judged) && b.onlyWarm(a) {
 			losses[i] = 0

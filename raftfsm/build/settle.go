@@ -116,7 +116,7 @@ func (b *Build) winnerPayment(e *Env) escrow.Credits {
 // build earns only the builder's own bid. A run that hit a limit counts as correct only if the build is judged to
 // exceed its limits.
 func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
-	right := a.Result() == b.Delivered || a.limited() && b.limits(b.Delivered)
+	right := a.Result() == b.Delivered || a.limited() && b.isLimitResult(b.Delivered)
 	switch b.Verdict {
 	case Agreed, Unsampled:
 		return b.earned(e, a)
@@ -138,7 +138,7 @@ func (b *Build) earnsFlakyPay(builder *Attempt, right bool) bool {
 	return b.Delivers && // the requester gets a result,
 		(right || b.displaced(builder)) && // which is the builder's, or has replaced it only because more workers had it;
 		b.seenElsewhere(builder) && // another worker's output has the same files, apart from their contents;
-		!b.skimps(builder) // and the validators do not all contradict the builder about one action of the build
+		!b.builderSkippedRow(builder) // and the validators do not all contradict the builder about one action of the build
 }
 
 // earned returns the builder's pay for a correct result: the price, up to the auction's ceiling. If the builder
@@ -181,7 +181,7 @@ func (b *Build) PaidWorth(a *Attempt) escrow.Credits {
 	if len(b.Penalties) > 0 {
 		reference = max(reference, min(offered-b.Price, b.Penalties[0].Reference))
 	}
-	if !b.promises(bid) {
+	if !b.promisesFinish(bid) {
 		worth = offered
 	}
 	// The requester can make a run slow, so lateness lowers the price to 0 at most. b.Reference is added because
@@ -203,12 +203,12 @@ func (b *Build) payFromSlashes(e *Env, dues []due, losses map[int]escrow.Credits
 		a := &b.Attempts[i]
 		left, loses := losses[i]
 		if !loses || a.Hold == noHold {
-			b.owes(e, i, due{amount: left}) // the build holds no stake for this loss, if any: the worker pays when it has free stake
+			b.oweIfUnstaked(e, i, due{amount: left}) // the build holds no stake for this loss, if any: the worker pays when it has free stake
 			continue
 		}
 		var parts []due
 		for k := range dues {
-			if !b.disputed(&dues[k]) {
+			if !b.isDisputeFee(&dues[k]) {
 				continue
 			}
 			part := dues[k]
@@ -234,7 +234,7 @@ func (b *Build) payFees(e *Env, fees []due) (disputeCost escrow.Credits) {
 	for _, d := range fees {
 		b.pay(e, d)
 		paid += d.amount
-		if b.disputed(&d) || d.instead {
+		if b.isDisputeFee(&d) || d.instead {
 			disputeCost += d.amount
 		}
 	}
@@ -254,7 +254,7 @@ func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 		b.payBuilder(e, bill.price, bill.uploadFee)
 	}
 	if bill.price == 0 {
-		b.pay(e, due{to: e.Treasury, amount: max(0, b.unearned(e)-disputeCost), purpose: "price"})
+		b.pay(e, due{to: e.Treasury, amount: max(0, b.unearnedPrice(e)-disputeCost), purpose: "price"})
 	}
 }
 

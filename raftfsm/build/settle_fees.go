@@ -32,7 +32,7 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 			loses[b.Attempts[i].Worker] = true
 		}
 	}
-	_, ends := b.ends()
+	_, ends := b.judgedWithinLimits()
 	kindFee := b.kindFee(e)
 	unearned := b.sparedFees(e) // validator fees that nobody earned; the requester pays them to the treasury
 	for _, round := range []Round{RoundFirst, RoundRecheck, RoundPanel} {
@@ -64,9 +64,9 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	return dues
 }
 
-// disputed reports whether a fee is owed only because results differed. Slashes and fines pay such fees. Before
+// isDisputeFee reports whether a fee is owed only because results differed. Slashes and fines pay such fees. Before
 // RulesSecured they paid all fees, so the result is then always true.
-func (b *Build) disputed(d *due) bool {
+func (b *Build) isDisputeFee(d *due) bool {
 	return !b.Rules.Has(RuleRequesterAlwaysPays) || d.purpose == "recheck" || d.purpose == "panel"
 }
 
@@ -78,7 +78,7 @@ func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 	if e.house() || a == nil || !b.leftUpload(a) {
 		return 0
 	}
-	return min(b.Stake, b.finedBy(e, a).UploadFee)
+	return min(b.Stake, b.fineParams(e, a).UploadFee)
 }
 
 // leftUpload reports whether a worker was asked to upload the delivered result and did not, so that the next worker had

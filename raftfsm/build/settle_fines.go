@@ -30,9 +30,9 @@ func (b *Build) finesByTime(e *Env) bool {
 	return e.Pool.Lane == LaneRate && b.Rules.Has(RuleFinesFollowPay)
 }
 
-// finedBy returns the parameters whose fees determine the fines for an attempt. If fines depend on the running time,
+// fineParams returns the parameters whose fees determine the fines for an attempt. If fines depend on the running time,
 // these fees are the pay for the attempt's own run.
-func (b *Build) finedBy(e *Env, a *Attempt) *Params {
+func (b *Build) fineParams(e *Env, a *Attempt) *Params {
 	if !b.finesByTime(e) {
 		return e.Params
 	}
@@ -41,10 +41,10 @@ func (b *Build) finedBy(e *Env, a *Attempt) *Params {
 	return &own
 }
 
-// oddTwice reports whether another worker got the same result as attempt a, in any round. For a wrong result this
+// resultSharedWithOther reports whether another worker got the same result as attempt a, in any round. For a wrong result this
 // usually means that the command is flaky, so the requester pays the rest of the dispute. Accomplices who imitate a
 // flaky command still each lose a fine and their fees.
-func (b *Build) oddTwice(a *Attempt) bool {
+func (b *Build) resultSharedWithOther(a *Attempt) bool {
 	return b.Rules.Has(RuleFinesFollowPay) && slices.ContainsFunc(b.Attempts, func(o Attempt) bool {
 		return o.Worker != a.Worker && o.State == AttemptOpened && o.Result() == a.Result()
 	})
@@ -72,7 +72,7 @@ func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	} else if !slices.ContainsFunc(b.Attempts, func(o Attempt) bool { return o.State == AttemptOpened }) {
 		return 0 // nobody knows how long the command takes, and the fault may be the build's
 	}
-	return min(most, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.reports(e.Pool, a)))))
+	return min(most, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.timesOfOthers(e.Pool, a)))))
 }
 
 // fineLapses fines the workers that fell silent, in a build whose fines depend on the paid running time. That time is
@@ -91,7 +91,7 @@ func (b *Build) fineLapses(e *Env) {
 // deterrents returns the fine that makes forgery unprofitable, in two parts. forPrice is twice a forger's expected gain
 // from the builder's price. forRisk is the amount that the value at risk adds. ok is false if no fine is high enough.
 func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
-	m, k, a := b.others(), int(b.Terms.Validators), b.Builder()
+	m, k, a := b.peerDomains(), int(b.Terms.Validators), b.Builder()
 	price := max(0, b.earned(e, a), b.bidPrice(e))
 	with := func(risk escrow.Credits) (escrow.Credits, error) {
 		return auction.Deterrent(m, b.colluders(e), k, auction.PanelSize(m, k), price, risk, b.Terms.stakedPPM())
@@ -156,13 +156,13 @@ func (e *Env) askForfeit() escrow.Credits {
 // losses returns the stake that each worker loses to a slash or a fine, by the index of its attempt.
 func (b *Build) losses(e *Env) map[int]escrow.Credits {
 	out := map[int]escrow.Credits{}
-	judged, ends := b.ends() // computed once, because there may be thousands of attempts
+	judged, ends := b.judgedWithinLimits() // computed once, because there may be thousands of attempts
 	confirmed := b.confirmedOdd(judged)
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if a.Slashed {
 			out[i] = b.Stake
-		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.among(confirmed) && !b.onlyWarm(a) {
+		} else if ends && !e.house() && a.Round != RoundRecheck && a.strays(judged) && !a.hasResultIn(confirmed) && !b.onlyWarm(a) {
 			switch fine := b.fine(e, a); {
 			case b.uncontradicted(a, judged):
 				out[i] = 0 // a zero entry takes no stake, but still denies the worker its fee
@@ -188,10 +188,10 @@ const oddFees = 3
 // expect, under the same probabilities that set the required stake. No fine exceeds b.Stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	fees := b.oddFine()
-	if b.oddTwice(a) {
+	if b.resultSharedWithOther(a) {
 		fees = chanceFees
 	}
-	least := min(b.Stake, fees*b.finedBy(e, a).ValidatorFee)
+	least := min(b.Stake, fees*b.fineParams(e, a).ValidatorFee)
 	if a.Round != RoundFirst || a.Seat != 0 {
 		return least
 	}
@@ -220,8 +220,8 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	}
 	n := escrow.Credits(len(losses))
 	for i := range b.Attempts {
-		if loss, ok := losses[i]; ok && !b.oddTwice(&b.Attempts[i]) {
-			losses[i] = max(loss, min(b.Stake, (b.Terms.leastStake(b.finedBy(e, &b.Attempts[i]), b.Rules)+n-1)/n))
+		if loss, ok := losses[i]; ok && !b.resultSharedWithOther(&b.Attempts[i]) {
+			losses[i] = max(loss, min(b.Stake, (b.Terms.leastStake(b.fineParams(e, &b.Attempts[i]), b.Rules)+n-1)/n))
 		}
 	}
 }
@@ -258,7 +258,7 @@ func (b *Build) fineLapse(e *Env, a *Attempt) {
 	fine := min(b.Stake, b.lapseFine(e, a))
 	for i := range b.Attempts {
 		if &b.Attempts[i] == a {
-			b.owes(e, i, due{amount: fine})
+			b.oweIfUnstaked(e, i, due{amount: fine})
 		}
 	}
 	b.post(e, &a.Hold, a.Worker, []due{{to: e.Treasury, amount: fine, purpose: "silence", round: a.Round}})

@@ -37,7 +37,7 @@ func flaky(k, first, again, panel int) *Build {
 func losing(e *Env, b *Build) (out [3]float64) {
 	all := true
 	for _, a := range b.parties() {
-		all = all && b.changes(a)
+		all = all && b.recheckDiffers(a)
 	}
 	if alike(b.parties()) || all {
 		return out

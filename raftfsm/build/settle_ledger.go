@@ -28,14 +28,14 @@ func (b *Build) pay(e *Env, d due) {
 // transfer makes the payment d from the available balance of the account `from`, and adds the transfer to the build's
 // record.
 func (b *Build) transfer(e *Env, from ID, d due) escrow.TransferID {
-	id := b.record(e, from, d)
+	id := b.recordTransfer(e, from, d)
 	must(e.Ledger.Transfer(id, from, d.to, d.amount))
 	e.Ledger.Label(escrow.Label{Purpose: d.purpose, Build: b.ID})
 	return id
 }
 
-// record adds a transfer to the build's record and returns its id.
-func (b *Build) record(e *Env, from ID, d due) escrow.TransferID {
+// recordTransfer adds a transfer to the build's record and returns its id.
+func (b *Build) recordTransfer(e *Env, from ID, d due) escrow.TransferID {
 	id := escrow.TransferIDOf(e.Cluster, b.ID, uint64(d.round), d.purpose, from, d.to)
 	b.Transfers = append(b.Transfers, Transfer{ID: id, Purpose: d.purpose, From: from, To: d.to, Amount: d.amount})
 	return id
@@ -74,7 +74,7 @@ func (b *Build) post(e *Env, hold *escrow.TransferID, from ID, parts []due) {
 	for _, d := range parts {
 		if d.amount > 0 {
 			ps = append(ps, escrow.Part{To: d.to, Amount: d.amount, Purpose: d.purpose})
-			b.record(e, from, d)
+			b.recordTransfer(e, from, d)
 		}
 	}
 	must(e.Ledger.Post(*hold, ps))
@@ -82,9 +82,9 @@ func (b *Build) post(e *Env, hold *escrow.TransferID, from ID, parts []due) {
 	*hold = escrow.TransferID{}
 }
 
-// owes records a loss as a worker's debt, if the attempt with index at has no stake locked. The debt is paid as soon as
+// oweIfUnstaked records a loss as a worker's debt, if the attempt with index at has no stake locked. The debt is paid as soon as
 // the worker has free stake.
-func (b *Build) owes(e *Env, at int, d due) {
+func (b *Build) oweIfUnstaked(e *Env, at int, d due) {
 	if slices.Contains(b.Unstaked, uint32(at)) {
 		e.owe(b.Attempts[at].Worker, d.amount)
 	}

@@ -105,9 +105,9 @@ func (b *Build) seenElsewhere(a *Attempt) bool {
 	return false
 }
 
-// unearned returns the price that the requester owes for a delivered result although the builder has not earned it.
+// unearnedPrice returns the price that the requester owes for a delivered result although the builder has not earned it.
 // This amount pays for the dispute, and the rest goes to the treasury.
-func (b *Build) unearned(e *Env) escrow.Credits {
+func (b *Build) unearnedPrice(e *Env) escrow.Credits {
 	a := b.Builder()
 	if !b.Rules.Has(RuleRequesterAlwaysPays) || e.house() || !b.Delivers || a == nil {
 		return 0

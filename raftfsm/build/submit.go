@@ -24,7 +24,7 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 		return Refuse(CodeFunds, "the balance of %s credits does not cover the %s that this build may cost (maximum price %s, plus fees): lower --max-price or add credits", a.Available, need, t.Reserve)
 	}
 	out := e.servable(t, requester, operator)
-	if e.patience(t, operator, out) > 0 {
+	if e.waitForWorkersMillis(t, operator, out) > 0 {
 		return Outcome{}
 	}
 	return out

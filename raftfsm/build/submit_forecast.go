@@ -70,7 +70,7 @@ func (e *Env) Prospect(t *Terms) Prospect {
 		return Prospect{Obstacle: out}
 	}
 	f, out := e.Field(t, ID{}, "", e.wholeStake)
-	p := Prospect{Obstacle: out, WaitMillis: min(e.patience(t, "", out), t.DeadlineMillis-e.Now)}
+	p := Prospect{Obstacle: out, WaitMillis: min(e.waitForWorkersMillis(t, "", out), t.DeadlineMillis-e.Now)}
 	p.Domains, p.Suspended = e.countDomains(&f)
 	p.AcrossClasses = f.Classes.across()
 	if out.Code != Done {

@@ -31,9 +31,9 @@ func (e *Env) fits(w *Worker, t *Terms, operator string) bool {
 	return w.Offers(t.Platform) && e.ofKind(w, t.Kind) && (operator == "" || w.Operator != operator)
 }
 
-// patience returns how long a build may wait for workers, after it was refused for having too few eligible ones. It is
+// waitForWorkersMillis returns how long a build may wait for workers, after it was refused for having too few eligible ones. It is
 // 0 if more workers would not help, or if too few are expected to come.
-func (e *Env) patience(t *Terms, operator string, refusal Outcome) int64 {
+func (e *Env) waitForWorkersMillis(t *Terms, operator string, refusal Outcome) int64 {
 	if e.Outlook == nil || refusal.Code != CodeTooFew && refusal.Code != CodePlatform {
 		return 0
 	}
@@ -49,7 +49,7 @@ func (e *Env) patience(t *Terms, operator string, refusal Outcome) int64 {
 			}
 		}
 	}
-	add(slices.DeleteFunc(slices.Clone(e.Workers()), func(w *Worker) bool { return w.Absent || w.Draining || !e.gives(w, e.Profile, t.Platform) }))
+	add(slices.DeleteFunc(slices.Clone(e.Workers()), func(w *Worker) bool { return w.Absent || w.Draining || !e.supportsProfile(w, e.Profile, t.Platform) }))
 	if enough() {
 		return 0
 	}
@@ -76,7 +76,7 @@ func (b *Build) awaitWorkers(e *Env) {
 		return
 	}
 	out := e.servable(&b.Terms, b.Requester, b.Operator)
-	if wait := e.patience(&b.Terms, b.Operator, out); wait > 0 {
+	if wait := e.waitForWorkersMillis(&b.Terms, b.Operator, out); wait > 0 {
 		b.Deadline = min(b.Deadline, e.Now+wait)
 	}
 }
@@ -90,10 +90,10 @@ func (b *Build) AwaitsWorkers(e *Env) bool {
 	return b.Rules.Has(RuleBuildsAwaitWorkers) && b.Deadline < b.Terms.DeadlineMillis && b.LacksWorkers(e)
 }
 
-// endPatience handles the deadline of a build that has waited for workers. If there are still too few, the build
+// endWaitForWorkers handles the deadline of a build that has waited for workers. If there are still too few, the build
 // expires. Otherwise it gets its own deadline back and waits for its turn. The result is false if the build was not
 // waiting for workers.
-func (b *Build) endPatience(e *Env) bool {
+func (b *Build) endWaitForWorkers(e *Env) bool {
 	switch {
 	case !b.Rules.Has(RuleBuildsAwaitWorkers) || e.Now >= b.Terms.DeadlineMillis:
 		return false

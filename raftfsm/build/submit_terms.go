@@ -199,7 +199,7 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	if err := t.Value.Validate(t.Reserve); err != nil {
 		return fmt.Errorf("value function: %w", err)
 	}
-	if err := pool.prices(t); err != nil {
+	if err := pool.checkPrices(t); err != nil {
 		return err
 	}
 	switch need := pool.LeastBudget(p, t); {
@@ -209,7 +209,7 @@ func (t *Terms) Validate(p *Params, pool *Pool) error {
 	default:
 		p = p.In(pool)
 		return fmt.Errorf("the budget of %s credits is below the required %s: maximum price %s + auctioneer's fee %s + %d validator's fees of %s + upload fee %s",
-			t.Budget, need, t.Reserve, p.AuctioneerFee, t.rebuilds(), p.ValidatorFee, p.UploadFee)
+			t.Budget, need, t.Reserve, p.AuctioneerFee, t.maxValidatorFees(), p.ValidatorFee, p.UploadFee)
 	}
 	return nil
 }
@@ -223,9 +223,9 @@ func expectedInOrder(list []Expected) bool {
 	return true
 }
 
-// prices checks the maximum price and the value function against the rules of the
+// checkPrices checks the maximum price and the value function against the rules of the
 // pool's lane.
-func (p *Pool) prices(t *Terms) error {
+func (p *Pool) checkPrices(t *Terms) error {
 	switch p.Lane {
 	case LaneLottery:
 		if t.Reserve != 0 {
@@ -268,12 +268,12 @@ func (r *BatchRules) Most(timeoutMillis int64) escrow.Credits {
 // plus the auctioneer's fee, the upload fee, and 4k+2 validator's fees for k validators. In a build with a varied
 // environment, validators and panel run twice, so it needs 7k+3 validator's fees.
 func (t *Terms) MinBudget(p *Params) escrow.Credits {
-	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.rebuilds())*p.ValidatorFee + p.UploadFee
+	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.maxValidatorFees())*p.ValidatorFee + p.UploadFee
 }
 
-// rebuilds returns the largest number of validator's fees that a build can owe: those of k validators, k+1 rechecks and
+// maxValidatorFees returns the largest number of validator's fees that a build can owe: those of k validators, k+1 rechecks and
 // a panel of 2k+1. In a varied build, validators and panel earn two fees each.
-func (t *Terms) rebuilds() int64 {
+func (t *Terms) maxValidatorFees() int64 {
 	k := int64(t.Validators)
 	if t.Vary != 0 {
 		return 7*k + 3

@@ -122,24 +122,24 @@ func (b *Build) callRecheck(e *Env, parties []*Attempt) {
 func (b *Build) decideRecheck(e *Env) {
 	changed := true
 	for _, a := range b.parties() {
-		r := b.again(a.Worker)
+		r := b.recheckOf(a.Worker)
 		if b.Rules.Has(RuleLimitsDoNotVote) {
-			changed = changed && b.changes(a)
+			changed = changed && b.recheckDiffers(a)
 			continue
 		}
 		changed = changed && r != nil && a.State == AttemptOpened && r.Result() != a.Result()
 	}
 	if changed {
-		b.deliverUnconfirmed(e, NonDeterministic, b.flaky("building it again gave every machine another result than its own first"))
+		b.deliverUnconfirmed(e, NonDeterministic, b.flakyReason("building it again gave every machine another result than its own first"))
 		return
 	}
 	b.callPanel(e)
 }
 
-// changes reports whether a worker's recheck differs from its first result, although neither run hit a limit. Then
+// recheckDiffers reports whether a worker's recheck differs from its first result, although neither run hit a limit. Then
 // either the build is not deterministic, or the worker caused the difference.
-func (b *Build) changes(a *Attempt) bool {
-	r := b.again(a.Worker)
+func (b *Build) recheckDiffers(a *Attempt) bool {
+	r := b.recheckOf(a.Worker)
 	return r != nil && a.State == AttemptOpened && r.Result() != a.Result() && !r.limited() && !a.limited()
 }
 
@@ -154,9 +154,9 @@ func (b *Build) decidePanel(e *Env) {
 	case b.votedAcross(e): // the panel's machines have different compilers
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 	case j.Verdict == NonDeterministic:
-		b.deliverUnconfirmed(e, NonDeterministic, b.flaky("the panel's results differ from all first ones or from each other"))
+		b.deliverUnconfirmed(e, NonDeterministic, b.flakyReason("the panel's results differ from all first ones or from each other"))
 	default:
-		b.deliverUnconfirmed(e, EnvironmentDependent, b.flaky("the result depends on the machine: the panel found no result that two thirds share"))
+		b.deliverUnconfirmed(e, EnvironmentDependent, b.flakyReason("the result depends on the machine: the panel found no result that two thirds share"))
 	}
 }
 
@@ -267,16 +267,16 @@ func (b *Build) decideFor(e *Env, judged ID) {
 // non-deterministic, as when a worker did not repeat its own result, or the panel is not unanimous. It also spares a worker
 // if other machines of its kind (hardware and kernel) got the same result.
 func (b *Build) convict(judged ID) {
-	if b.limits(judged) {
+	if b.isLimitResult(judged) {
 		return
 	}
-	if b.random() {
+	if b.seemsFlaky() {
 		return
 	}
 	// A build may run many actions, its rows, and a worker reports a digest for each. If two workers have the judged result but
 	// report different digests, one of them lies. The lie may have kept a flaky action out of the rechecks, so a repeated result
 	// proves no guilt.
-	if b.rowsBelied(judged) {
+	if b.rowDigestsConflict(judged) {
 		return
 	}
 	for _, a := range b.firstPanel() {
@@ -286,7 +286,7 @@ func (b *Build) convict(judged ID) {
 	}
 	confirmed := b.confirmedOdd(judged)
 	for _, a := range b.parties() {
-		if a.strays(judged) && !a.among(confirmed) && b.repeated(a) {
+		if a.strays(judged) && !a.hasResultIn(confirmed) && b.repeated(a) {
 			a.Slashed = true
 		}
 	}
@@ -297,5 +297,5 @@ func (a *Attempt) strays(judged ID) bool {
 	return a.State == AttemptOpened && !a.limited() && a.Result() != judged
 }
 
-// random reports whether the build seems non-deterministic: some worker's recheck differs from its own first result.
-func (b *Build) random() bool { return slices.ContainsFunc(b.parties(), b.changes) }
+// seemsFlaky reports whether the build seems non-deterministic: some worker's recheck differs from its own first result.
+func (b *Build) seemsFlaky() bool { return slices.ContainsFunc(b.parties(), b.recheckDiffers) }

@@ -56,7 +56,7 @@ func (b *Build) Assurance() assurance.Assurance {
 	}
 	slices.Sort(a.Tools)
 	a.Tools = slices.Compact(a.Tools)
-	a.Draw = b.drawn()
+	a.Draw = b.recordedDraw()
 	runs := b.runs()
 	a.Confirmations, a.Contradictions = b.Verdict.Tally(b.Delivered, assurance.Backed(runs))
 	a.Warm = assurance.OnlyWarm(b.Delivered, runs)

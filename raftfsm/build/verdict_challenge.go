@@ -91,11 +91,11 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 	profile := e.contestProfile(m)
 	for _, w := range e.Workers() {
 		_, took := slices.BinarySearch(m.Took, w.DomainIn(e.Pool))
-		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.alike(class, w.Class) })
+		alike := m.Platform != PlatformHost || slices.ContainsFunc(m.Classes, func(class string) bool { return e.Rules.sameTools(class, w.Class) })
 		mine := operator != "" && w.Operator == operator
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
 		small := e.Rules.Has(RuleRoom) && !e.house() && e.Sandbox(w.ID).Room.TooSmall(m.Platform, m.InputBytes)
-		if e.takesWork(w) && !small && w.Offers(m.Platform) && e.gives(w, profile, m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.accepts(w.ID) >= m.Stake {
+		if e.takesWork(w) && !small && w.Offers(m.Platform) && e.supportsProfile(w, profile, m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.stakeLimit(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
 	}

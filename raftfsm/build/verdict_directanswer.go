@@ -70,7 +70,7 @@ func (b *Build) outvotes(row int, digest ID) bool {
 	for _, a := range b.votes() {
 		switch {
 		case a.row(row) != digest:
-		case b.wavers(a, row):
+		case b.rowChangedInRecheck(a, row):
 			return false
 		case !slices.Contains(b.Suspended, a.Worker):
 			trusted++

@@ -14,8 +14,8 @@ import (
 // three runs protect honest workers: a race condition that shows in one run of eight will hardly ever show three more times in a row.
 const RecheckRuns = 3
 
-// rechecks returns the maximum number of runs for one worker in a round.
-func (b *Build) rechecks(round Round) int {
+// maxRuns returns the maximum number of runs for one worker in a round.
+func (b *Build) maxRuns(round Round) int {
 	if b.Rules.Has(RuleGuiltNeedsRepeat) && round == RoundRecheck {
 		return RecheckRuns
 	}
@@ -27,11 +27,11 @@ func (b *Build) Runs(a *Attempt) uint32 {
 	if a.Round != RoundRecheck {
 		return 0
 	}
-	return uint32(b.rechecks(a.Round))
+	return uint32(b.maxRuns(a.Round))
 }
 
-// again returns the worker's recheck attempt if its result has been revealed, and otherwise nil.
-func (b *Build) again(worker ID) *Attempt {
+// recheckOf returns the worker's recheck attempt if its result has been revealed, and otherwise nil.
+func (b *Build) recheckOf(worker ID) *Attempt {
 	for _, a := range b.Round(RoundRecheck) {
 		if a.Worker == worker && a.State == AttemptOpened {
 			return a
@@ -74,18 +74,18 @@ func (b *Build) judgedReason(judged ID, opened int) string {
 		}
 	}
 	switch {
-	case b.limits(judged):
+	case b.isLimitResult(judged):
 		return fmt.Sprintf("results differed; most of a panel of %d ran into the build's limits", opened)
 	case guilty > 0:
 		return fmt.Sprintf("results differed; a panel of %d decided against %d", opened, guilty)
 	}
-	return b.flaky(fmt.Sprintf("results differed; a panel of %d has one of them", opened))
+	return b.flakyReason(fmt.Sprintf("results differed; a panel of %d has one of them", opened))
 }
 
-// flaky returns the text for b.Reason if the build seems non-deterministic. The text counts the runs and the different
+// flakyReason returns the text for b.Reason if the build seems non-deterministic. The text counts the runs and the different
 // results. For any other build, flaky returns `otherwise`.
-func (b *Build) flaky(otherwise string) string {
-	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.random() {
+func (b *Build) flakyReason(otherwise string) string {
+	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.seemsFlaky() {
 		return otherwise
 	}
 	runs, results := 0, map[ID]bool{}
@@ -98,13 +98,13 @@ func (b *Build) flaky(otherwise string) string {
 	return fmt.Sprintf("flaky: %d runs of the same command gave %d different results", runs, len(results))
 }
 
-// ends returns the judged result, if that result's run ended without hitting a limit. Otherwise, and before RulesRepeat, it returns false.
-func (b *Build) ends() (ID, bool) {
+// judgedWithinLimits returns the judged result, if that result's run ended without hitting a limit. Otherwise, and before RulesRepeat, it returns false.
+func (b *Build) judgedWithinLimits() (ID, bool) {
 	if !b.Rules.Has(RuleOddResultFined) {
 		return ID{}, false
 	}
 	judged, ok := b.judged()
-	return judged, ok && !b.limits(judged)
+	return judged, ok && !b.isLimitResult(judged)
 }
 
 // judged returns the result that won a dispute or a challenge, or false if none did. Usually a panel chose that result.

@@ -71,33 +71,33 @@ func (b *Build) votesMissing(o oddResult) int {
 // otherwise 0. One more vote is then needed, because each result would contradict the other and neither could be
 // delivered.
 func (b *Build) tieVotes(o oddResult, judged ID) int {
-	if b.Rules.Has(RuleNeverContradicted) && b.confirms(o) && o.with == len(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != judged })) {
+	if b.Rules.Has(RuleNeverContradicted) && b.kindConfirms(o) && o.with == len(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != judged })) {
 		return 1
 	}
 	return 0
 }
 
-// confirms reports whether more parties of one machine kind have the differing result o than can collude.
-func (b *Build) confirms(o oddResult) bool { return o.with > int(b.Kinds.Colluders) }
+// kindConfirms reports whether more parties of one machine kind have the differing result o than can collude.
+func (b *Build) kindConfirms(o oddResult) bool { return o.with > int(b.Kinds.Colluders) }
 
 // confirmedOdd returns the results that differ from the judged one, but are confirmed by enough machines of the same
 // kind.
 func (b *Build) confirmedOdd(judged ID) []oddResult {
-	if len(b.Kinds.Of) == 0 || b.Contest != nil || b.limits(judged) {
+	if len(b.Kinds.Of) == 0 || b.Contest != nil || b.isLimitResult(judged) {
 		return nil
 	}
-	return slices.DeleteFunc(b.oddResults(judged), func(o oddResult) bool { return !b.confirms(o) })
+	return slices.DeleteFunc(b.oddResults(judged), func(o oddResult) bool { return !b.kindConfirms(o) })
 }
 
-// among reports whether the attempt has revealed one of the listed results.
-func (a *Attempt) among(list []oddResult) bool {
+// hasResultIn reports whether the attempt has revealed one of the listed results.
+func (a *Attempt) hasResultIn(list []oddResult) bool {
 	return a.State == AttemptOpened && slices.ContainsFunc(list, func(o oddResult) bool { return o.result == a.Result() })
 }
 
 // askKinds asks more machines of one kind to build, to decide whether a differing result is right for that kind. It
 // picks the first undecided result whose kind has machines left. It returns false if it has asked nobody.
 func (b *Build) askKinds(e *Env, judged ID) bool {
-	if b.limits(judged) {
+	if b.isLimitResult(judged) {
 		return false
 	}
 	for _, o := range b.oddResults(judged) {
@@ -126,7 +126,7 @@ func (b *Build) seatKind(e *Env, kind string, n int) bool {
 	first, seated := b.fullPanel()+b.kindSeats()+1, 0
 	for _, name := range append(slices.Clone(b.Names), Candidate{Domain: b.Builder().Domain}) {
 		for _, c := range workers[name.Domain] {
-			if seated < n && b.seat(e, RoundPanel, uint32(first+seated), c) {
+			if seated < n && b.trySeat(e, RoundPanel, uint32(first+seated), c) {
 				seated++
 				break
 			}
@@ -139,10 +139,10 @@ func (b *Build) seatKind(e *Env, kind string, n int) bool {
 // builder's machine kind or the panel has confirmed it, and otherwise the judged result.
 func (b *Build) deliverByKind(e *Env, judged ID, confirmed []oddResult) {
 	result := judged
-	if a := b.Builder(); a.among(confirmed) && !a.Slashed {
+	if a := b.Builder(); a.hasResultIn(confirmed) && !a.Slashed {
 		result = a.Result()
 	}
-	b.deliver(e, EnvironmentDependent, result, b.flaky(fmt.Sprintf(
+	b.deliver(e, EnvironmentDependent, result, b.flakyReason(fmt.Sprintf(
 		"the result depends on the kind of machine: %d %ss of kind %s have one result, and the panel has another", confirmed[0].with, e.Pool.Domain, confirmed[0].kind)))
 }
 
@@ -154,7 +154,7 @@ func (b *Build) kindFee(e *Env) escrow.Credits {
 		return 0
 	}
 	price := max(0, b.earned(e, b.Builder()), b.bidPrice(e))
-	spare := b.Terms.Budget - price - e.Params.AuctioneerFee - escrow.Credits(b.Terms.rebuilds())*e.mostFee(&b.Terms)
+	spare := b.Terms.Budget - price - e.Params.AuctioneerFee - escrow.Credits(b.Terms.maxValidatorFees())*e.mostFee(&b.Terms)
 	return min(b.seatRuns(RoundPanel, 1)*e.mostFee(&b.Terms), max(0, spare)/seats)
 }
 
@@ -162,7 +162,7 @@ func (b *Build) kindFee(e *Env) escrow.Credits {
 // extra panel seats as the worker's result can have caused. So accomplices on these seats earn nothing that their
 // coalition has not paid.
 func (b *Build) kindCosts(e *Env, a *Attempt) escrow.Credits {
-	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * min(b.kindFee(e), b.seatRuns(RoundPanel, 1)*b.finedBy(e, a).ValidatorFee)
+	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * min(b.kindFee(e), b.seatRuns(RoundPanel, 1)*b.fineParams(e, a).ValidatorFee)
 }
 
 // uncontradicted reports whether a is a member of a challenge's panel, and no machine of its kind has the decided

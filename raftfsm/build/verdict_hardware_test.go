@@ -20,7 +20,7 @@ func hearing(k, colluders, with, against int, end func(oddResult)) *big.Rat {
 		known[o] = p
 		if b.votesMissing(o) == 0 || yes+no == 0 {
 			end(o)
-			if b.confirms(o) {
+			if b.kindConfirms(o) {
 				p.SetInt64(1)
 			}
 			return p

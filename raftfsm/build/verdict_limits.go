@@ -32,7 +32,7 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 		seats = append(seats, b.seats()+1)
 	}
 	for _, seat := range seats {
-		if !b.passOn(e, seat) {
+		if !b.replaceLimited(e, seat) {
 			break
 		}
 		ok = true
@@ -58,10 +58,10 @@ func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 	return parties[1].Result(), true
 }
 
-// passOn gives a seat to the next drawn worker. The seat is that of a validator whose run hit a limit, or the extra
+// replaceLimited gives a seat to the next drawn worker. The seat is that of a validator whose run hit a limit, or the extra
 // seat for a builder that did. A build with k validators may replace at most k+1 of them; a command that hits its
 // limits more often is left to a panel.
-func (b *Build) passOn(e *Env, seat uint32) bool {
+func (b *Build) replaceLimited(e *Env, seat uint32) bool {
 	at, before := -1, 0
 	for i := range b.Attempts {
 		switch a := &b.Attempts[i]; {
@@ -87,8 +87,8 @@ func (a *Attempt) limited() bool {
 	return a.State == AttemptOpened && a.Opening.Summary.Status.ResourceLimit()
 }
 
-// limits reports whether a result comes from a run that hit a time or memory limit.
-func (b *Build) limits(result ID) bool {
+// isLimitResult reports whether a result comes from a run that hit a time or memory limit.
+func (b *Build) isLimitResult(result ID) bool {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.limited() && a.Result() == result {
 			return true

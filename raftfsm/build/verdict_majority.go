@@ -24,7 +24,7 @@ func (b *Build) votes() (out []*Attempt) {
 
 // repeated reports whether a worker got the same result in its recheck as in its first run.
 func (b *Build) repeated(a *Attempt) bool {
-	r := b.again(a.Worker)
+	r := b.recheckOf(a.Worker)
 	return r != nil && r.Result() == a.Result()
 }
 
@@ -53,14 +53,14 @@ func (b *Build) contradicted(result ID) bool {
 // confirms no result, it delivers the most common result instead. It never reverses a panel's judgement: such a build
 // ends as Unverified.
 func (b *Build) deliverLargest(e *Env, verdict State, reason string) {
-	largest, count := mostCommon(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Slashed || b.changes(a) }))
+	largest, count := mostCommon(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Slashed || b.recheckDiffers(a) }))
 	switch {
 	case verdict == Judged || count == 0:
 	case !b.contradicted(largest):
-		b.handOut(e, verdict, largest, reason+"; the result that most machines have is delivered")
+		b.startDelivery(e, verdict, largest, reason+"; the result that most machines have is delivered")
 		return
-	case b.random(): // as where time stamps coincide in pairs
-		b.handOut(e, NonDeterministic, largest, b.flaky(reason))
+	case b.seemsFlaky(): // as where time stamps coincide in pairs
+		b.startDelivery(e, NonDeterministic, largest, b.flakyReason(reason))
 		return
 	}
 	b.conclude(e, Unverified, "results differ, and at least as many machines agree on another result as on the one that would be delivered")
@@ -73,7 +73,7 @@ func (b *Build) displaced(a *Attempt) bool {
 		return false
 	}
 	judged, ok := b.judged()
-	return !ok || a.Result() == judged || a.among(b.confirmedOdd(judged))
+	return !ok || a.Result() == judged || a.hasResultIn(b.confirmedOdd(judged))
 }
 
 // byMajority reports whether a simple majority may decide the build's dispute if no panel can. That is allowed only in

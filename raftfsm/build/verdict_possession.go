@@ -80,17 +80,17 @@ func (m *Checked) Signed(cluster ID) []byte {
 // digests show that they did not have the output files. The caller has checked the signatures.
 func (b *Build) StoredChecked(e *Env, m *Checked) Outcome {
 	if m.Attempts > 0 && b.State.Delivering() {
-		if out := b.fits(e, m); out.Code != Done {
+		if out := b.validateCheck(e, m); out.Code != Done {
 			return out
 		}
 	}
 	return b.stored(e, &m.Vouched, m.Lacking)
 }
 
-// fits refuses a check of salted digests that does not match the build's current attempts. The uploader's own digest
+// validateCheck refuses a check of salted digests that does not match the build's current attempts. The uploader's own digest
 // must be right. That shows that the coordinators read the right bytes, and ensures that at least one worker had the
 // result.
-func (b *Build) fits(e *Env, m *Checked) Outcome {
+func (b *Build) validateCheck(e *Env, m *Checked) Outcome {
 	if int64(m.Attempts) != int64(len(b.Attempts)) {
 		return Refuse(CodeStale, "the coordinators checked %d attempts, but the build has %d", m.Attempts, len(b.Attempts))
 	}
@@ -112,7 +112,7 @@ func (b *Build) Confirms(a *Attempt) bool { return b.Has(a) && !a.LackedBytes }
 // lackingFine returns the fine for a worker that reported the right digest without having the output files. It is the
 // smallest fine for a wrong result, but no less than the fine for falling silent.
 func (b *Build) lackingFine(e *Env, a *Attempt) escrow.Credits {
-	return min(b.Stake, max(b.oddFine()*b.finedBy(e, a).ValidatorFee, b.lapseFine(e, a)))
+	return min(b.Stake, max(b.oddFine()*b.fineParams(e, a).ValidatorFee, b.lapseFine(e, a)))
 }
 
 // fineLacking adds to losses the fines of validators and panel members that did not have the output files. They caused

@@ -6,7 +6,7 @@ package build
 // advance moves the build on after an attempt has changed. It does nothing while a worker of the current round is active.
 // Then it waits for the sealed results to be revealed, and once all are, it decides the round.
 func (b *Build) advance(e *Env) {
-	round, ok := b.deciding()
+	round, ok := b.currentRound()
 	if !ok {
 		return
 	}
@@ -37,8 +37,8 @@ func (b *Build) advance(e *Env) {
 	}
 }
 
-// deciding returns the build's current round. The bool is false if no round is under way, or the round's seats are not yet assigned.
-func (b *Build) deciding() (Round, bool) {
+// currentRound returns the build's current round. The bool is false if no round is under way, or the round's seats are not yet assigned.
+func (b *Build) currentRound() (Round, bool) {
 	switch b.State {
 	case Drawn, Validating, Unsealing:
 		return RoundFirst, !b.awaitsSeats()
@@ -53,7 +53,7 @@ func (b *Build) deciding() (Round, bool) {
 // OpenNow lists the attempts whose sealed results may be decrypted now. The list is empty while any worker of the
 // current round is still active.
 func (b *Build) OpenNow() []*Attempt {
-	round, ok := b.deciding()
+	round, ok := b.currentRound()
 	if !ok {
 		return nil
 	}
@@ -69,8 +69,8 @@ func (b *Build) OpenNow() []*Attempt {
 	return sealed
 }
 
-// opens returns the attempt with the assignment id `lease`. It returns a refusal instead if the attempt's result may not be revealed now.
-func (b *Build) opens(lease ID) (*Attempt, Outcome) {
+// attemptToReveal returns the attempt with the assignment id `lease`. It returns a refusal instead if the attempt's result may not be revealed now.
+func (b *Build) attemptToReveal(lease ID) (*Attempt, Outcome) {
 	for _, a := range b.OpenNow() {
 		if a.Lease(b.ID) == lease {
 			return a, Outcome{}
@@ -84,7 +84,7 @@ func (b *Build) opens(lease ID) (*Attempt, Outcome) {
 
 // Open publishes the result behind a commitment. It refuses a result that does not match the commitment.
 func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
-	a, out := b.opens(m.Lease)
+	a, out := b.attemptToReveal(m.Lease)
 	if a == nil {
 		return out
 	}
@@ -102,7 +102,7 @@ func (b *Build) Open(e *Env, m *OpeningOf) Outcome {
 // Mismatch records that a sealed result does not match its commitment. A threshold of coordinators has signed that finding,
 // and the caller has checked the signatures. The worker is slashed, and its result counts as different from all others.
 func (b *Build) Mismatch(e *Env, m *Vouched) Outcome {
-	a, out := b.opens(m.Lease)
+	a, out := b.attemptToReveal(m.Lease)
 	if a == nil {
 		return out
 	}

@@ -196,7 +196,7 @@ func (b *Build) Plan(a *Attempt) RowPlan {
 	}
 	plan := make([]byte, len(voters[own].Opening.Rows))
 	for row := range plan {
-		if plan[row] = b.LeftOut.letter(row); plan[row] == planRun && !disputed(voters, row) {
+		if plan[row] = b.LeftOut.letter(row); plan[row] == planRun && !rowDisputed(voters, row) {
 			plan[row] = planKeep
 		}
 	}
@@ -216,37 +216,37 @@ func (a *Attempt) row(i int) ID {
 	return a.Opening.Rows[i]
 }
 
-// disputed reports whether some of the attempts have different digests for one action (row) of a shift.
-func disputed(among []*Attempt, row int) bool {
+// rowDisputed reports whether some of the attempts have different digests for one action (row) of a shift.
+func rowDisputed(among []*Attempt, row int) bool {
 	return slices.ContainsFunc(among, func(a *Attempt) bool { return a.row(row) != among[0].row(row) })
 }
 
-// wavers reports whether a worker's recheck has a different digest for one action (row) than its first run.
-func (b *Build) wavers(a *Attempt, row int) bool {
-	r := b.again(a.Worker)
+// rowChangedInRecheck reports whether a worker's recheck has a different digest for one action (row) than its first run.
+func (b *Build) rowChangedInRecheck(a *Attempt, row int) bool {
+	r := b.recheckOf(a.Worker)
 	return r != nil && !r.limited() && r.row(row) != a.row(row)
 }
 
-// rowsBelied reports whether two runs with the given result have different row digests, so that one of them lies. The
+// rowDigestsConflict reports whether two runs with the given result have different row digests, so that one of them lies. The
 // lie may have kept a flaky row out of the rechecks, so a repeated result then proves no guilt.
-func (b *Build) rowsBelied(result ID) bool {
+func (b *Build) rowDigestsConflict(result ID) bool {
 	with := slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != result })
 	return slices.ContainsFunc(with, func(a *Attempt) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// skimps reports whether the builder of a shift has evidently not run some action (row). That is so if all validators,
+// builderSkippedRow reports whether the builder of a shift has evidently not run some action (row). That is so if all validators,
 // at least two, share a digest for the row, repeat it in their rechecks, and no other machine has the builder's digest.
 // Without this check, one flaky row would earn a builder the price of rows that it did not run.
-func (b *Build) skimps(builder *Attempt) bool {
+func (b *Build) builderSkippedRow(builder *Attempt) bool {
 	validators := slices.DeleteFunc(b.voters(), func(a *Attempt) bool { return a == builder })
 	if len(validators) < max(2, int(b.Terms.Validators)) {
 		return false
 	}
 	votes := b.votes()
 	for row := range validators[0].Opening.Rows {
-		wavers := func(a *Attempt) bool { return b.wavers(a, row) }
+		wavers := func(a *Attempt) bool { return b.rowChangedInRecheck(a, row) }
 		confirms := func(a *Attempt) bool { return a != builder && a.row(row) == builder.row(row) }
-		if !disputed(validators, row) && !slices.ContainsFunc(validators, wavers) && !slices.ContainsFunc(votes, confirms) {
+		if !rowDisputed(validators, row) && !slices.ContainsFunc(validators, wavers) && !slices.ContainsFunc(votes, confirms) {
 			return true
 		}
 	}
@@ -298,7 +298,7 @@ func (b *Build) RowAssurance(row int) assurance.Assurance {
 	a.Confirmations, a.Contradictions = assurance.Tally(rows[row], assurance.Backed(b.runsBy(func(at *Attempt) ID { return at.row(row) })))
 	voters := b.voters()
 	switch {
-	case !disputed(voters, row) && a.Confirmations >= int(b.Terms.Validators) && len(voters) > 0 && voters[0].row(row) == rows[row]:
+	case !rowDisputed(voters, row) && a.Confirmations >= int(b.Terms.Validators) && len(voters) > 0 && voters[0].row(row) == rows[row]:
 		a.Verdict = assurance.Reproduced
 	case !b.showsFlaky(voters, row, len(rows)):
 		a.Verdict = assurance.Undecided
@@ -310,14 +310,14 @@ func (b *Build) RowAssurance(row int) assurance.Assurance {
 // That is so if it is the only disputed row, or if every worker got a different digest for it in its recheck. These
 // conditions keep a forged row from hiding behind a flaky one.
 func (b *Build) showsFlaky(voters []*Attempt, row, rows int) bool {
-	if !disputed(voters, row) {
+	if !rowDisputed(voters, row) {
 		return false
 	}
-	if len(voters) == len(b.parties()) && !slices.ContainsFunc(voters, func(a *Attempt) bool { return !b.wavers(a, row) }) {
+	if len(voters) == len(b.parties()) && !slices.ContainsFunc(voters, func(a *Attempt) bool { return !b.rowChangedInRecheck(a, row) }) {
 		return true
 	}
 	for other := range rows {
-		if other != row && disputed(voters, other) {
+		if other != row && rowDisputed(voters, other) {
 			return false
 		}
 	}

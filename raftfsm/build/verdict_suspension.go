@@ -48,7 +48,7 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 		return
 	}
 	votes := b.votes()
-	if b.limits(right) || slices.ContainsFunc(votes, func(a *Attempt) bool { return a.Result() == right && b.changes(a) }) {
+	if b.isLimitResult(right) || slices.ContainsFunc(votes, func(a *Attempt) bool { return a.Result() == right && b.recheckDiffers(a) }) {
 		return // the judged result itself depends on chance
 	}
 	trusted := 0
@@ -64,14 +64,14 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 			add(a.Worker, pointsConfirmed)
 		case b.onlyWarm(a): // the requester may have spoiled its cache
 		case trusted < 2: // or a forger and its suspended accomplice could have the honest workers suspended
-		case b.repeated(a) && !b.rowsBelied(right):
+		case b.repeated(a) && !b.rowDigestsConflict(right):
 			add(a.Worker, pointsRepeated)
 		default:
 			add(a.Worker, pointsOutvoted)
 			guilt = pointsRepeated // only a unanimous panel finds guilty
 		}
 	}
-	if b.Verdict == Refuted && challenged != nil && !challenged.limits(challenged.Delivered) {
+	if b.Verdict == Refuted && challenged != nil && !challenged.isLimitResult(challenged.Delivered) {
 		for _, i := range challenged.Agreeing() {
 			if a := &challenged.Attempts[i]; !challenged.onlyWarm(a) {
 				add(a.Worker, guilt)
@@ -95,9 +95,9 @@ func (b *Build) noteSuspended(e *Env) {
 	}
 }
 
-// standsBy reports whether a worker was suspended when the build's eligible workers were fixed. Such a worker builds,
+// wasSuspended reports whether a worker was suspended when the build's eligible workers were fixed. Such a worker builds,
 // validates or breaks a tie only if no other worker can.
-func (b *Build) standsBy(c Candidate) bool { return slices.Contains(b.Suspended, c.Worker) }
+func (b *Build) wasSuspended(c Candidate) bool { return slices.Contains(b.Suspended, c.Worker) }
 
 // lastResort reports whether a suspended worker may join the panel. It may if the results so far have no majority, and
 // the panel is still empty. The worker is then the panel's only member, and a panel of one finds nobody guilty.

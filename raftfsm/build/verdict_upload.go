@@ -33,11 +33,11 @@ func (b *Build) deliver(e *Env, verdict State, result ID, reason string) {
 		b.deliverLargest(e, verdict, reason)
 		return
 	}
-	b.handOut(e, verdict, result, reason)
+	b.startDelivery(e, verdict, result, reason)
 }
 
-// handOut sets the verdict and asks the first worker that has the result to upload it.
-func (b *Build) handOut(e *Env, verdict State, result ID, reason string) {
+// startDelivery sets the verdict and asks the first worker that has the result to upload it.
+func (b *Build) startDelivery(e *Env, verdict State, result ID, reason string) {
 	b.State, b.Verdict, b.Reason, b.VerdictAt, b.Deadline = verdict, verdict, reason, e.Now, 0
 	b.Delivers, b.Delivered = true, result
 	b.nextUploader(e)
@@ -168,7 +168,7 @@ func (b *Build) validateAfterAll(e *Env) bool {
 		return false
 	}
 	a := b.Builder()
-	a.UploadTried, a.BoundUntil = false, max(a.StartedAt+b.bound(e, a.Round, a.Seat), a.CommittedAt+1) // it is asked again after the new verdict
+	a.UploadTried, a.BoundUntil = false, max(a.StartedAt+b.maxAttemptMillis(e, a.Round, a.Seat), a.CommittedAt+1) // it is asked again after the new verdict
 	b.State, b.Sampling, b.Seal, b.KeptBack = Committed, Sampled, 0, true
 	b.Verdict, b.Reason, b.VerdictAt = 0, "", 0
 	b.Delivers, b.Delivered, b.Uploader = false, ID{}, 0

@@ -27,6 +27,6 @@ func (l *Ledger) PayOut(id TransferID) error {
 	r.pendings--
 	delete(l.pendings, id)
 	e.commitFinished(id)
-	l.note(Movement{ID: id, Kind: PaidOut, From: p.From, Amount: p.Amount})
+	l.addBookings(Movement{ID: id, Kind: PaidOut, From: p.From, Amount: p.Amount})
 	return nil
 }

@@ -37,9 +37,9 @@ func (l *Ledger) Movements() (all []Movement) {
 	return all
 }
 
-// note records a completed operation in l.bookings. It appends one booking for each payment in parts, and
+// addBookings records a completed operation in l.bookings. It appends one booking for each payment in parts, and
 // then one for the movement `last`.
-func (l *Ledger) note(last Movement, parts ...Part) {
+func (l *Ledger) addBookings(last Movement, parts ...Part) {
 	l.lastOperation = len(l.bookings)
 	for _, p := range parts {
 		l.bookings = append(l.bookings, Booking{Movement{ID: last.ID, Kind: Posted, From: last.From, To: p.To, Amount: p.Amount}, Label{Purpose: p.Purpose}})

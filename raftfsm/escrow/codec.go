@@ -57,15 +57,15 @@ func (l *Ledger) Code(c *wire.Coder) {
 	}
 	decoded := New(cluster)
 	decoded.minted, decoded.burned = minted, burned
-	decoded.fill(c, accounts, pendings, finished)
+	decoded.loadRecords(c, accounts, pendings, finished)
 	if c.Err() == nil {
 		*l = *decoded
 	}
 }
 
-// fill loads the decoded lists into the ledger and marks every record as touched. It refuses a ledger that
+// loadRecords loads the decoded lists into the ledger and marks every record as touched. It refuses a ledger that
 // no sequence of operations could have made.
-func (l *Ledger) fill(c *wire.Coder, accounts []Account, pendings []Pending, finished []TransferID) {
+func (l *Ledger) loadRecords(c *wire.Coder, accounts []Account, pendings []Pending, finished []TransferID) {
 	for i, a := range accounts {
 		if i > 0 && wire.Compare32(accounts[i-1].ID, a.ID) >= 0 {
 			c.Refuse("accounts out of order")

@@ -32,7 +32,7 @@ type Part struct {
 // transfer. Pending transfers never expire by themselves. A caller that has a deadline must call Void when
 // the deadline passes.
 func (l *Ledger) Hold(id TransferID, from [32]byte, source Source, amount Credits) error {
-	e, err := l.begin(id, amount)
+	e, err := l.beginOperation(id, amount)
 	if err == nil && !source.valid() {
 		err = ErrRefused
 	}
@@ -47,7 +47,7 @@ func (l *Ledger) Hold(id TransferID, from [32]byte, source Source, amount Credit
 	e.commit()
 	l.pendings[id] = Pending{ID: id, From: from, Source: source, Amount: amount}
 	l.touchedTransfers[id] = struct{}{}
-	l.note(Movement{ID: id, Kind: HeldBack, From: from, To: from, Amount: amount})
+	l.addBookings(Movement{ID: id, Kind: HeldBack, From: from, To: from, Amount: amount})
 	return nil
 }
 
@@ -102,7 +102,7 @@ func (l *Ledger) end(id TransferID, parts []Part) error {
 	r.pendings--
 	delete(l.pendings, id)
 	e.commitFinished(id)
-	l.note(Movement{ID: id, Kind: Returned, From: p.From, To: p.From, Amount: rest}, parts...)
+	l.addBookings(Movement{ID: id, Kind: Returned, From: p.From, To: p.From, Amount: rest}, parts...)
 	return nil
 }
 

@@ -34,7 +34,7 @@ func (l *Ledger) Mint(id TransferID, to [32]byte, amount Credits) error {
 }
 
 func (l *Ledger) create(id TransferID, kind Kind, to [32]byte, amount Credits) error {
-	e, err := l.begin(id, amount)
+	e, err := l.beginOperation(id, amount)
 	if err == nil {
 		e.minted, err = e.minted.Add(amount)
 	}
@@ -45,13 +45,13 @@ func (l *Ledger) create(id TransferID, kind Kind, to [32]byte, amount Credits) e
 		return err
 	}
 	e.commitFinished(id)
-	l.note(Movement{ID: id, Kind: kind, To: to, Amount: amount})
+	l.addBookings(Movement{ID: id, Kind: kind, To: to, Amount: amount})
 	return nil
 }
 
 // Burn destroys credits in the available balance of account `from`.
 func (l *Ledger) Burn(id TransferID, from [32]byte, amount Credits) error {
-	e, err := l.begin(id, amount)
+	e, err := l.beginOperation(id, amount)
 	if err == nil {
 		e.burned, err = e.burned.Add(amount)
 	}
@@ -62,7 +62,7 @@ func (l *Ledger) Burn(id TransferID, from [32]byte, amount Credits) error {
 		return fmt.Errorf("burning %v of %x: %w", amount, from[:4], err)
 	}
 	e.commitFinished(id)
-	l.note(Movement{ID: id, Kind: BurnedUp, From: from, Amount: amount})
+	l.addBookings(Movement{ID: id, Kind: BurnedUp, From: from, Amount: amount})
 	return nil
 }
 
@@ -97,7 +97,7 @@ func (l *Ledger) StakeWithdraw(id TransferID, account [32]byte, amount Credits) 
 }
 
 func (l *Ledger) moveOnce(id TransferID, from [32]byte, source bucket, to [32]byte, target bucket, amount Credits) error {
-	e, err := l.begin(id, amount)
+	e, err := l.beginOperation(id, amount)
 	if err == nil {
 		err = e.move(from, source, to, target, amount)
 	}
@@ -112,7 +112,7 @@ func (l *Ledger) moveOnce(id TransferID, from [32]byte, source bucket, to [32]by
 	case target == stake:
 		kind = Deposited
 	}
-	l.note(Movement{ID: id, Kind: kind, From: from, To: to, Amount: amount})
+	l.addBookings(Movement{ID: id, Kind: kind, From: from, To: to, Amount: amount})
 	return nil
 }
 
@@ -145,8 +145,8 @@ type entry struct {
 	minted, burned Credits
 }
 
-// begin prepares an operation under a new id.
-func (l *Ledger) begin(id TransferID, amount Credits) (*entry, error) {
+// beginOperation prepares an operation under a new id.
+func (l *Ledger) beginOperation(id TransferID, amount Credits) (*entry, error) {
 	_, isPending := l.pendings[id]
 	if isPending || l.Finished(id) {
 		return nil, fmt.Errorf("transfer %x: %w", id[:4], ErrExists)
