@@ -23,7 +23,7 @@ type Account struct {
 	Founder  bool // named in genesis
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (a *Account) Code(c *wire.Coder) {
 	c.Bytes32(&a.ID)
 	c.Blob(&a.Key, 512)

@@ -127,7 +127,7 @@ type spentPasses struct {
 	// if the leader's wall clock went back.
 	forgotten wallMillis
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	expiry deadlineHeap
 }
 
@@ -141,7 +141,7 @@ type passUse struct {
 	ExpiresWallMillis int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (u *passUse) Code(c *wire.Coder) {
 	c.Bytes32(&u.Pass)
 	c.Bytes32(&u.By)
@@ -151,7 +151,7 @@ func (u *passUse) Code(c *wire.Coder) {
 // wallMillis is a wall-clock time in milliseconds that implements wire.Record.
 type wallMillis int64
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (w *wallMillis) Code(c *wire.Coder) { c.I64((*int64)(w)) }
 
 // expired reports whether a single-use credential with the given expiry time is no longer valid.

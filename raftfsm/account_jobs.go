@@ -32,7 +32,7 @@ type jobs struct {
 	byAccount      map[ID]*Job
 	reserved, used spentPasses // reserved and used tokens
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	nextWall int64 // no job has a deadline before this wall time
 	funded   int   // number of jobs that have a budget and have not ended
 }
@@ -57,7 +57,7 @@ type Job struct {
 	UntilWallMillis int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (j *Job) Code(c *wire.Coder) {
 	c.Bytes32(&j.Account)
 	c.Bytes32(&j.Rule)

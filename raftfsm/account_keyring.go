@@ -25,7 +25,7 @@ type keyrings struct {
 
 	rings map[ID]*Keyring // by account; the cluster's ring is under clusterKeyID
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	owners map[ID]ID // maps every key in rings to its account
 }
 
@@ -41,7 +41,7 @@ type KeyEvent struct {
 	Index      uint64 // index of the Raft entry
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (e *KeyEvent) Code(c *wire.Coder) {
 	c.Blob(&e.OldKey, 512)
 	c.Blob(&e.NewKey, 512)
@@ -60,7 +60,7 @@ type KeyItem struct {
 	KeyEvent
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *KeyItem) Code(c *wire.Coder) {
 	c.Bytes32(&i.Account)
 	c.String(&i.Role, 32)
@@ -75,7 +75,7 @@ type Keyring struct {
 	Events  []KeyEvent
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *Keyring) Code(c *wire.Coder) {
 	c.Bytes32(&k.Account)
 	c.Blob(&k.Key, 512)

@@ -31,7 +31,7 @@ type participants struct {
 
 	incurred []escrow.Booking // the debts of the current entry; not encoded
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	roster      []*build.Worker                  // all workers, sorted by id
 	inDomains   map[build.Domain][]*build.Worker // for each domain kind, all workers sorted by domain, then by id
 	owners      owners

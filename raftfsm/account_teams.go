@@ -26,7 +26,7 @@ const (
 	teamLogs
 )
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (t *Team) Code(c *wire.Coder) {
 	c.String(&t.Name, build.MaxNameBytes)
 	t.Members.Code(c)
@@ -55,7 +55,7 @@ type teams struct {
 
 	byID map[ID]*Team
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	ofAccount map[ID]*Team
 	ofRule    map[string]*Team
 }

@@ -12,7 +12,7 @@ type requests struct {
 	*basis
 	byKey map[ID]*request // keyed by requestKey
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	expiry   deadlineHeap // ordered by ValidUntil
 	bySender map[ID]int   // number of remembered requests of each sender
 }
@@ -24,7 +24,7 @@ type request struct {
 	Outcome    build.Outcome
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *request) Code(c *wire.Coder) {
 	c.Bytes32(&r.Sender)
 	c.I64(&r.ValidUntil)

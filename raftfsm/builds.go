@@ -32,7 +32,7 @@ type builds struct {
 	sequence    uint64              // builds submitted so far
 	settlements uint64              // builds settled so far
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	live      map[ID]*build.Build
 	moving    []*build.Build // live builds that are not just waiting in a queue, oldest first
 	agenda    agenda         // index of the builds in moving, by the parties that have duties in them

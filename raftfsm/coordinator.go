@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Standing is a coordinator's stage in joining or leaving the cluster.
+// Standing is the stage that a coordinator has reached in joining or leaving the cluster.
 type Standing uint8
 
 // These are the stages of a coordinator's membership, in the order in which it passes through them. The numbers must
@@ -35,7 +35,7 @@ type Member struct {
 	Standing  Standing
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Member) Code(c *wire.Coder) {
 	m.Coordinator.Code(c)
 	m.Addresses.Code(c)
@@ -54,7 +54,7 @@ type RosterItem struct {
 	Index      uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *RosterItem) Code(c *wire.Coder) {
 	i.Roster.Code(c)
 	c.I64(&i.FarmMillis)
@@ -83,7 +83,7 @@ func newMembership(b *basis) membership {
 	return membership{basis: b, members: founders}
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (ms *membership) Code(c *wire.Coder) {
 	c.Bool(&ms.edited)
 	if !ms.edited {

@@ -28,7 +28,7 @@ type FormerKey struct {
 	Index      uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (f *FormerKey) Code(c *wire.Coder) {
 	f.Key.Code(c)
 	c.I64(&f.FarmMillis)

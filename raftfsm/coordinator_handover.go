@@ -43,7 +43,7 @@ type Handover struct {
 	Reason string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h *Handover) Code(c *wire.Coder) {
 	c.U8((*uint8)(&h.Stage))
 	h.Next.Code(c)
@@ -61,7 +61,7 @@ type succession struct {
 	Former []FormerKey
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (v *succession) Code(c *wire.Coder) {
 	c.U64(&v.Round)
 	wire.List(c, &v.Open, 1, codePointer[Handover])
@@ -91,7 +91,7 @@ type HandoverItem struct {
 	Index      uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *HandoverItem) Code(c *wire.Coder) {
 	i.Old.Code(c)
 	i.New.Code(c)

@@ -14,7 +14,7 @@ import (
 // member. Then every coordinator confirms the shares that it received, or complains about their dealers.
 // Finally, each accused dealer must publish a justification, or its deal is left out of the key.
 type KeyGeneration struct {
-	// Round numbers the ceremonies. It grows with each handover, and when a ceremony restarts because too few
+	// Round identifies this run of the key generation. It grows with each handover, and when a run restarts because too few
 	// dealers were honest. A deal is valid only in its own round.
 	Round uint64
 	Deals [][]byte // Deals[i] is the encoded beacon.Deal of dealer i+1; nil until it arrives
@@ -25,7 +25,7 @@ type KeyGeneration struct {
 	// Justified contains the accused dealers' answers to complaints, as encoded beacon.Justification values, in order of
 	// arrival.
 	Justified [][]byte
-	// Deadline is the farm time by which accused dealers must answer, or 0 if no answer is expected. In a
+	// Deadline is the farm time by which dealers must answer the complaints about them, or 0 if no answer is expected. In a
 	// handover it is the end of the current stage.
 	Deadline int64
 	// Closed is true once a handover's deadline for sending key shares has passed. Muted is true once its deadline for
@@ -37,7 +37,7 @@ type KeyGeneration struct {
 	Group     beacon.Group
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *KeyGeneration) Code(c *wire.Coder) {
 	c.U64(&k.Round)
 	wire.List(c, &k.Deals, MaxCoordinators, func(c *wire.Coder, b *[]byte) { c.Blob(b, build.MaxPayloadBytes) })
@@ -170,7 +170,7 @@ func (g *groupKeys) justify(sender ID, m *build.Justify) build.Outcome {
 	return build.Outcome{}
 }
 
-// proceedKeys advances a key generation.
+// proceedKeys advances a key generation to its next stage, if the current stage is complete or has timed out.
 func (g *groupKeys) proceedKeys(k *KeyGeneration) {
 	if k == &g.keys {
 		g.concludeKeys(k)
@@ -179,7 +179,7 @@ func (g *groupKeys) proceedKeys(k *KeyGeneration) {
 	g.advanceHandover()
 }
 
-// accused reports whether accuser complained about dealer.
+// accused reports whether the member accuser has complained about the key share that it got from dealer.
 func (k *KeyGeneration) accused(dealer, accuser uint32) bool {
 	return accuser >= 1 && int(accuser) <= len(k.Answers) && slices.Contains(k.Answers[accuser-1], dealer)
 }

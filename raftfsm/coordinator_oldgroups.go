@@ -28,7 +28,7 @@ type oldGroup struct {
 	Lost     bool  // the group stopped answering and gets no more duties; its remaining builds have verdicts
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *oldGroup) Code(c *wire.Coder) {
 	o.Keys.Code(c)
 	c.U64(&o.Roster)
@@ -49,7 +49,7 @@ type oldGroups struct {
 	lost   []beacon.GroupKey // keys of the most recently lost groups, whose builds a later group had to certify
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (gs *oldGroups) Code(c *wire.Coder) {
 	wire.List(c, &gs.groups, maxOldGroups, codePointer[oldGroup])
 	wire.Records(c, &gs.lost, maxFormerKeys)
@@ -270,7 +270,7 @@ func (s *State) abandonGroup(o *oldGroup) {
 }
 
 // recordOpeningResponse takes the outcome of a TypeOpening or TypeMismatch command for b, and returns it unchanged. If
-// the command was accepted, opened records that b's coordinator group is still responding.
+// the command was accepted, it records that b's coordinator group is still responding.
 func (s *State) recordOpeningResponse(b *build.Build, out build.Outcome) build.Outcome {
 	if out.Code == build.Done {
 		s.oldGroups.recordResponse(s.oldGroups.groupOf(b.ID))

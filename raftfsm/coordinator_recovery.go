@@ -85,7 +85,7 @@ func (s *State) mayRecover(r *build.Roster) build.Outcome {
 }
 
 // soleKeyGeneration returns a finished key generation for a group of one coordinator. raw is that coordinator's
-// encoded beacon.Deal. soleKeys checks that the deal produces the given group key.
+// encoded beacon.Deal. soleKeyGeneration checks that the deal produces the given group key.
 func (g *groupKeys) soleKeyGeneration(raw []byte, key beacon.GroupKey) (*KeyGeneration, build.Outcome) {
 	var deal beacon.Deal
 	var group *beacon.Group

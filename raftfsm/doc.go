@@ -5,7 +5,7 @@
 // make progress. The state hash is equal on all replicas, and the cost of updating the hash depends only
 // on the records that the entry changed.
 //
-// Package build has the rules for one build, and this package keeps what builds share. The four central rules are in
+// Package build has the rules for one build, and this package holds the state that builds share. The four central rules are in
 // the subpackages: auction/vickrey.go, draw/validators.go, build/verdict.go and build/settle.go.
 //
 // A file's name begins with the stage that it serves. These are the stages, in the order of a build's life:
@@ -17,7 +17,7 @@
 //	bid      bid.go                   bids, passes and reveals reach their auction; the auctioneer's duties
 //	         bid_asks.go              a batch pool or a rate pool wants a worker's ask
 //	award    award.go                 queued builds start, by the rules of each pool's lane
-//	run      run.go                   what each worker must do now
+//	run      run.go                   each worker's current duties
 //	         run_backlog.go           all rebuilds that wait for idle time, by worker
 //	draw     draw_beacon.go           the signatures that draws wait for, and their checks
 //	verdict  verdict_openings.go      the sealed results that coordinators must reveal
@@ -40,7 +40,7 @@
 //	pool.go, pool_*.go                pools and their markets, profiles and platforms
 //	money_*.go                        the treasury, deposits, transfers and payouts
 //	coordinator.go, coordinator_*.go  the members of the cluster, their group key, handovers and recovery
-//	log_*.go                          what an entry leaves for the transparency log, and its replay by auditors
+//	log_*.go                          an entry's records for the transparency log, and their replay by auditors
 //	genesis.go, genesis_envelope.go   how a farm is founded
 //	rules.go                          how a farm switches to newer rules
 //

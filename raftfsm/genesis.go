@@ -24,7 +24,7 @@ type Founder struct {
 	Role escrow.Role // Requester or Worker; Treasury means a requester that is also the treasurer (RuleTreasurer)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (f *Founder) Code(c *wire.Coder) {
 	c.Blob(&f.Key, maxKeyBytes)
 	c.String(&f.Name, build.MaxNameBytes)

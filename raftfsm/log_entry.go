@@ -18,7 +18,7 @@ type Balance struct {
 	Available, Held, Stake escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (b *Balance) Code(c *wire.Coder) {
 	c.Bytes32(&b.Account)
 	c.Bool(&b.Gone)
@@ -27,7 +27,8 @@ func (b *Balance) Code(c *wire.Coder) {
 	b.Stake.Code(c)
 }
 
-// Entry is one applied Raft entry with its effects. An epoch is a list of entries.
+// Entry is the log's record of one applied Raft entry, with its effects. An epoch of the transparency log is a list of
+// such entries.
 type Entry struct {
 	Index     uint64
 	Data      []byte // a canonical build.Batch, as it was proposed
@@ -36,7 +37,7 @@ type Entry struct {
 	Balances  []Balance // balances of the accounts that changed, sorted
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (e *Entry) Code(c *wire.Coder) {
 	c.U64(&e.Index)
 	c.Blob(&e.Data, MaxEntryBytes)
@@ -45,13 +46,13 @@ func (e *Entry) Code(c *wire.Coder) {
 	wire.Records(c, &e.Balances, 1<<20)
 }
 
-// Chain returns H("chain" ‖ previous chain ‖ index ‖ SHA-256(record)). This hash chain covers every entry
-// since genesis. It is zero before the first entry.
+// Chain returns the hash chain after a Raft entry: H("chain" ‖ previous chain ‖ index ‖ SHA-256(record)). The
+// chain covers every entry since genesis. It is zero before the first entry.
 func Chain(before ID, index uint64, record []byte) ID {
 	return wire.NewHasher("chain").Fixed(before).U64(index).Fixed(sha256.Sum256(record)).Sum()
 }
 
-// TranscriptOf is a transcript as it was when its build settled.
+// TranscriptOf is a build's encoded transcript with its digest, as of the build's settlement.
 type TranscriptOf struct {
 	Build, Digest ID
 	Bytes         []byte

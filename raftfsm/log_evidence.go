@@ -31,7 +31,7 @@ type evidence struct {
 	items       []Item
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (v *evidence) Code(c *wire.Coder) {
 	c.Bytes32(&v.Chain)
 	c.Bytes32(&v.Before)
@@ -55,7 +55,7 @@ func (v *evidence) addSettled(t TranscriptOf, q *certificates) {
 	q.add(uncertifiedBuild{t.Build, t.Digest})
 }
 
-// queue returns the builds that wait for the current group's certificate.
+// queue returns the settled builds that wait for the current coordinator group to certify their transcripts.
 func (v *evidence) queue() *certificates { return &v.certificates }
 
 // chainEntry adds an entry's record to the hash chain and to the open epoch. If the entry ends the epoch, it returns an
@@ -114,7 +114,7 @@ type CertifiedItem struct {
 	Certificate build.Certificate
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *CertifiedItem) Code(c *wire.Coder) {
 	c.Bytes32(&i.Build)
 	c.Bytes32(&i.Transcript)
@@ -136,7 +136,7 @@ type EpochItem struct {
 	Secrets []Secret
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (e *EpochItem) Code(c *wire.Coder) {
 	c.U64(&e.Number)
 	c.U64(&e.First)
@@ -170,7 +170,7 @@ const (
 	itemRoster     = 6
 )
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *Item) Code(c *wire.Coder) {
 	var kind uint8
 	switch {

@@ -80,9 +80,8 @@ func (r *Replay) Unproven() (n int) {
 	return n
 }
 
-// Prove verifies the beacon signatures that were accepted since the last call, and returns the forged
-// ones. It verifies all signatures under one group key as a batch, which costs only two elliptic-curve
-// pairings.
+// Prove verifies the beacon signatures that were accepted unchecked since the last call, and returns the forged ones.
+// It verifies all signatures under one group key as a batch, which costs only two elliptic-curve pairings.
 func (r *Replay) Prove() (forged []ForgedBeacon) {
 	for _, prove := range r.Proofs(1) {
 		forged = append(forged, prove()...)
@@ -166,7 +165,7 @@ func (d *deferred) beacons(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Sig
 
 var errOnCredit = errors.New("signatures are assumed valid for now, so they cannot be checked as a batch")
 
-// findForged verifies a batch. If verification fails, find bisects the batch to identify the forged signatures.
+// findForged verifies a batch. If verification fails, it bisects the batch to identify the forged signatures.
 func (d *deferred) findForged(key beacon.GroupKey, msgs [][]byte, sigs []beacon.Signature, forged *[]ForgedBeacon) {
 	switch {
 	case len(msgs) == 0:

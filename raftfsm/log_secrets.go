@@ -13,17 +13,17 @@ type Secret struct {
 	Epoch   uint64 // the market's epoch; 0 for a build
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (x *Secret) Code(c *wire.Coder) { c.Bytes32(&x.Subject); c.U64(&x.Epoch) }
 
-// secretBuild reports whether a build's entries must still be hidden. That is the case from the time its
-// bids or results enter the log until its verdict. A challenge is hidden from its start, because a panel
-// member that knew the challenged result could copy that result instead of building.
+// secretBuild reports whether a build's Raft entries must still be hidden from readers of the log. That is the case
+// from the time its bids or results are revealed until its verdict. A challenge is hidden from its start, because a
+// panel member that knew the challenged result could copy that result instead of building.
 func secretBuild(b *build.Build) bool {
 	return b.Verdict == 0 && (b.State >= build.Revealing && b.State <= build.Panel || b.Contest != nil)
 }
 
-// secrets lists all current secrets, sorted.
+// secrets lists the builds and batch epochs whose data is still secret, sorted.
 func (s *State) secrets() (out []Secret) {
 	for _, b := range s.builds.liveByID() {
 		if secretBuild(b) {

@@ -25,7 +25,7 @@ type Overpayment struct {
 	Owed escrow.Credits // the part that is not repaid
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *Overpayment) Code(c *wire.Coder) {
 	c.Bytes32(&o.Account)
 	o.StrangerPayout.Code(c)
@@ -35,7 +35,7 @@ func (o *Overpayment) Code(c *wire.Coder) {
 // overpayments lists all of a farm's Overpayment values, oldest first. The list is one record of the state.
 type overpayments []Overpayment
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (list *overpayments) Code(c *wire.Coder) { wire.Records(c, (*[]Overpayment)(list), maxOverpaid) }
 
 func (list overpayments) find(reference string) *Overpayment {

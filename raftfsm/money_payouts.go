@@ -135,7 +135,7 @@ func (bk *treasuryBooks) payingOut(account ID) (sum escrow.Credits) {
 	return sum
 }
 
-// requestPayout checks a payout request. If the request is valid, askPayout puts the amount on hold in the ledger.
+// requestPayout checks a payout request. If the request is valid, it puts the amount on hold in the ledger.
 func (bk *treasuryBooks) requestPayout(s *spender, id escrow.TransferID, m *build.Spend) build.Outcome {
 	switch {
 	case bk.head.Treasurer == ID{}:

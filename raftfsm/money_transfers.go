@@ -20,7 +20,7 @@ type spender struct {
 	Payouts []Payout      // all open payouts and the most recent finished ones, oldest first
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *spender) Code(c *wire.Coder) {
 	c.Bytes32(&s.Account)
 	wire.Records(c, &s.Recent, maxRecent)

@@ -28,7 +28,7 @@ type treasuryBooks struct {
 	spenders map[ID]*spender
 	overpaid overpayments
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	open int // number of payouts that have not ended
 }
 
@@ -38,7 +38,7 @@ type booksHead struct {
 	Deposited, PaidOut escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h *booksHead) Code(c *wire.Coder) {
 	c.Bytes32(&h.Treasurer)
 	h.Deposited.Code(c)
@@ -51,7 +51,7 @@ type deposit struct {
 	Amount      escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *deposit) Code(c *wire.Coder) {
 	c.Bytes32(&d.ID)
 	c.Bytes32(&d.Account)

@@ -21,7 +21,7 @@ type markets struct {
 	sales   map[string]*build.Sales  // sales of the pools that have sold something since build.RulesSecured
 	changes map[string]*poolChange   // of the pools that the admin has changed
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	names map[ID]string // pool names, by market id
 }
 

@@ -14,7 +14,7 @@ type poolChange struct {
 	Ceilings map[ID]build.Prices
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (x *poolChange) Code(c *wire.Coder) {
 	x.Prices.Code(c)
 	c.Bool(&x.Closed)
@@ -41,7 +41,7 @@ func (s *State) PoolOf(b *build.Build) *build.Pool {
 	return b.Prices.In(made)
 }
 
-// PoolStanding reports whether the admin has closed a pool, and whether the admin has made it the default.
+// PoolStanding reports whether the admin has closed a pool, and whether the admin has made it the default pool.
 func (s *State) PoolStanding(name string) (closed, chosen bool) {
 	x := s.markets.changesOf(name)
 	return x.Closed, x.Default

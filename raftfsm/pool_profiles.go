@@ -27,7 +27,7 @@ type poolProfile struct {
 	FirstAt, ChangedAt int64 // farm times of the record's making, and of the last change of Profile (0 for none)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *poolProfile) Code(c *wire.Coder) {
 	p.Profile.Code(c)
 	c.Bool(&p.Fixed)
@@ -133,7 +133,7 @@ func (s *State) widelySupported(pool *build.Pool, p build.Profile) bool {
 	return givers >= pool.LeastDomains(1) && 2*givers > all
 }
 
-// ProfileOpen reports whether a worker that registers for the first time can still change a pool's profile.
+// ProfileOpen reports whether a pool's sandbox profile can still change when a new worker registers.
 func (s *State) ProfileOpen(pool *build.Pool) bool {
 	p := s.poolProfile(pool.Name)
 	if p.Fixed || p.Number == 0 {
@@ -182,7 +182,7 @@ func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	}
 }
 
-// checkProfile refuses a profile that would leave a pool too few workers for a build with two validators.
+// checkProfile refuses a sandbox profile that would leave a pool with too few workers for a build with two validators.
 func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
 	names, left := s.workersWithoutProfile(pool, p)
 	now, _ := s.Profile(pool.Name)

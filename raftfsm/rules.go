@@ -34,7 +34,7 @@ func (r *marketRules) stored() build.Rules { return r.inUse }
 // releases.
 func (r *marketRules) laterThanFirst() bool { return r.inUse.Has(build.RuleNumberStored) }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *marketRules) Code(c *wire.Coder) {
 	r.inUse.Code(c)
 	if r.inUse.Has(build.RuleWorkerTimeout) {
@@ -70,8 +70,8 @@ func (r *marketRules) set(to build.Rules) {
 	r.touch(kindRules, ID{})
 }
 
-// OtherDraft is the value that Apply panics with when the farm switches to a draft of the rules that this
-// binary does not have. The log is valid, but this node's state is unusable from that point on.
+// OtherDraft is the value that Apply panics with when the farm switches to a draft (a development revision) of the
+// rules that this binary does not implement. The log is valid, but this node's state is unusable from that point on.
 type OtherDraft struct{ Err error }
 
 func (d OtherDraft) Error() string { return d.Err.Error() }

@@ -40,7 +40,8 @@ type AuctionOffer struct {
 // RevealDuty identifies an auction in which the worker must reveal its sealed bid.
 type RevealDuty struct{ Build, Auction ID }
 
-// Lease is an assignment: one build that a worker must run.
+// Lease is a worker's assignment: one build that it must run. Despite its name, it has nothing to do with renting a
+// worker.
 type Lease struct {
 	Lease, Build, ActionDigest ID
 	ActionBytes                uint64
@@ -69,7 +70,7 @@ type Lease struct {
 	WarmOwner ID
 }
 
-// Upload asks a worker to upload the outputs of an attempt whose result it has revealed.
+// Upload asks a worker to upload the outputs of one of its runs, whose result it has already revealed.
 type Upload struct {
 	Build, Lease, Result ID
 	Evidence             bool
@@ -134,7 +135,7 @@ func (s *State) assignBuild(out *Assignments, w *build.Worker, b *build.Build) {
 	out.Uploads = append(out.Uploads, evidenceUploads(b, w.ID)...)
 }
 
-// lease returns the assignment for an active attempt.
+// lease returns the description of an active attempt that its worker receives as an assignment.
 func (s *State) lease(b *build.Build, a *build.Attempt) Lease {
 	roster, _ := s.RosterOf(b.ID)
 	pool, _ := s.markets.pool(b.Terms.Pool)

@@ -165,7 +165,7 @@ func (s *State) Backlog(worker ID) (deferred, due int) {
 	return len(w.deferred), w.due
 }
 
-// hurry marks a provisional build as due, so that its rebuilds no longer wait for idle time. If m.Build is
+// hurry marks a provisional build as due, so that its rebuilds no longer wait until workers are idle. If m.Build is
 // zero, hurry marks all provisional builds of the sender. It ignores builds that are not provisional.
 func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 	var asked []*build.Build

@@ -14,7 +14,7 @@ type debt struct {
 	Amount escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *debt) Code(c *wire.Coder) {
 	c.Bytes32(&d.Worker)
 	d.Amount.Code(c)

@@ -8,7 +8,7 @@ import (
 // uncertifiedBuild is a settled build whose transcript is not certified yet.
 type uncertifiedBuild struct{ Build, Transcript ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (w *uncertifiedBuild) Code(c *wire.Coder) { c.Bytes32(&w.Build); c.Bytes32(&w.Transcript) }
 
 // certificates is a queue of settled builds whose transcripts one group of coordinators must sign. The
@@ -18,7 +18,7 @@ type certificates struct {
 	Certifying uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (q *certificates) Code(c *wire.Coder) {
 	wire.Records(c, &q.Waiting, MaxUnderWay+MaxSettled)
 	c.U32(&q.Certifying)

@@ -105,8 +105,8 @@ type basis struct {
 	treasury ID // the treasury's account
 	verify   verifier
 	retained int // how many settled builds are kept; MaxSettled except in tests
-	// rehearsed is true in a simulated farm (see Rehearse). A simulation reads no hashes or log records, so
-	// none are computed.
+	// rehearsed is true if the state belongs to a simulation (see Rehearse). A simulation reads no hashes or log records,
+	// so none are computed.
 	rehearsed bool
 
 	now, wall int64  // farm time and wall time in milliseconds

@@ -231,7 +231,7 @@ func ledgerRecord(l *escrow.Ledger, k recordKey) wire.Record {
 // finishedTransfer is the record of a finished transfer. It holds no data.
 type finishedTransfer struct{}
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (finishedTransfer) Code(c *wire.Coder) {
 	over := uint8(1)
 	c.U8(&over)

@@ -13,7 +13,7 @@ import (
 // and the minted and burned totals.
 type head struct{ s *State }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h head) Code(c *wire.Coder) {
 	s := h.s
 	c.I64(&s.now)
@@ -59,7 +59,7 @@ func (n snapshot) version() uint8 {
 	return snapshotVersion
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (n snapshot) Code(c *wire.Coder) {
 	s, version := n.s, n.version()
 	c.U8(&version)

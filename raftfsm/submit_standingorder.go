@@ -27,7 +27,7 @@ type standingOrders struct {
 
 	byID map[ID]*build.StandingOrder
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	byOwner  map[ID][]*build.StandingOrder // each list is unordered
 	nextWall int64                         // no order is removed before this wall time
 }

@@ -94,8 +94,8 @@ func (ps *participants) penalise(b *build.Build, worker ID, points int) {
 	ps.addPoints(worker, b.ID, b.Capped(worker, points, has))
 }
 
-// OutvotedShifts counts the builds in which a worker's direct answers were outvoted since the worker was
-// last reinstated. It also returns the last such build.
+// OutvotedShifts counts the builds in which validators outvoted a worker's direct answers, since the worker was last
+// reinstated. It also returns the last such build.
 func (s *State) OutvotedShifts(worker ID) (n uint32, last ID) {
 	return s.participants.outvotedShifts(worker)
 }

@@ -26,7 +26,7 @@ type Withdrawal struct {
 	Index      uint64 // index of the Raft entry
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (w *Withdrawal) Code(c *wire.Coder) {
 	for _, id := range []*ID{&w.Build, &w.Transcript, &w.Result, &w.Challenge, &w.Found} {
 		c.Bytes32(id)
@@ -45,7 +45,7 @@ type WithdrawalItem struct {
 	Chain  ID     // hash chain over all withdrawals so far
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *WithdrawalItem) Code(c *wire.Coder) {
 	i.Withdrawal.Code(c)
 	c.Bytes32(&i.Panel)
@@ -61,11 +61,11 @@ type withdrawals struct {
 	Chain ID     // H("withdrawal" ‖ previous chain ‖ withdrawal)
 	List  []Withdrawal
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	byBuild map[ID]int // for each build, the index of its withdrawal in List
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (v *withdrawals) Code(c *wire.Coder) {
 	c.U64(&v.Count)
 	c.Bytes32(&v.Chain)

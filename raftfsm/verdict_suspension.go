@@ -14,7 +14,7 @@ type penalty struct {
 	Shift  ID     // the last such build
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *penalty) Code(c *wire.Coder) {
 	c.Bytes32(&p.Worker)
 	c.U32(&p.Points)

@@ -24,7 +24,7 @@ type attendance struct {
 	byWorker map[ID]*Presence
 	reusable map[ID]*build.Reusable // by invitation
 
-	// Derived from the above; rebuilt at restore.
+	// The fields below are derived from the stored records, and are rebuilt when a snapshot is restored.
 	due  map[ID]int64 // each worker's Presence.Due, if not 0
 	away map[ID]bool  // workers that are leaving or gone
 	sick map[ID]bool
@@ -36,7 +36,7 @@ type attendance struct {
 type Presence struct {
 	Worker     ID
 	Invitation ID // the reusable invitation that the worker joined with, or zero
-	// ForgetMillis and Payee are copied from the invitation, and are kept after the invitation ends.
+	// ForgetMillis and Payee are copied from the worker's reusable invitation, and are kept after the invitation ends.
 	ForgetMillis int64
 	Payee        ID
 
@@ -58,7 +58,7 @@ type Presence struct {
 	Sickness build.Sickness // what the worker's present process has last said; only under build.RuleHealth
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Presence) Code(c *wire.Coder) {
 	for _, v := range []*ID{&p.Worker, &p.Invitation, &p.Payee} {
 		c.Bytes32(v)
@@ -110,9 +110,9 @@ func (at *attendance) gone(worker ID) bool { return at.away[worker] && at.byWork
 // hasLeft reports whether a worker is gone or its record has expired.
 func (at *attendance) hasLeft(worker ID) bool { p := at.presenceOf(worker); return p.Gone || p.Expired }
 
-// change edits a worker's record, and marks the worker Draining if it should get no new work. Leaving does
-// not drain a leased worker, because it must serve the lease holder for the whole period. Such a worker
-// still gets work, and is fined if it does not do that work.
+// change edits a worker's presence record, and marks the worker Draining if it should get no new work. A leased worker
+// is not drained when it leaves, because it must serve the lease holder for the whole period. Such a worker still gets
+// work, and is fined if it does not do that work.
 func (at *attendance) change(worker ID, do func(p *Presence)) {
 	p := at.presenceOf(worker)
 	do(&p)
@@ -124,7 +124,7 @@ func (at *attendance) change(worker ID, do func(p *Presence)) {
 	}
 }
 
-// drainUnleased sets Draining on each leaving or gone worker whose lease ended in this entry.
+// drainUnleased marks a worker as Draining if it is leaving or gone, and its lease to a requester ended in this entry.
 func (at *attendance) drainUnleased() {
 	for k := range at.touched { // workers are independent, so the order does not matter
 		if k.kind != kindWorker || !at.away[k.id] {
@@ -235,7 +235,7 @@ func (at *attendance) startRollCall(m *build.RollCall, within int64) build.Outco
 	return build.Outcome{}
 }
 
-// markGone marks a worker as gone. If the worker joined with a reusable invitation, depart also schedules
+// markGone marks a worker as gone. If the worker joined with a reusable invitation, markGone also schedules
 // the worker's record to expire after ForgetMillis.
 func (at *attendance) markGone(worker ID) {
 	at.went = true
@@ -258,7 +258,7 @@ func (at *attendance) takeWent() (went, anyAway bool) {
 	return went, len(at.away) > 0
 }
 
-// overdue returns the sorted ids of the workers whose Presence.Due has passed.
+// overdue returns the sorted ids of the workers whose deadline in Presence.Due has passed.
 func (at *attendance) overdue() []ID {
 	due := map[ID]bool{}
 	for id, t := range at.due { // the loop only fills a set, so the order does not matter

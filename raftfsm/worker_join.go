@@ -43,7 +43,7 @@ func (ps *participants) admitted(id ID, operator, machine string) bool {
 
 // admitInvited opens an invited worker's account, adds the worker to its operator and lends the worker its
 // stake. It does all of that or nothing. If the name is taken or the operator has reached its worker
-// limit, welcome may make room by expiring one of the operator's gone workers.
+// limit, admitInvited may make room by expiring one of the operator's gone workers.
 func (ps *participants) admitInvited(id ID, m *build.JoinWorker, rules build.Rules, reusable bool) build.Outcome {
 	v := &m.Proof.Invitation
 	pool, known := ps.markets.pool(v.Pool)

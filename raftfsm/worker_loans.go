@@ -14,7 +14,7 @@ type loan struct {
 	Amount          escrow.Credits // the amount not yet repaid
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *loan) Code(c *wire.Coder) {
 	c.Bytes32(&l.Worker)
 	c.Bytes32(&l.Sponsor)

@@ -11,7 +11,7 @@ type workerHost struct {
 	build.NameHost
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h *workerHost) Code(c *wire.Coder) {
 	c.Bytes32(&h.Worker)
 	h.NameHost.Code(c)
@@ -49,7 +49,7 @@ type machineKind struct {
 	Kind   string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *machineKind) Code(c *wire.Coder) {
 	c.Bytes32(&k.Worker)
 	c.String(&k.Kind, build.MaxNameBytes)

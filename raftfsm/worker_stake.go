@@ -29,7 +29,7 @@ func (u *unbonding) Code(c *wire.Coder) {
 // unbondings encodes all stake withdrawals as one record.
 type unbondings struct{ ps *participants }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (u unbondings) Code(c *wire.Coder) { wire.Records(c, &u.ps.unbonds, MaxAccounts) }
 
 // stake moves available credits to stake. With a negative amount it starts to
@@ -129,7 +129,7 @@ type stakeLimit struct {
 	Most   escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *stakeLimit) Code(c *wire.Coder) {
 	c.Bytes32(&l.Worker)
 	l.Most.Code(c)

@@ -18,7 +18,7 @@ type Ask struct {
 type BatchOutcome struct {
 	Allocation []uint64
 	Payments   []escrow.Credits // each ask's total payment, not its price per unit
-	// Strike is the price of the last winning unit, or 0 if nothing is sold.
+	// Strike is the clearing price: the price of the last winning unit, or 0 if nothing is sold.
 	Strike escrow.Credits
 }
 

@@ -17,7 +17,7 @@ type BlindOpening struct {
 	Nonce    [32]byte
 }
 
-// Seal returns the commitment to the opening, for one bidder in one auction:
+// Seal returns the commitment that hides the bid o, for one bidder in one auction:
 //
 //	H("blind" ‖ auction ‖ bidder ‖ total ‖ quantity ‖ nonce)
 func (o BlindOpening) Seal(auction, bidder [32]byte) [32]byte {

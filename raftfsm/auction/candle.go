@@ -58,7 +58,7 @@ func (b CandleBid) Validate(periods uint8) error {
 	return nil
 }
 
-// Code is the canonical encoding. Decoding refuses a bid that is invalid even in an auction with
+// Code encodes or decodes the bid in its canonical form. Decoding refuses a bid that is invalid even in an auction with
 // MaxPeriods periods.
 func (b *CandleBid) Code(c *wire.Coder) {
 	c.Bytes32(&b.Bidder)
@@ -100,8 +100,8 @@ func compareRange(a, b CandleBid) int {
 	return int(a.Last) - int(b.Last)
 }
 
-// Code is the canonical encoding. Decoding refuses a book that no sequence of bids
-// could have made. The zero value has no periods and no bids.
+// Code encodes or decodes the book in its canonical form. Decoding refuses a book that no sequence of bids could have
+// made. The zero value has no periods and no bids.
 func (k *CandleBook) Code(c *wire.Coder) {
 	c.U8(&k.Periods)
 	wire.Records(c, &k.Best, RangeCount(MaxPeriods))
@@ -219,8 +219,8 @@ func CloseSample(seed [32]byte, samples int) int {
 	return int(draw.NewStream(seed).Below(uint64(samples)))
 }
 
-// CommunitySlots splits slots into two parts. A fifth, rounded down, goes to
-// community projects. The rest is auctioned.
+// CommunitySlots splits a lease pool's slots into two parts. A fifth, rounded down, goes to community projects. The
+// rest is auctioned.
 func CommunitySlots(slots uint64) (community, auctioned uint64) {
 	return slots / 5, slots - slots/5
 }

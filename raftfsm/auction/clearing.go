@@ -84,7 +84,7 @@ func (s *sale) payment(i int, pricing Pricing) (escrow.Credits, error) {
 }
 
 // nextUnitPrice returns the price of the unit that comes after win i's last unit in the order
-// of sale. That unit may belong to the same bidder. If there is none, next returns the
+// of sale. That unit may belong to the same bidder. If there is none, it returns the
 // reserve.
 func (s *sale) nextUnitPrice(i int) escrow.Credits {
 	switch w := &s.wins[i]; {

@@ -6,7 +6,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Entry is a standing bid, in which the bidder ID offers up to Units units at Price each. Entries are sold
+// Entry is a bid in a Standing (an order book): the bidder ID offers up to Units units at Price each. Entries are sold
 // in order of Price, then Tie, then ID.
 type Entry struct {
 	ID    [32]byte

@@ -7,11 +7,10 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 )
 
-// Assemble adds up the deals of the qualified dealers, which Deal.Verify must have
-// accepted. The group key is the sum of their constant terms; member j's public share
-// is the sum of their commitments evaluated at j. The order of deals does not matter.
-// Fewer than t deals are refused, because their dealers might all be dishonest and know
-// the key.
+// Assemble derives the group key and the members' public shares from the deals of the qualified dealers. Deal.Verify
+// must have accepted each deal, and their order does not matter. The group key is the sum of the deals' constant terms.
+// Member j's public share is the sum of their commitments evaluated at j. Assemble refuses fewer deals than the signing
+// threshold, because their dealers might all be dishonest and know the key.
 func Assemble(c Ceremony, qualified []*Deal) (*Group, error) {
 	if err := c.validate(); err != nil {
 		return nil, err

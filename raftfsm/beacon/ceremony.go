@@ -14,7 +14,7 @@ type Ceremony struct {
 	Members uint32   // n; members are numbered 1..n
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (c *Ceremony) Code(w *wire.Coder) {
 	w.Bytes32(&c.Cluster)
 	w.U64(&c.Round)

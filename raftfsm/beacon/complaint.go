@@ -13,7 +13,7 @@ type Complaint struct {
 	Dealer  uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *Complaint) Code(c *wire.Coder) {
 	c.U32(&k.Accuser)
 	c.U32(&k.Dealer)
@@ -27,7 +27,7 @@ type Justification struct {
 	Value   [32]byte // f(accuser), big-endian
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (j *Justification) Code(c *wire.Coder) {
 	c.U32(&j.Dealer)
 	c.U32(&j.Accuser)

@@ -19,10 +19,11 @@ var ErrBadDeal = errors.New("deal is not valid")
 // Complaint.
 var ErrBadShare = errors.New("share does not match the deal's commitments")
 
-// Commitment is one coefficient of a dealer's polynomial times the G2 generator.
+// Commitment is a dealer's public commitment to one coefficient of its polynomial: the coefficient times the G2
+// generator.
 type Commitment [keyBytes]byte
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *Commitment) Code(c *wire.Coder) { codeG2(c, (*[keyBytes]byte)(k)) }
 
 // Deal is the message that a dealer posts in the key generation. It contains Feldman commitments to a random polynomial
@@ -38,7 +39,7 @@ type Deal struct {
 	Shares     [][]byte // n of them: f(j) for member j at [j-1], each of 80 bytes
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *Deal) Code(c *wire.Coder) {
 	c.U32(&d.Dealer)
 	wire.Records(c, &d.Commitments, MaxMembers)

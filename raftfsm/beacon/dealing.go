@@ -19,8 +19,8 @@ type Dealing struct {
 	polynomial *[]fr.Element
 }
 
-// NewDealing draws a random polynomial of degree t−1 from random, which must be
-// a cryptographic source.
+// NewDealing returns a dealer's random polynomial, whose degree is one less than the signing threshold. random must be
+// a cryptographically secure source.
 func NewDealing(random io.Reader, c Ceremony, dealer uint32) (*Dealing, error) {
 	if err := c.validate(); err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ func (f ShareFile) Bytes() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: sharePEM, Bytes: wire.Encode(&f)})
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (f *ShareFile) Code(c *wire.Coder) {
 	f.Ceremony.Code(c)
 	f.Group.Code(c)
@@ -61,7 +61,7 @@ func (d *Dealing) Bytes() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: dealingPEM, Bytes: wire.Encode(d)})
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *Dealing) Code(c *wire.Coder) {
 	d.ceremony.Code(c)
 	c.U32(&d.dealer)

@@ -23,7 +23,7 @@ type Group struct {
 	Shares []PublicShare
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (g *Group) Code(c *wire.Coder) {
 	g.Key.Code(c)
 	wire.Records(c, &g.Shares, MaxMembers)
@@ -70,7 +70,7 @@ func (g *Group) Combine(msg []byte, partials []Partial) (Signature, error) {
 	return sig, nil
 }
 
-// distinctMembers keeps the first partial of each member of the group, in order.
+// distinctMembers returns the first partial signature of each member of the group, in the given order.
 func distinctMembers(partials []Partial, members int) []Partial {
 	var out []Partial
 	seen := make(map[uint32]bool)

@@ -15,21 +15,20 @@ var ErrBadSignature = errors.New("beacon signature does not match")
 // other key to check a draw.
 type GroupKey [keyBytes]byte
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *GroupKey) Code(c *wire.Coder) { codeG2(c, (*[keyBytes]byte)(k)) }
 
 // PublicShare is the public half of one member's share, a compressed point of G2.
 type PublicShare [keyBytes]byte
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *PublicShare) Code(c *wire.Coder) { codeG2(c, (*[keyBytes]byte)(k)) }
 
 // Signature is a compressed point of G1. Only one signature verifies for a key and a
 // message.
 type Signature [signatureBytes]byte
 
-// Code is the canonical encoding. It does not check that the bytes are a point; Verify
-// does.
+// Code encodes or decodes the signature's 48 bytes. It does not check that they are a valid point; Verify does that.
 func (s *Signature) Code(c *wire.Coder) {
 	c.Bytes32((*[32]byte)(s[:32]))
 	c.Bytes16((*[16]byte)(s[32:]))
@@ -41,7 +40,7 @@ type Partial struct {
 	Sig   Signature
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Partial) Code(c *wire.Coder) {
 	c.U32(&p.Index)
 	p.Sig.Code(c)

@@ -18,7 +18,7 @@ const TypePass Type = 106
 // Pass is a worker's final answer that it does not bid.
 type Pass struct{ Build, Auction ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Pass) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Auction)

@@ -19,7 +19,7 @@ type Invitation struct {
 	Workers   []ID // in the order drawn
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (i *Invitation) Code(c *wire.Coder) {
 	c.U64(&i.Round)
 	wire.Fixed48(c, &i.Signature)

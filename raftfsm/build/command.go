@@ -128,7 +128,7 @@ type Command struct {
 	Signature        []byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Command) Code(c *wire.Coder) {
 	c.U8(&m.Version)
 	c.U16((*uint16)(&m.Type))
@@ -156,7 +156,7 @@ const MaxBatch = 512
 // Batch is the list of commands in one Raft entry.
 type Batch struct{ Commands []Command }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (b *Batch) Code(c *wire.Coder) { wire.Records(c, &b.Commands, MaxBatch) }
 
 // Code is the outcome of a command. Numbers are append-only.
@@ -214,7 +214,7 @@ type Tick struct {
 	DoubtMillis, RecentDoubtMillis int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Tick) Code(c *wire.Coder) {
 	c.I64(&m.ElapsedMillis)
 	c.I64(&m.WallMillis)

@@ -24,13 +24,13 @@ type Member struct {
 	Machine string // empty for a requester
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Member) Code(c *wire.Coder) {
 	c.Bytes32(&m.Account)
 	c.String(&m.Machine, MaxNameBytes)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Admit) Code(c *wire.Coder) {
 	m.codeOperator(c)
 	wire.Records(c, &m.Members, maxMembers)
@@ -74,7 +74,7 @@ type Money struct {
 	Amount  escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Money) Code(c *wire.Coder) { c.Bytes32(&m.Account); c.I64((*int64)(&m.Amount)) }
 
 // Open is the command that opens a requester's account.
@@ -83,5 +83,5 @@ type Open struct {
 	Name string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Open) Code(c *wire.Coder) { c.Blob(&m.Key, 512); c.String(&m.Name, MaxNameBytes) }

@@ -5,29 +5,29 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Submit asks for a build.
+// Submit is the command with which a requester asks for a build.
 type Submit struct{ Terms Terms }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Submit) Code(c *wire.Coder) { m.Terms.Code(c) }
 
 // Cancel withdraws a build (see Build.Cancel).
 type Cancel struct{ Build ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Cancel) Code(c *wire.Coder) { c.Bytes32(&m.Build) }
 
 // PlaceBid is a sealed bid.
 type PlaceBid struct{ Build, Auction, Commitment ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *PlaceBid) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Auction)
 	c.Bytes32(&m.Commitment)
 }
 
-// Reveal opens a sealed bid.
+// Reveal is the command with which a worker reveals its sealed bid.
 type Reveal struct {
 	Build, Auction ID
 	Price          escrow.Credits
@@ -36,7 +36,7 @@ type Reveal struct {
 	Nonce          ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Reveal) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Auction)
@@ -73,7 +73,7 @@ type JointAnswer struct {
 // answersAuction reports whether t is a bid, a pass or a reveal. Only these commands may be part of a Joint.
 func (t Type) answersAuction() bool { return t == TypeBid || t == TypePass || t == TypeReveal }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Joint) Code(c *wire.Coder) {
 	wire.List(c, &m.Answers, MaxJoint, func(c *wire.Coder, a *JointAnswer) {
 		c.U16((*uint16)(&a.Type))
@@ -104,13 +104,13 @@ func (a Act) String() string {
 	return "clear"
 }
 
-// Auctioneer is the payload of TypeAuctioneer.
+// Auctioneer is the payload of TypeAuctioneer, in which the coordinator that runs an auction takes its next step.
 type Auctioneer struct {
 	Build, Auction ID
 	Act            Act
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Auctioneer) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Auction)
@@ -125,7 +125,7 @@ type Beacon struct {
 	Signature [48]byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Beacon) Code(c *wire.Coder) {
 	c.String(&m.Purpose, 32)
 	c.Bytes32(&m.Build)
@@ -133,10 +133,10 @@ func (m *Beacon) Code(c *wire.Coder) {
 	wire.Fixed48(c, &m.Signature)
 }
 
-// LeaseRef is the payload of TypeStart, TypeHeartbeat and TypeAbandon.
+// LeaseRef identifies a worker's assignment in a build. It is the payload of TypeStart, TypeHeartbeat and TypeAbandon.
 type LeaseRef struct{ Build, Lease ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *LeaseRef) Code(c *wire.Coder) { c.Bytes32(&m.Build); c.Bytes32(&m.Lease) }
 
 // LeaseID returns the id of an assignment: H("lease" ‖ build ‖ worker ‖ ordinal). ordinal counts only this
@@ -159,7 +159,7 @@ type Commit struct {
 	beforeRows bool // decode as rules 1 to 8 do, whose refusals are in old logs word for word
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Commit) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Lease)
@@ -181,7 +181,7 @@ type Lodgement struct {
 	beforeRows bool // as in Commit
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Lodgement) Code(c *wire.Coder) {
 	limit := 4096
 	if !m.beforeRows {
@@ -196,13 +196,13 @@ func LodgeInfo(cluster, build, lease, commitment ID) []byte {
 	return wire.NewHasher("lodge").Fixed(cluster).Fixed(build).Fixed(lease).Fixed(commitment).Preimage()
 }
 
-// OpeningOf is the payload of TypeOpening.
+// OpeningOf is the payload of TypeOpening, in which a coordinator publishes a worker's decrypted result.
 type OpeningOf struct {
 	Build, Lease ID
 	Opening      Opening
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *OpeningOf) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Lease)
@@ -213,16 +213,16 @@ func (m *OpeningOf) Code(c *wire.Coder) {
 // then no longer wait for idle time. A zero Build means all live builds of the sender.
 type Hurry struct{ Build ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Hurry) Code(c *wire.Coder) { c.Bytes32(&m.Build) }
 
-// Vouch is one coordinator's signature.
+// Vouch is one coordinator's signature on a statement that needs several coordinators.
 type Vouch struct {
 	Coordinator ID
 	Signature   []byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Vouch) Code(c *wire.Coder) {
 	c.Bytes32(&m.Coordinator)
 	c.Blob(&m.Signature, MaxSignatureBytes)
@@ -237,7 +237,7 @@ type Vouched struct {
 	Vouches []Vouch
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Vouched) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.Bytes32(&m.Lease)

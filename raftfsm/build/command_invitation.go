@@ -21,7 +21,7 @@ type JoinInvitation struct {
 	Signature         []byte // the admin's, over SigningBytes
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (v *JoinInvitation) Code(c *wire.Coder) {
 	c.Bytes32(&v.Cluster)
 	c.Blob(&v.Key, 512)
@@ -61,7 +61,7 @@ type InvitationProof struct {
 	Acceptance []byte // the one-time key's signature over AcceptanceBytes
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *InvitationProof) Code(c *wire.Coder) {
 	p.Invitation.Code(c)
 	c.Blob(&p.Acceptance, MaxSignatureBytes)
@@ -76,7 +76,7 @@ type JoinWorker struct {
 	Proof   InvitationProof
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *JoinWorker) Code(c *wire.Coder) {
 	c.Blob(&m.Key, 512)
 	c.String(&m.Name, MaxNameBytes)

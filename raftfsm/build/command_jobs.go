@@ -47,7 +47,7 @@ type CIDemands struct {
 	UnprotectedTags bool
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *CIDemands) Code(c *wire.Coder) {
 	c.String(&d.Environment, MaxCITextBytes)
 	c.String(&d.Workflow, MaxCITextBytes)
@@ -94,7 +94,7 @@ func CodeJob(c *wire.Coder, isolated *bool, run *ID) {
 	}
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *CIRule) Code(c *wire.Coder) {
 	for _, text := range []*string{&r.Name, &r.System, &r.Issuer, &r.Repository, &r.RepositoryID} {
 		c.String(text, MaxCITextBytes)
@@ -118,7 +118,7 @@ type ChangeCIRule struct {
 	Rule   CIRule
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *ChangeCIRule) Code(c *wire.Coder) { c.Bool(&m.Remove); m.Rule.Code(c) }
 
 // TokenUse names the key for which a CI system's token is exchanged, without revealing the token. It is the payload of
@@ -129,7 +129,7 @@ type TokenUse struct {
 	ExpiresWallMillis int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (u *TokenUse) Code(c *wire.Coder) {
 	c.Blob(&u.Key, 512)
 	c.Bytes32(&u.Token)
@@ -155,7 +155,7 @@ type StartJob struct {
 	Run ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *StartJob) Code(c *wire.Coder) {
 	m.TokenUse.Code(c)
 	c.Bytes32(&m.Rule)
@@ -175,5 +175,5 @@ func (m *StartJob) VouchBytes(cluster ID) []byte {
 // EndJob is the command with which a CI job ends itself early. The job's key can then submit no more builds.
 type EndJob struct{}
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (*EndJob) Code(*wire.Coder) {}

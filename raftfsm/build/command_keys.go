@@ -7,36 +7,38 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Deal carries an encoded beacon.Deal, which the state machine decodes.
+// Deal is the command in which a coordinator sends its key shares during a key generation. It carries an encoded
+// beacon.Deal, which the state machine decodes.
 type Deal struct{ Deal []byte }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Deal) Code(c *wire.Coder) { c.Blob(&m.Deal, MaxPayloadBytes-8) }
 
-// Complain lists the dealers (share indices from 1, ascending) whose share for
-// the sender was missing or wrong. An empty list confirms all deals.
+// Complain is a coordinator's answer to the deals of a key generation. It lists the dealers whose share for the sender
+// was missing or wrong, by ascending share index from 1. An empty list confirms all deals.
 type Complain struct {
 	Round   uint64 // of the key generation
 	Dealers []uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Complain) Code(c *wire.Coder) {
 	c.U64(&m.Round)
 	wire.List(c, &m.Dealers, 64, func(c *wire.Coder, v *uint32) { c.U32(v) })
 }
 
-// Justify carries a beacon.Justification.
+// Justify is the command in which a dealer answers a complaint during a key generation. It carries an encoded
+// beacon.Justification.
 type Justify struct{ Justification []byte }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Justify) Code(c *wire.Coder) { c.Blob(&m.Justification, 4096) }
 
-// MaxReasonBytes bounds the reason given for a change of keys or a challenge.
+// MaxReasonBytes is the maximum length of the reason that a command gives, such as for a key change or a challenge.
 const MaxReasonBytes = 256
 
-// ValidReason says whether a reason is safe to log and to print: at most MaxReasonBytes
-// of UTF-8 without control characters.
+// ValidReason reports whether a reason is safe to log and to print: at most MaxReasonBytes of UTF-8 without control
+// characters.
 func ValidReason(text string) bool {
 	if len(text) > MaxReasonBytes || !utf8.ValidString(text) {
 		return false
@@ -57,7 +59,7 @@ type Revoke struct {
 	Reason  string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Revoke) Code(c *wire.Coder) {
 	c.Bytes32(&m.Account)
 	c.Bytes32(&m.Key)
@@ -70,7 +72,7 @@ type Rotate struct {
 	Account ID
 	OldKey  ID     // AccountID of the key that is replaced
 	NewKey  []byte // PKIX DER
-	// Possession is the new key's signature over RotationBytes.
+	// Possession is the new key's signature over RotationBytes. It proves that the sender has the new private key.
 	Possession []byte
 	// Old is the old key's signature over RotationBytes. It is needed only to replace the cluster's key. An account's old
 	// key signs the command itself.
@@ -81,7 +83,7 @@ type Rotate struct {
 	Reason  string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Rotate) Code(c *wire.Coder) {
 	c.Bytes32(&m.Account)
 	c.Bytes32(&m.OldKey)
@@ -105,7 +107,7 @@ type Handover struct {
 	Reason string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Handover) Code(c *wire.Coder) {
 	c.Bool(&m.GiveUp)
 	c.String(&m.Reason, MaxReasonBytes)

@@ -8,7 +8,7 @@ import (
 // MakePool is the payload of TypePool: a new pool.
 type MakePool struct{ Pool Pool }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *MakePool) Code(c *wire.Coder) { m.Pool.Code(c) }
 
 // PlaceAsk is a worker's sealed ask (its price offer) for one epoch of a batch pool. Until the epoch opens, a second
@@ -19,7 +19,7 @@ type PlaceAsk struct {
 	Commitment ID // AskCommitment
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *PlaceAsk) Code(c *wire.Coder) {
 	c.String(&m.Pool, MaxNameBytes)
 	c.U64(&m.Epoch)
@@ -35,7 +35,7 @@ type OpenAsk struct {
 	Nonce    ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *OpenAsk) Code(c *wire.Coder) {
 	c.String(&m.Pool, MaxNameBytes)
 	c.U64(&m.Epoch)
@@ -59,7 +59,7 @@ type LeaseBid struct {
 	PerPeriod escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *LeaseBid) Code(c *wire.Coder) {
 	c.String(&m.Pool, MaxNameBytes)
 	c.U64(&m.Auction)
@@ -74,7 +74,7 @@ type BuyTickets struct {
 	Count uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *BuyTickets) Code(c *wire.Coder) { c.String(&m.Pool, MaxNameBytes); c.U64(&m.Count) }
 
 // Lend is the admin's command that gives a free lease to an account. The lease uses one of the slots that a lease pool
@@ -85,7 +85,7 @@ type Lend struct {
 	Periods uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Lend) Code(c *wire.Coder) {
 	c.String(&m.Pool, MaxNameBytes)
 	c.Bytes32(&m.Holder)

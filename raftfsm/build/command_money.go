@@ -24,7 +24,7 @@ type SetTreasurer struct {
 	Name string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetTreasurer) Code(c *wire.Coder) {
 	c.Blob(&m.Key, 512)
 	c.String(&m.Name, MaxNameBytes)
@@ -41,7 +41,7 @@ type Deposit struct {
 	Amount    escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Deposit) Code(c *wire.Coder) {
 	c.String(&m.Reference, maxReferenceBytes)
 	c.Bytes32(&m.Account)
@@ -69,7 +69,8 @@ func CheckReference(text string) error {
 	return nil
 }
 
-// Spend is the payload of TypeTransfer and TypePayout.
+// Spend is the payload of TypeTransfer and TypePayout: an amount that the sender gives to another account or withdraws
+// as money.
 type Spend struct {
 	// Number is the sender's sequence number, which counts its transfers and payouts together, from 1. The farm applies
 	// each number only once.
@@ -78,7 +79,7 @@ type Spend struct {
 	Amount escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Spend) Code(c *wire.Coder) {
 	c.U64(&m.Number)
 	c.Bytes32(&m.To)
@@ -131,7 +132,7 @@ type PayoutStep struct {
 	State   PayoutState
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *PayoutStep) Code(c *wire.Coder) {
 	c.Bytes32(&m.Account)
 	c.U64(&m.Number)

@@ -58,7 +58,7 @@ type PlatformRow struct {
 	Why         string // for the client, of a refusal or a warning
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *PlatformRow) Code(c *wire.Coder) {
 	for _, text := range r.texts() {
 		c.String(text, MaxPlatformText)
@@ -109,7 +109,7 @@ type PlatformLimits struct {
 	MemoryBytes, MaxMemoryBytes     int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *PlatformLimits) Code(c *wire.Coder) {
 	c.I64(&l.TimeoutMillis)
 	c.I64(&l.MaxTimeoutMillis)
@@ -141,7 +141,7 @@ type Platforms struct {
 	Limits PlatformLimits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Platforms) Code(c *wire.Coder) {
 	wire.Records(c, &p.Rows, MaxPlatformRows)
 	p.Limits.Code(c)
@@ -168,5 +168,5 @@ type ChangePlatformRow struct {
 	Row    PlatformRow
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *ChangePlatformRow) Code(c *wire.Coder) { c.Bool(&m.Remove); m.Row.Code(c) }

@@ -32,7 +32,7 @@ type Recovery struct {
 	Reason     string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (v *Recovery) Code(c *wire.Coder) {
 	c.U64(&v.Entry)
 	c.Bytes32(&v.State)
@@ -106,20 +106,20 @@ type UnacceptedError struct {
 	Recovery Recovery
 }
 
-// Error shows only the beginning of the id. The whole id must come from the admin, because a server that
-// poses as the farm can claim a recovery too.
+// Error describes the recovery, but shows only the beginning of its id. The user must get the whole id from the admin,
+// because a server that poses as the farm could claim a recovery too.
 func (e *UnacceptedError) Error() string {
 	return fmt.Sprintf("the farm says that it was recovered, and may have lost what it did after its first %d builds. "+
 		"Ask its admin for the recovery's id, which begins with %x. Then run `gavel cluster accept ID`, or set GAVEL_RECOVERY=ID", e.Recovery.Builds, e.ID[:4])
 }
 
-// Recover is the payload of TypeRecover.
+// Recover is the payload of TypeRecover, which continues a farm with a single coordinator and a new group key.
 type Recover struct {
 	Roster Roster
 	Deal   []byte // the only member's, from which the roster's group key follows
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Recover) Code(c *wire.Coder) {
 	m.Roster.Code(c)
 	c.Blob(&m.Deal, MaxPayloadBytes/2)
@@ -128,14 +128,15 @@ func (m *Recover) Code(c *wire.Coder) {
 // MaxLostPayouts is the maximum number of payouts in one Reconcile command.
 const MaxLostPayouts = 1024
 
-// Reconcile is the payload of TypeReconcile.
+// Reconcile is the payload of TypeReconcile, in which the treasurer lists the payouts that a recovery of the farm has
+// lost.
 type Reconcile struct {
 	Recovery ID           // the newest
 	Paid     []LostPayout // each account's in the order of their numbers
 	Done     bool         // there are no more, so payouts and transfers go on
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Reconcile) Code(c *wire.Coder) {
 	c.Bytes32(&m.Recovery)
 	wire.Records(c, &m.Paid, MaxLostPayouts)
@@ -149,20 +150,21 @@ type LostPayout struct {
 	Amount  escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *LostPayout) Code(c *wire.Coder) {
 	c.Bytes32(&p.Account)
 	c.U64(&p.Number)
 	p.Amount.Code(c)
 }
 
-// ReconcileAll is the payload of TypeReconcileAll.
+// ReconcileAll is the payload of TypeReconcileAll. It extends Reconcile with payouts to accounts that the recovery has
+// lost.
 type ReconcileAll struct {
 	Reconcile
 	Strangers []StrangerPayout
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *ReconcileAll) Code(c *wire.Coder) {
 	m.Reconcile.Code(c)
 	wire.Records(c, &m.Strangers, MaxLostPayouts)
@@ -176,7 +178,7 @@ type StrangerPayout struct {
 	Amount    escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *StrangerPayout) Code(c *wire.Coder) {
 	c.String(&p.Name, MaxNameBytes)
 	c.String(&p.Reference, maxReferenceBytes)

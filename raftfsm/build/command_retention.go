@@ -17,7 +17,7 @@ const TypeRetain Type = 97
 // blob. 0 means not set, and math.MaxInt64 means for ever.
 type Periods [4]int64
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Periods) Code(c *wire.Coder) {
 	for i, least := range (Periods{3_600_000, 3_600_000, 3_600_000, 1000}) {
 		c.I64(&p[i])
@@ -27,7 +27,7 @@ func (p *Periods) Code(c *wire.Coder) {
 	}
 }
 
-// Longer returns the longer of each pair of periods.
+// Longer returns the element-wise maximum of p and q.
 func (p Periods) Longer(q Periods) Periods {
 	for i := range p {
 		p[i] = max(p[i], q[i])
@@ -35,14 +35,14 @@ func (p Periods) Longer(q Periods) Periods {
 	return p
 }
 
-// Retain is the payload of TypeRetain.
+// Retain is the payload of TypeRetain, in which a coordinator reports its retention settings.
 type Retain struct {
 	Keys Periods // of the sender's configuration
 	// Kept are the retention periods that the sender has applied so far. They count only in the sender's first report.
 	Kept Periods
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Retain) Code(c *wire.Coder) { m.Keys.Code(c); m.Kept.Code(c) }
 
 // Retention holds the periods for which a farm keeps stored data, and each coordinator's settings for them. Later
@@ -59,7 +59,7 @@ type statedKeys struct {
 	keys   Periods
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *Retention) Code(c *wire.Coder) {
 	c.U64(&r.Changes)
 	r.InForce.Code(c)

@@ -26,7 +26,7 @@ type Addresses struct {
 	Log  string // the transparency log
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (a *Addresses) Code(c *wire.Coder) {
 	c.String(&a.API, MaxAddressBytes)
 	c.String(&a.Raft, MaxAddressBytes)
@@ -58,7 +58,7 @@ type Roster struct {
 // rosters unchanged.
 const recoveryBit = 1 << 63
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *Roster) Code(c *wire.Coder) {
 	unendorsed{r}.Code(c)
 	wire.Records(c, &r.Endorsements, MaxRosterMembers)
@@ -150,7 +150,7 @@ func MemberIndex(members []Coordinator, id ID) int {
 // Rosters is the chain of all rosters after the genesis: version i+1 is at index i.
 type Rosters []Roster
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (rs *Rosters) Code(c *wire.Coder) { wire.Records(c, (*[]Roster)(rs), MaxRosters) }
 
 // Check verifies the chain: each roster must be signed by the previous one, and the first by founders, the coordinators
@@ -190,12 +190,12 @@ func (rs Rosters) At(version uint64, founders []Coordinator) []Coordinator {
 	return rs[version-1].Members
 }
 
-// Newest returns the members of the last roster: founders if the chain is empty.
+// Newest returns the members of the last roster, or founders if the chain is empty.
 func (rs Rosters) Newest(founders []Coordinator) []Coordinator {
 	return rs.At(uint64(len(rs)), founders)
 }
 
-// Names reports whether a coordinator is among founders or in any roster.
+// Names reports whether a coordinator is among founders, or is a member of any roster in the chain.
 func (rs Rosters) Names(id ID, founders []Coordinator) bool {
 	return MemberIndex(founders, id) >= 0 || slices.ContainsFunc(rs, func(r Roster) bool { return MemberIndex(r.Members, id) >= 0 })
 }
@@ -209,7 +209,7 @@ type Join struct {
 	Invitation InvitationProof
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Join) Code(c *wire.Coder) {
 	c.Blob(&m.Key, 512)
 	c.Blob(&m.SealKey, 32)
@@ -222,23 +222,24 @@ func (m *Join) Code(c *wire.Coder) {
 // also declares with it that it has copied both logs and all blobs.
 type Ready struct{ Addresses Addresses }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Ready) Code(c *wire.Coder) { m.Addresses.Code(c) }
 
-// Remove takes a coordinator or a candidate out of the cluster. Sender is the admin.
+// Remove is the admin's command that takes a coordinator or a candidate out of the cluster.
 type Remove struct {
 	Member ID
 	Reason string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Remove) Code(c *wire.Coder) {
 	c.Bytes32(&m.Member)
 	c.String(&m.Reason, MaxReasonBytes)
 }
 
-// Endorse carries a member's signature over the SigningBytes of the next roster.
+// Endorse is the command in which a coordinator signs the next roster. It carries the signature over that roster's
+// SigningBytes.
 type Endorse struct{ Signature []byte }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Endorse) Code(c *wire.Coder) { c.Blob(&m.Signature, MaxSignatureBytes) }

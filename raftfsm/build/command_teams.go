@@ -23,7 +23,7 @@ type TeamMembers struct {
 	Rules    []string // the jobs of these rules for CI; sorted
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *TeamMembers) Code(c *wire.Coder) {
 	c.Bool(&m.Operator)
 	wire.List(c, &m.Accounts, MaxTeamAccounts, (*wire.Coder).Bytes32)
@@ -38,7 +38,7 @@ type SetTeam struct {
 	Members TeamMembers
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetTeam) Code(c *wire.Coder) {
 	c.String(&m.Name, MaxNameBytes)
 	c.Bool(&m.Remove)
@@ -52,14 +52,15 @@ type SetTeamUploads struct {
 	Shared bool
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetTeamUploads) Code(c *wire.Coder) {
 	c.String(&m.Name, MaxNameBytes)
 	c.Bool(&m.Shared)
 }
 
-// SetTeamLogs says whether the members of a team read each other's logs in private pools.
+// SetTeamLogs is the admin's command that sets whether a team's members may read each other's build logs in private
+// pools.
 type SetTeamLogs SetTeamUploads
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetTeamLogs) Code(c *wire.Coder) { (*SetTeamUploads)(m).Code(c) }

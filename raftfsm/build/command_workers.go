@@ -31,7 +31,7 @@ func DecodeRegister(raw []byte, r Rules) (*Register, error) {
 	return m, wire.Decode(raw, m)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Register) Code(c *wire.Coder) {
 	c.Blob(&m.Key, 512)
 	c.String(&m.Name, MaxNameBytes)
@@ -56,7 +56,7 @@ type Update struct {
 	Draining  bool
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Update) Code(c *wire.Coder) {
 	c.Strings(&m.Platforms, MaxPlatforms, MaxPlatformBytes)
 	c.I64((*int64)(&m.MinFee))
@@ -66,14 +66,14 @@ func (m *Update) Code(c *wire.Coder) {
 // Limit is the command that sets the largest stake that a worker puts at risk for one build. 0 means no limit.
 type Limit struct{ Most escrow.Credits }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Limit) Code(c *wire.Coder) { c.I64((*int64)(&m.Most)) }
 
 // Stake moves credits from available to stake. A negative amount moves them back after
 // the unbonding time.
 type Stake struct{ Amount escrow.Credits }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Stake) Code(c *wire.Coder) { c.I64((*int64)(&m.Amount)) }
 
 // Host identifies the running kernel of a worker's machine, so all workers on one machine have the same Host, whatever
@@ -96,10 +96,10 @@ func (h Host) String() string {
 	return fmt.Sprintf("%016x", uint64(h))
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h *Host) Code(c *wire.Coder) { c.U64((*uint64)(h)) }
 
-// NameHost is the payload of TypeHost.
+// NameHost is the payload of TypeHost, in which a worker reports its host and its memory.
 type NameHost struct {
 	Host Host
 	// MemoryBytes is the total memory available to the worker's builds, or 0 if the worker does not know it. Only the
@@ -107,7 +107,7 @@ type NameHost struct {
 	MemoryBytes uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *NameHost) Code(c *wire.Coder) { m.Host.Code(c); c.U64(&m.MemoryBytes) }
 
 // These are the commands that RuleAttendance adds.
@@ -123,7 +123,7 @@ const (
 // operator's members, because these workers all belong to one operator.
 const MaxAtOnce = maxMembers
 
-// Reusable lets an invitation admit any number of workers until it expires.
+// Reusable is the admin's command that lets an invitation admit any number of workers until it expires.
 type Reusable struct {
 	Invitation JoinInvitation
 	// AtOnce is the maximum number of the invitation's workers that may be present at the same time. 0 revokes the
@@ -134,7 +134,7 @@ type Reusable struct {
 	Payee        ID    // gets a worker's own credits when its record expires; with zero the worker's account keeps them
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Reusable) Code(c *wire.Coder) {
 	m.Invitation.Code(c)
 	c.U32(&m.AtOnce)
@@ -147,7 +147,7 @@ func (m *Reusable) Code(c *wire.Coder) {
 // worker's key.
 type Arrive struct{ Process [16]byte }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Arrive) Code(c *wire.Coder) { c.Bytes16(&m.Process) }
 
 // LeaveStep is a stage in the shutdown of a worker's process. Numbers are append-only.
@@ -166,7 +166,7 @@ type Leave struct {
 	Step    LeaveStep
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Leave) Code(c *wire.Coder) {
 	c.Bytes16(&m.Process)
 	c.U8((*uint8)(&m.Step))
@@ -185,7 +185,7 @@ type RollCall struct {
 	Closed bool
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *RollCall) Code(c *wire.Coder) {
 	wire.List(c, &m.Workers, MaxCalled, (*wire.Coder).Bytes32)
 	c.Bool(&m.Closed)
@@ -207,7 +207,7 @@ type Manage struct {
 	Act    ManageAct
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Manage) Code(c *wire.Coder) {
 	c.Bytes32(&m.Worker)
 	c.U8((*uint8)(&m.Act))

@@ -2,26 +2,26 @@
 // Queued to Settled, the verdict and the payments. It is pure: farm time, the ledger
 // and the workers come in as arguments, and no result depends on a clock, on
 // randomness, on the order of a map or on floating-point numbers. It keeps three
-// invariants. Every state is left by a deadline or by something that a coordinator must
-// do. A build settles exactly once. The escrow of a settled build is zero.
+// invariants. Every state ends at a deadline, or by a step that a coordinator must
+// take. A build settles exactly once. The escrow of a settled build is zero.
 //
 // docs/spec/PROTOCOL.md describes in prose what this package does. Begin with lifecycle.go, which has the states and the
 // table of transitions. A file's name begins with the stage that it serves. These are the stages, in the order of a build's life:
 //
 //	submit: a requester orders a build
 //	  submit.go                 a submission is checked, and its budget moves into escrow
-//	  submit_terms.go           what a requester signs
+//	  submit_terms.go           the terms that a requester signs
 //	  submit_size.go            the declared size of a build
 //	  submit_cache.go           when an earlier result answers a submission
 //	  submit_shortage.go        a build waits for workers that may come
-//	  submit_forecast.go        what would become of a build that was submitted now
+//	  submit_forecast.go        predicts whether a build could begin if it were submitted now
 //	  submit_standingorder.go   a coordinator submits for an account
 //	bid: workers offer to build it
 //	  bid.go                    bids are sealed, and then revealed
 //	  bid_allowed.go            which workers may bid
 //	  bid_invite.go             the draw of the bidders, if too many workers are eligible
 //	  bid_deadline.go           when the bidding ends
-//	  bid_bonds.go              what a bid costs if it is not revealed
+//	  bid_bonds.go              bonds, and the fines for bids that are revealed late or never
 //	  bid_auctioneer.go         the coordinator that runs the auction
 //	award: one worker gets it; ../auction/vickrey.go has THE SECOND PRICE
 //	  award.go                  the builder wins, is drawn or is appointed
@@ -37,21 +37,21 @@
 //	  run_backlog.go            a rebuild waits until its validator is idle
 //	  run_silence.go            workers that fall silent or leave
 //	draw: validators are chosen; ../draw/validators.go has THE UNIFORM DRAW
-//	  draw_seats.go             the drawn names take the seats
+//	  draw_seats.go             the drawn workers become validators
 //	  draw_beacon.go            the signatures from which the seeds come
 //	  draw_odds.go              a draw from only a part of the pool gets more validators
-//	  draw_panel.go             the next names form a panel
+//	  draw_panel.go             the next drawn workers form a panel
 //	verdict: the results are compared
 //	  verdict.go                THE COMPARISON OF DIGESTS
 //	  verdict_rounds.go         sealed results are revealed
-//	  verdict_dispute.go        rechecks, and what a dispute has found
+//	  verdict_dispute.go        rechecks, and the outcome of a dispute
 //	  verdict_limits.go         runs that hit a time or memory limit
 //	  verdict_majority.go       a majority decides without a panel
 //	  verdict_hardware.go       the loser's result may be right for its kind of hardware
 //	  verdict_rows.go           a build of many short actions (a shift) is compared action by action
 //	  verdict_directanswer.go   a result that was signed before its build began is refuted
 //	  verdict_challenge.go      a new panel judges an old result
-//	  verdict_suspension.go     what a wrong result costs in a private pool
+//	  verdict_suspension.go     penalty points for wrong results in a private pool
 //	  verdict_assurance.go      how well a result was checked
 //	  verdict_upload.go         a worker uploads the delivered result
 //	  verdict_possession.go     a worker shows that it had the files
@@ -71,7 +71,7 @@
 //	pool.go, pool_*.go          a pool, its settings, its prices and its market
 //	lane_*.go                   the ways to sell work without an auction for each build: batch, rate, lease, lottery, resale
 //	command.go, command_*.go    the commands and their encodings
-//	env.go                      what a transition may use beside its build
+//	env.go                      the farm state that a transition may use besides its build
 //	rules.go                    the versions of the rules, and the names by which the code asks for them
 //	params.go, limits.go        the farm's parameters, its workers and coordinators; the limits of a record
 package build

@@ -30,7 +30,7 @@ type Odds struct {
 	Others, Seats, Asked uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *Odds) Code(c *wire.Coder) {
 	for _, n := range []*uint32{&o.Parties, &o.Accomplices, &o.AllowedPPM, &o.Unlisted, &o.Others, &o.Seats, &o.Asked} {
 		c.U32(n)

@@ -35,7 +35,7 @@ func (s Sickness) String() string {
 // Health is the command in which a worker reports that it cannot work, or that it has recovered.
 type Health struct{ Sickness Sickness }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Health) Code(c *wire.Coder) {
 	c.U8((*uint8)(&m.Sickness))
 	if c.Err() == nil && m.Sickness > SickSandbox {

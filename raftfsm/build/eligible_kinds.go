@@ -28,7 +28,7 @@ type SetKind struct {
 	Kind    string // empty takes their kind away
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetKind) Code(c *wire.Coder) {
 	wire.List(c, &m.Workers, MaxKindWorkers, (*wire.Coder).Bytes32)
 	c.String(&m.Kind, MaxNameBytes)
@@ -60,7 +60,7 @@ type Kinds struct {
 	LeftOut []string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *Kinds) Code(c *wire.Coder) {
 	c.Strings(&k.Of, MaxWorkers, MaxNameBytes)
 	c.U32(&k.Colluders)
@@ -173,7 +173,7 @@ func (b *Build) KindOf(a *Attempt) string {
 // classes.
 type eligibleWithKinds struct{ b *Build }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p eligibleWithKinds) Code(c *wire.Coder) {
 	candidates(p.b.Eligible).Code(c)
 	p.b.Kinds.Code(c)

@@ -72,7 +72,7 @@ type Sandbox struct {
 	Room     Room
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *Sandbox) Code(c *wire.Coder) {
 	wire.Records(c, &s.Profiles, maxProfiles)
 	c.String(&s.Release, maxReleaseBytes)

@@ -17,7 +17,7 @@ type Room struct {
 	InputBytes, ImageBytes, MemoryBytes uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *Room) Code(c *wire.Coder) {
 	c.U64(&r.InputBytes)
 	c.U64(&r.ImageBytes)

@@ -60,7 +60,7 @@ type Classes struct {
 	Domains uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *Classes) Code(c *wire.Coder) {
 	c.Strings(&k.Of, MaxWorkers, MaxClassBytes)
 	c.U32(&k.Domains)

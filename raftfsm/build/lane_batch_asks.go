@@ -25,7 +25,7 @@ type Ask struct {
 	Passed     bool           // a build went to a dearer ask while its worker was busy; only under RuleFreeWorkerFirst
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (a *Ask) Code(c *wire.Coder) {
 	c.Bytes32(&a.Worker)
 	c.Bytes32(&a.Commitment)
@@ -160,7 +160,7 @@ func (p *Epoch) endOpening(e *Env) {
 	}
 }
 
-// Withdraw takes back a worker's ask for the next epoch and returns its bond.
+// Withdraw removes a worker's sealed ask for the next epoch, and releases its bond.
 func (m *Market) Withdraw(e *Env, worker ID) {
 	p := &m.Epoch
 	if i, found := findAsk(p.Next, worker); found {
@@ -212,7 +212,7 @@ type LateAsk struct {
 	Until int64 // farm milliseconds; then its bond is forfeit
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *LateAsk) Code(c *wire.Coder) {
 	l.Ask.Code(c)
 	c.U64(&l.Epoch)

@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// EpochState is the state of a batch pool's epoch. Numbers are append-only.
+// EpochState is the state of a batch pool's current auction round (its epoch). Numbers are append-only.
 type EpochState uint8
 
 // These are the states of an epoch, which is one auction round of a batch pool.
@@ -49,7 +49,7 @@ type Lot struct {
 	Units uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *Lot) Code(c *wire.Coder) {
 	wire.List(c, &l.Asks, MaxWorkers, func(c *wire.Coder, v *uint32) { c.U32(v) })
 	wire.List(c, &l.Paid, MaxWorkers, func(c *wire.Coder, v *escrow.Credits) { v.Code(c) })
@@ -71,8 +71,7 @@ type Epoch struct {
 	// ladders has one order book for each Lot, with the asks that have capacity left. It is not encoded, and is rebuilt
 	// when needed.
 	ladders []*auction.Standing
-	// Last is the epoch that was cleared last, kept so that anyone can recompute its
-	// prices.
+	// Last is the most recent epoch whose prices were fixed. It is kept so that anyone can recompute those prices.
 	Last *Clearing
 	// Late lists the sealed asks that were not revealed in time, so that their epochs continued without them. The oldest
 	// comes first.
@@ -100,7 +99,7 @@ func (m *Market) AsksOpen() bool {
 	return slices.ContainsFunc(l.Asks, func(a Ask) bool { return a.Opened })
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *Clearing) Code(c *wire.Coder) {
 	c.U64(&l.Number)
 	c.I64(&l.ClosedAt)
@@ -114,8 +113,8 @@ func (l *Clearing) Code(c *wire.Coder) {
 	}
 }
 
-// Coherent checks that asks and units are in order, that lots and units refer to asks
-// that exist, and that the counts of asks and lots match the units.
+// Coherent reports whether the record is consistent: asks and units are sorted, lots and units refer to existing asks,
+// and the counts in asks and lots match the units.
 func (l *Clearing) Coherent() bool { return coherent(l.Asks, l.Lots, l.Units, true) }
 
 func coherent(asks []Ask, lots []Lot, units []Unit, paid bool) bool {
@@ -184,7 +183,7 @@ func (p *Epoch) codeHead(c *wire.Coder) {
 	wire.Fixed48(c, &p.Sigma)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Epoch) Code(c *wire.Coder) {
 	p.codeHead(c)
 	wire.Records(c, &p.Next, MaxWorkers)

@@ -28,7 +28,7 @@ type Reservation struct {
 // maxReservations is the maximum number of leases in a pool, which is four per slot.
 const maxReservations = 4 * maxSlots
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *Reservation) Code(c *wire.Coder) {
 	c.U64(&r.Auction)
 	c.Bytes32(&r.Holder)
@@ -72,8 +72,7 @@ func (m *Market) insertLease(r Reservation) {
 	m.Leases = slices.Insert(m.Leases, at, r)
 }
 
-// expireLeases handles one lease that is due: it begins the next period or ends the
-// lease.
+// expireLeases handles one lease whose deadline has passed: it begins the lease's next period or ends the lease.
 func (m *Market) expireLeases(e *Env) {
 	for i := range m.Leases {
 		r := &m.Leases[i]

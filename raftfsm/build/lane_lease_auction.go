@@ -31,7 +31,7 @@ type HeldBid struct {
 	At   int64 // when it was taken
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (b *HeldBid) Code(c *wire.Coder) {
 	b.Bid.Code(c)
 	c.Bytes32((*[32]byte)(&b.Hold))
@@ -50,7 +50,7 @@ type Candle struct {
 	// Rent is the price of one period in a pool whose bids are refundable deposits. It is 0 in other pools and between
 	// auctions.
 	Rent escrow.Credits
-	// Last is the auction that closed last, kept so that anyone can recompute its result.
+	// Last is the most recently closed auction. It is kept so that anyone can recompute its result.
 	Last *CandleClose
 }
 
@@ -67,7 +67,7 @@ type CandleClose struct {
 	Won      []auction.CandleBid
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *CandleClose) Code(c *wire.Coder) {
 	c.U64(&l.Number)
 	c.I64(&l.EndingAt)
@@ -122,7 +122,7 @@ const (
 	maxBidsEach    = 32
 )
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (a *Candle) Code(c *wire.Coder) {
 	c.U64(&a.Number)
 	c.U8((*uint8)(&a.State))
@@ -150,8 +150,8 @@ func (a *Candle) Code(c *wire.Coder) {
 
 func (a *Candle) demands() bool { return a.State == CandleClosing }
 
-// BidLease takes a bid for a future lease and reserves its whole amount. The first bid
-// begins an auction.
+// BidLease accepts a bid for a future lease, and puts the bid's whole amount on hold. If no auction is running, the bid
+// starts one.
 func (m *Market) BidLease(e *Env, bidder ID, p *LeaseBid) Outcome {
 	a := &m.Candle
 	running := a.Number

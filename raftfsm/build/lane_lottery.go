@@ -17,7 +17,7 @@ type TicketHolder struct {
 	Holds []escrow.TransferID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h *TicketHolder) Code(c *wire.Coder) {
 	c.Bytes32(&h.Owner)
 	c.U64(&h.Tickets)
@@ -27,7 +27,7 @@ func (h *TicketHolder) Code(c *wire.Coder) {
 	}
 }
 
-// Slot is the right to one build, won by a drawn ticket.
+// Slot is the right to run one build in a lottery pool, which a drawn ticket gives to its owner.
 type Slot struct {
 	Number uint64 // of the slot, from 1
 	Draw   uint64 // the draw that drew its ticket
@@ -35,7 +35,7 @@ type Slot struct {
 	Build  ID // zero until a build takes it
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *Slot) Code(c *wire.Coder) {
 	c.U64(&s.Number)
 	c.U64(&s.Draw)
@@ -69,7 +69,7 @@ func codeHoldings(c *wire.Coder, holdings *[]auction.Holding) {
 	}
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *TicketDraw) Code(c *wire.Coder) {
 	c.U64(&d.Number)
 	wire.Fixed48(c, &d.Sigma)
@@ -103,7 +103,7 @@ const (
 	maxDrawn       = 8
 )
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l *Lottery) Code(c *wire.Coder) {
 	c.U64(&l.Draws)
 	c.Bool(&l.Awaiting)
@@ -341,8 +341,8 @@ func (l *Lottery) holder(owner ID) (int, bool) {
 	return slices.BinarySearchFunc(l.Holders, owner, func(h TicketHolder, id ID) int { return wire.Compare32(h.Owner, id) })
 }
 
-// expireLottery drops the first slot if its owner has nothing to build while others
-// wait. The ticket is used up and stays paid.
+// expireLottery drops the first upcoming slot if its owner has nothing to build while other accounts wait. The slot's
+// ticket is used up, and is not refunded.
 func (m *Market) expireLottery(e *Env) {
 	l := &m.Lottery
 	l.Deadline = 0

@@ -27,7 +27,7 @@ func DefaultRateRules() RateRules {
 	return RateRules{EpochMillis: 10_000, ValidatorRate: 20_000, FixedMillis: 20, Multiple: 4, FloorMillis: 2_500, CoreBytes: 4 << 30}
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *RateRules) Code(c *wire.Coder) {
 	c.I64(&r.EpochMillis)
 	r.ValidatorRate.Code(c)

@@ -11,7 +11,8 @@ import (
 // This file finds the builder in a rate pool, under RuleRates: a second-price auction among the standing asks of
 // the workers that are free. The beacon is asked only if it decides something.
 
-// firstAsksMillis is how long a build waits at most for the first asks of a new pool's workers.
+// firstAsksMillis is the longest time that a build in a new rate pool waits for the workers to send their first asks
+// (price offers).
 const firstAsksMillis = 5_000
 
 // maxDefaults is how many times one party (domain) may give up the same build in a rate pool. More than one time is

@@ -25,7 +25,7 @@ type Offer struct {
 	Price  escrow.Credits // of the lease, or of one ticket
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *Offer) Code(c *wire.Coder) {
 	c.U64(&o.Number)
 	c.Bytes32(&o.Seller)
@@ -34,7 +34,7 @@ func (o *Offer) Code(c *wire.Coder) {
 	o.Price.Code(c)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (r *Resale) Code(c *wire.Coder) {
 	c.U64(&r.Made)
 	c.U64(&r.Sales)
@@ -90,7 +90,7 @@ func (m *Market) Lease(key LeaseKey) *Reservation {
 	return nil
 }
 
-// Offer puts a lease or tickets up for sale. The seller goes on using them until somebody buys.
+// Offer puts a lease or lottery tickets up for resale. The seller keeps using them until somebody buys them.
 func (m *Market) Offer(e *Env, seller ID, p *MakeOffer) Outcome {
 	if p.Price < 0 || p.Price > maxAmount {
 		return Refuse(CodeMalformed, "the price is %s credits, want 0 to %s", p.Price, escrow.Credits(maxAmount))
@@ -307,7 +307,7 @@ type LeaseKey struct {
 	Until   int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (k *LeaseKey) Code(c *wire.Coder) { c.U64(&k.Auction); c.I64(&k.Until) }
 
 // MakeOffer is the payload of TypeOffer, which offers a lease or tickets for resale. It replaces the sender's earlier
@@ -319,7 +319,7 @@ type MakeOffer struct {
 	Price escrow.Credits // of the lease, or of one ticket
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *MakeOffer) Code(c *wire.Coder) {
 	c.String(&m.Pool, MaxNameBytes)
 	m.Lease.Code(c)
@@ -333,7 +333,7 @@ type WithdrawOffer struct {
 	Offer uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *WithdrawOffer) Code(c *wire.Coder) { c.String(&m.Pool, MaxNameBytes); c.U64(&m.Offer) }
 
 // TakeOffer is the payload of TypeTakeOffer, which buys a resale offer. It repeats the terms that the buyer saw, and is
@@ -345,7 +345,7 @@ type TakeOffer struct {
 	Price escrow.Credits // as in MakeOffer
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *TakeOffer) Code(c *wire.Coder) {
 	c.String(&m.Pool, MaxNameBytes)
 	c.U64(&m.Offer)

@@ -31,7 +31,7 @@ func (r TreasuryRule) String() string {
 	return fmt.Sprintf("treasury-%d", uint8(r))
 }
 
-// ParseTreasuryRule reads keep, burn or smooth.
+// ParseTreasuryRule parses "keep", "burn" or "smooth".
 func ParseTreasuryRule(text string) (TreasuryRule, error) {
 	for r := TreasuryKeep; r <= TreasurySmooth; r++ {
 		if text == r.String() {
@@ -77,7 +77,7 @@ func DefaultParams() Params {
 	}
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Params) Code(c *wire.Coder) {
 	for _, v := range []*int64{&p.TickMillis, &p.BiddingMillis, &p.RevealMillis, &p.AuctioneerMillis, &p.LeaseMillis,
 		&p.GraceMillis, &p.MillisPerMB, &p.UploadMillis, &p.MaxDeadlineMillis, &p.PanelGapMillis, &p.RetryMillis, &p.UnbondMillis, &p.EpochMillis} {
@@ -131,7 +131,7 @@ type Coordinator struct {
 	SealKey  []byte // its X25519 public key, 32 bytes, to which openings are sealed
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Coordinator) Code(c *wire.Coder) {
 	c.Bytes32(&m.ID)
 	c.String(&m.Name, MaxNameBytes)
@@ -165,7 +165,7 @@ type Worker struct {
 	LeasedTo ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (w *Worker) Code(c *wire.Coder) {
 	c.Bytes32(&w.ID)
 	c.String(&w.Name, MaxNameBytes)

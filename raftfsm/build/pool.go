@@ -128,7 +128,7 @@ type LotteryRules struct {
 	SlotMillis int64  // how long a drawn slot is kept for a build of its owner
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Pool) Code(c *wire.Coder) {
 	c.String(&p.Name, MaxNameBytes)
 	lane := uint8(p.Lane)

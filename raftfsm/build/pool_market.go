@@ -33,7 +33,7 @@ func NewMarket(cluster ID, pool string) *Market {
 	return &Market{ID: MarketID(cluster, pool), Pool: pool}
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Market) Code(c *wire.Coder) {
 	m.codeHead(c)
 	m.Epoch.Code(c)
@@ -77,7 +77,7 @@ func (k QuoteKind) String() string {
 	return [...]string{"", "best bid", "paid", "tickets", "lease", "priority"}[min(k, QuotePriority)]
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (q *Quote) Code(c *wire.Coder) {
 	c.I64(&q.At)
 	c.U8((*uint8)(&q.Kind))

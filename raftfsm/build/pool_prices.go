@@ -19,7 +19,7 @@ type Prices struct {
 	ValidatorRate                          escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (x *Prices) Code(c *wire.Coder) {
 	c.Bool(&x.Set)
 	if x.Set {
@@ -75,7 +75,7 @@ func DecodeSetPool(raw []byte, r Rules) (*SetPool, error) {
 	return m, wire.Decode(raw, m)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetPool) Code(c *wire.Coder) {
 	c.String(&m.Name, MaxNameBytes)
 	m.Prices.Code(c)

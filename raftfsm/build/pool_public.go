@@ -69,7 +69,8 @@ type LotCase struct {
 	Units uint64
 }
 
-// Lot returns lot i of a cleared epoch. ok is false if there is none.
+// Lot returns the Lot with index i of a finished epoch, with all data needed to recompute its prices. ok is false if
+// there is no such Lot.
 func (l *Clearing) Lot(i int) (c LotCase, ok bool) {
 	if i < 0 || i >= len(l.Lots) {
 		return c, false

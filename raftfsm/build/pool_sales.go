@@ -30,7 +30,7 @@ const (
 	maxSalesEach = 16 // of one seller, so that nobody fills the list
 )
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *Sales) Code(c *wire.Coder) {
 	c.String(&s.Pool, MaxNameBytes)
 	wire.List(c, &s.List, maxSales, func(c *wire.Coder, s *Sale) {
@@ -133,7 +133,8 @@ func (e *Env) leastLease() escrow.Credits {
 	return max(least, period)
 }
 
-// noteSale adds a builder's pay to the pool's past prices. Batch pools and rate pools have recorded theirs already.
+// noteSale adds a builder's pay to the pool's past prices. It does nothing in batch pools and rate pools, which have
+// already recorded their prices.
 func (b *Build) noteSale(e *Env, price escrow.Credits) {
 	if price <= 0 || b.Priced {
 		return

@@ -22,7 +22,7 @@ type Settings struct {
 	Chance uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *Settings) Code(c *wire.Coder) {
 	c.Bool(&s.OwnFees)
 	if s.OwnFees {

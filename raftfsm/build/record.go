@@ -31,7 +31,7 @@ type Bid struct {
 	Skipped    bool // at the last award it had no free slot or stake, or was above the ceiling; if not opened, its worker owes the forfeit
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (b *Bid) Code(c *wire.Coder) {
 	c.Bytes32(&b.Worker)
 	c.String(&b.Domain, MaxNameBytes)
@@ -55,7 +55,7 @@ type DrawProof struct {
 	Signature [48]byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *DrawProof) Code(c *wire.Coder) {
 	c.Bytes32(&p.Subject)
 	c.String(&p.Purpose, 32)
@@ -96,7 +96,7 @@ type Penalty struct {
 	Reference escrow.Credits // the reference score under which it won
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Penalty) Code(c *wire.Coder) {
 	c.Bytes32(&p.Worker)
 	c.Bytes32((*[32]byte)(&p.Hold))
@@ -111,7 +111,7 @@ type Transfer struct {
 	Amount   escrow.Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (t *Transfer) Code(c *wire.Coder) {
 	c.Bytes32((*[32]byte)(&t.ID))
 	c.String(&t.Purpose, MaxNameBytes)
@@ -128,7 +128,7 @@ type Build struct {
 	Request   [16]byte
 	Terms     Terms
 	Sequence  uint64 // order of submission
-	// SettledOrder numbers settlements from 1. It is 0 until the build settles.
+	// SettledOrder is the build's position in the order of settlements, counted from 1. It is 0 until the build settles.
 	SettledOrder uint64
 	Version      uint64 // grows with every change
 	State        State
@@ -196,7 +196,7 @@ type Build struct {
 	Transfers []Transfer
 	Used      []escrow.TransferID // transfer ids that the ledger must remember until the build settles
 
-	// Contest is set if the build is a challenge.
+	// Contest is set if the build is a challenge, in which a new panel checks an old result.
 	Contest *Contest
 	// Rules are the rules under which the build was submitted. 0 means RulesFirst.
 	Rules Rules
@@ -216,7 +216,8 @@ type Build struct {
 	// Job identifies the CI run that submitted the build (see StartJob.Run), or is zero. It is set only under
 	// RuleJobsProven.
 	Job ID
-	// Order, unless zero, is the standing order under which a coordinator submitted the build. Only under RuleStandingOrders.
+	// Order is the standing order under which a coordinator submitted the build, or zero. It is set only under
+	// RuleStandingOrders.
 	Order ID
 	// Ceiling is the most that the builder is paid, in an auction with few free workers. 0 means no ceiling. KeptBack is
 	// true if validators were drawn because the builder did not upload its outputs. Both are set only under RulesGuarded.
@@ -256,7 +257,7 @@ type Build struct {
 	NoLots bool
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (b *Build) Code(c *wire.Coder) {
 	c.Bytes32(&b.ID)
 	c.Bytes32(&b.Requester)

@@ -43,7 +43,7 @@ type Claim struct {
 // MaxClaimBytes is the maximum size of an encoded Claim, which must fit into a command.
 const MaxClaimBytes = 48 << 10
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Cluster)
 	codeGroupKey(c, &m.GroupKey)
@@ -96,7 +96,7 @@ func DecodeClaim(raw []byte, r Rules) (*Claim, error) {
 	return m, wire.Decode(raw, m)
 }
 
-// Claim derives the claim from the rest of the transcript.
+// Claim derives the transcript's short summary from its other fields.
 func (t *Transcript) Claim() Claim {
 	b := &t.Build
 	m := Claim{

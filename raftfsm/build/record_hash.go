@@ -31,7 +31,7 @@ const (
 // candidates is a wire.Record that encodes a list of workers for the state hash.
 type candidates []Candidate
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (l candidates) Code(c *wire.Coder) { wire.List(c, (*[]Candidate)(&l), MaxWorkers, codeCandidate) }
 
 // InParts reports whether the build's lists of workers are separate records in the state hash.
@@ -60,7 +60,7 @@ func (b *Build) Part(part Part) wire.Record {
 // marketHead is a wire.Record that encodes a market without the parts that are separate records in the state hash.
 type marketHead struct{ *Market }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (h marketHead) Code(c *wire.Coder) {
 	h.codeHead(c)
 	h.Epoch.codeHead(c)
@@ -69,7 +69,7 @@ func (h marketHead) Code(c *wire.Coder) {
 // unitRecord is a wire.Record that encodes a Unit for the state hash.
 type unitRecord struct{ *Unit }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (u unitRecord) Code(c *wire.Coder) { codeUnit(c, u.Unit) }
 
 // lotID converts the index of a Lot to the id that names its record in the state hash.

@@ -29,7 +29,7 @@ type Party struct {
 	Host Host
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (p *Party) Code(c *wire.Coder) {
 	c.Bytes32(&p.ID)
 	c.Blob(&p.Key, 512)
@@ -39,8 +39,8 @@ func (p *Party) Code(c *wire.Coder) {
 	c.String(&p.Operator, MaxNameBytes)
 }
 
-// Transcript is everything that is needed to judge a settled build again and to check
-// all its draws. The group key signs its digest.
+// Transcript is the full record of a settled build, with everything needed to judge the build again and to check all
+// its draws. The coordinators sign its digest with their group key.
 type Transcript struct {
 	Cluster      ID
 	Simulated    bool
@@ -53,7 +53,7 @@ type Transcript struct {
 	Build        Build
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (t *Transcript) Code(c *wire.Coder) {
 	version := uint8(TranscriptVersion)
 	c.U8(&version)
@@ -128,7 +128,7 @@ func (t *Transcript) Party(id ID) (*Party, bool) {
 	return &t.Parties[i], true
 }
 
-// Named lists the requester and all workers that bid or built, sorted.
+// Named returns the ids of the requester and of all workers that bid for the build or ran it, sorted.
 func (b *Build) Named() []ID {
 	out := []ID{b.Requester}
 	for i := range b.Bids {
@@ -167,7 +167,7 @@ type Certificate struct {
 	Signature   [48]byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (t *Certificate) Code(c *wire.Coder) {
 	wire.List(c, &t.Transcripts, MaxCertified, (*wire.Coder).Bytes32)
 	wire.Fixed48(c, &t.Signature)

@@ -285,7 +285,7 @@ type SetRules struct {
 	draft uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SetRules) Code(c *wire.Coder) {
 	c.U32((*uint32)(&m.Rules))
 	wire.Records(c, &m.Known, 64)

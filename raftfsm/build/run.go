@@ -229,7 +229,7 @@ func (b *Build) shareTime(e *Env, a *Attempt) {
 	}
 }
 
-// dismiss ends the assignments that are still active, at no cost to their workers.
+// dismiss ends the build's assignments that are still active, at no cost to their workers.
 func (b *Build) dismiss(e *Env) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Active() {

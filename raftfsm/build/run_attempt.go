@@ -70,7 +70,7 @@ type Attempt struct {
 	Deferred    bool // waits for idle time; its build codes this
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (a *Attempt) Code(c *wire.Coder) {
 	c.U8((*uint8)(&a.Round))
 	c.U32(&a.Seat)

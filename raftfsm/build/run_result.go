@@ -61,7 +61,7 @@ type Output struct {
 	Size       uint64   // bytes of a file
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *Output) Code(c *wire.Coder) {
 	c.String(&o.Path, MaxPathBytes)
 	c.U8((*uint8)(&o.Type))
@@ -71,7 +71,7 @@ func (o *Output) Code(c *wire.Coder) {
 	c.U64(&o.Size)
 }
 
-// Manifest is a full result, which validators compare. It holds neither log nor times,
+// Manifest is the full result of a run, which validators compare. It contains neither the build's log nor times,
 // because those differ between honest machines.
 type Manifest struct {
 	Status   Status
@@ -82,7 +82,7 @@ type Manifest struct {
 	Outputs []Output
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Manifest) Code(c *wire.Coder) {
 	c.U8((*uint8)(&m.Status))
 	c.U32(&m.ExitCode)
@@ -174,7 +174,7 @@ type Summary struct {
 	ManifestBytes, OutputBytes uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *Summary) Code(c *wire.Coder) {
 	c.U8((*uint8)(&s.Status))
 	c.U32(&s.ExitCode)
@@ -195,7 +195,7 @@ func (m *Manifest) Summarise() Summary {
 	return s
 }
 
-// Digest is the digest of a result. Workers commit to it, and it is compared:
+// Digest returns the digest of a result, which workers commit to and the verdict compares:
 //
 //	H("result" ‖ status ‖ exit code ‖ signal ‖ shape ‖ content ‖ manifest bytes ‖ output bytes)
 func (s *Summary) Digest() [32]byte {
@@ -229,7 +229,7 @@ type Opening struct {
 	Warm bool
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *Opening) Code(c *wire.Coder) {
 	o.Summary.Code(c)
 	c.Bytes32(&o.Nonce)
@@ -245,12 +245,12 @@ func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
 	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
 }
 
-// blind is the nonce of the commitment: that of the findings, rows, annex, work and warmth, or if the worker
-// measured times
+// blind returns the nonce for the opening's commitment. It mixes Findings, Rows, Annex, Work and Warm into
+// o.Nonce, so that the commitment covers them. If the worker has measured times, it mixes these in last:
 //
 //	H("measured" ‖ nonce ‖ started ‖ finished)
 //
-// So whoever proposes the opening cannot change the times by which a metered pool pays.
+// So the coordinator that proposes the opening cannot change the times by which a metered pool pays.
 func (o *Opening) blind() [32]byte {
 	nonce := blindWarm(o.Work.blind(o.Annex.blind(blindRows(o.Findings.Blind(o.Nonce), o.Rows))), o.Warm)
 	if o.StartedWallMillis == 0 && o.FinishedWallMillis == 0 {
@@ -279,7 +279,7 @@ type Work struct {
 	Salted ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (w *Work) Code(c *wire.Coder) {
 	c.U32(&w.Millis)
 	c.Bytes32(&w.Salted)

@@ -32,7 +32,7 @@ type StreamDigest struct {
 	Digest ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (d *StreamDigest) Code(c *wire.Coder) {
 	c.U16(&d.Place)
 	c.Bytes32(&d.Digest)

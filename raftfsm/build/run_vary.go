@@ -109,7 +109,7 @@ type Findings struct {
 	Broke   Dimensions // the dimensions that change the result, for FindDepends
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (f *Findings) Code(c *wire.Coder) {
 	c.U8((*uint8)(&f.Finding))
 	f.codeDimensions(c)
@@ -139,12 +139,12 @@ func (f *Findings) malformed() string {
 	return ""
 }
 
-// Blind is the nonce of a commitment that also covers the findings. Without findings it
-// is the opening's own nonce, otherwise
+// Blind mixes the findings into a commitment's nonce, so that the commitment covers them too. Without
+// findings it returns nonce unchanged. Otherwise it returns
 //
 //	H("findings" ‖ nonce ‖ finding ‖ tried ‖ broke)
 //
-// So whoever proposes the opening cannot change the findings.
+// So the coordinator that proposes the opening cannot change the findings.
 func (f Findings) Blind(nonce ID) ID {
 	if f == (Findings{}) {
 		return nonce
@@ -165,7 +165,7 @@ func (b *Build) varies(round Round, seat uint32) bool {
 	return b.Terms.Vary != 0 && round != RoundRecheck && seat != 0
 }
 
-// VariedBy is the set of dimensions that the worker of an attempt varies.
+// VariedBy returns the properties of the environment that an attempt's worker must vary in an extra run.
 func (b *Build) VariedBy(a *Attempt) Dimensions {
 	if !b.varies(a.Round, a.Seat) {
 		return 0
@@ -191,7 +191,7 @@ func (b *Build) Reported(a *Attempt) Findings {
 	return a.Opening.Findings
 }
 
-// Varied is the set of dimensions that some worker of the build has varied.
+// Varied returns the properties of the environment that at least one worker of the build has varied.
 func (b *Build) Varied() (d Dimensions) {
 	for i := range b.Attempts {
 		d |= b.Reported(&b.Attempts[i]).Tried
@@ -199,15 +199,15 @@ func (b *Build) Varied() (d Dimensions) {
 	return d
 }
 
-// Dependence is a dimension on which a build's result was found to depend.
+// Dependence is a property of the environment on which a build's result was found to depend.
 type Dependence struct {
 	Dimension Dimensions // one
 	Found     uint32     // number of workers whose findings name it
 	Tried     uint32     // number of workers that varied it
 }
 
-// Dependences lists the dimensions on which a build was found to depend, in their
-// order.
+// Dependences lists the properties of the environment on which the build's result was found to depend, in the order of
+// their bits.
 func (b *Build) Dependences() []Dependence {
 	var all []Dependence
 	VaryAll.Each(func(one Dimensions) {

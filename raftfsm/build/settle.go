@@ -96,7 +96,8 @@ func (b *Build) assess(e *Env) bill {
 	return bill{price: price, uploadFee: uploadFee, losses: losses, fees: b.fees(e, losses)}
 }
 
-// winnerPayment returns the builder's pay. A slashed or silent builder earns nothing, and a private pool pays nobody.
+// winnerPayment returns the builder's pay. A builder that was slashed or fell silent earns nothing, and a private pool
+// pays nobody.
 func (b *Build) winnerPayment(e *Env) escrow.Credits {
 	a := b.Builder()
 	switch {
@@ -133,7 +134,8 @@ func (b *Build) wages(e *Env, a *Attempt) escrow.Credits {
 	return 0
 }
 
-// earnsFlakyPay reports whether the builder of a flaky build has shown that it did the work. No digest can prove that.
+// earnsFlakyPay reports whether the builder of a flaky build has shown that it did the work. Matching digests cannot
+// prove that, because the results of such a build differ.
 func (b *Build) earnsFlakyPay(builder *Attempt, right bool) bool {
 	return b.Delivers && // the requester gets a result,
 		(right || b.displaced(builder)) && // which is the builder's, or has replaced it only because more workers had it;
@@ -147,8 +149,8 @@ func (b *Build) earned(e *Env, a *Attempt) escrow.Credits {
 	return b.capped(b.lanePrice(e, a)) - b.keptBackCosts(e)
 }
 
-// lanePrice returns the builder's price. A pool's lane is its way to sell work. In the usual lane each build has an
-// auction, and the price is the second price of ../auction/vickrey.go.
+// lanePrice returns the builder's price under the pool's lane, which is the pool's way to sell work. In the usual lane
+// each build has an auction, and the price is the second price (see ../auction/vickrey.go).
 func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	if price := e.drawnPrice(b.Rules); price > 0 { // a lottery pays a fixed amount
 		return price

@@ -97,7 +97,7 @@ func (e *Env) owe(worker ID, amount escrow.Credits) {
 	}
 }
 
-// leftover returns the unspent budget, without the priority fee.
+// leftover returns the unspent budget in the build's escrow, not counting the priority fee.
 func (b *Build) leftover(e *Env) escrow.Credits {
 	a, _ := e.Ledger.Account(EscrowID(b.ID))
 	return a.Available - b.Terms.Priority

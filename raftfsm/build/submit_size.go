@@ -25,7 +25,7 @@ const (
 // Declared reports whether s declares a size, that is, whether it is not the zero Size.
 func (s Size) Declared() bool { return s != Size{} }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (s *Size) Code(c *wire.Coder) {
 	s.codeFields(c)
 	s.refuseEmpty(c)

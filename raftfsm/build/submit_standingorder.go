@@ -65,7 +65,7 @@ func (o *StandingOrder) codeSigned(c *wire.Coder) {
 	c.Bytes32(&o.LogKey)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (o *StandingOrder) Code(c *wire.Coder) {
 	o.codeSigned(c)
 	c.Bytes32(&o.ID)
@@ -89,13 +89,14 @@ func OrderID(cluster, owner ID, request [16]byte) ID {
 	return wire.NewHasher("standing-order").Fixed(cluster).Fixed(owner).Var(request[:]).Sum()
 }
 
-// OpenOrder opens a standing order. It carries only the part of Order that the owner signs.
+// OpenOrder is the command that opens a standing order. Its encoding has only those fields of Order that the owner
+// signs.
 type OpenOrder struct {
 	Order      StandingOrder
 	LifeMillis int64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *OpenOrder) Code(c *wire.Coder) { m.Order.codeSigned(c); c.I64(&m.LifeMillis) }
 
 // Validate checks the order's fields against its pool. It makes no checks that need other farm state.
@@ -120,10 +121,10 @@ func (m *OpenOrder) Validate(pool *Pool) error {
 	return nil
 }
 
-// RevokeOrder ends a standing order.
+// RevokeOrder is the command that ends a standing order.
 type RevokeOrder struct{ Order ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *RevokeOrder) Code(c *wire.Coder) { c.Bytes32(&m.Order) }
 
 // SubmitFor is a coordinator's command that submits a build on behalf of the owner of a standing order.
@@ -132,7 +133,7 @@ type SubmitFor struct {
 	Terms Terms
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 
 // Covers returns an error if the terms t exceed what the standing order allows. It does not check the order's total

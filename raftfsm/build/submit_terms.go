@@ -67,13 +67,13 @@ type Expected struct {
 	Digest ID // SHA-256 of the file
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (x *Expected) Code(c *wire.Coder) {
 	c.String(&x.Path, MaxPathBytes)
 	c.Bytes32(&x.Digest)
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (t *Terms) Code(c *wire.Coder) {
 	c.String(&t.Pool, MaxNameBytes)
 	c.Bytes32(&t.ActionDigest)

@@ -18,7 +18,7 @@ type Challenge struct {
 	Reason      string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Challenge) Code(c *wire.Coder) {
 	c.Blob(&m.Claim, MaxClaimBytes)
 	c.Bytes32(&m.Rest)
@@ -41,7 +41,7 @@ type Contest struct {
 	Reason     string
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (x *Contest) Code(c *wire.Coder) {
 	c.Bytes32(&x.Build)
 	c.Bytes32(&x.Requester)
@@ -52,7 +52,8 @@ func (x *Contest) Code(c *wire.Coder) {
 	c.String(&x.Reason, MaxReasonBytes)
 }
 
-// Inputs is the account that owns the build's inputs.
+// Inputs returns the account that owns the build's inputs. For a challenge, that is the requester of the challenged
+// build.
 func (b *Build) Inputs() ID {
 	if b.Contest != nil {
 		return b.Contest.Requester

@@ -94,7 +94,7 @@ type RefuteAnswer struct {
 	Signature                 []byte // Worker's, of its direct answer
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *RefuteAnswer) Code(c *wire.Coder) {
 	c.Bytes32(&m.Build)
 	c.U32(&m.Row)

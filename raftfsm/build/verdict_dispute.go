@@ -22,7 +22,7 @@ func (b *Build) maxRuns(round Round) int {
 	return 1
 }
 
-// Runs returns the maximum number of runs if the attempt is a recheck, and 0 otherwise.
+// Runs returns how many times a worker may run the build in attempt a, if a is a recheck. Otherwise it returns 0.
 func (b *Build) Runs(a *Attempt) uint32 {
 	if a.Round != RoundRecheck {
 		return 0
@@ -83,7 +83,7 @@ func (b *Build) judgedReason(judged ID, opened int) string {
 }
 
 // flakyReason returns the text for b.Reason if the build seems non-deterministic. The text counts the runs and the different
-// results. For any other build, flaky returns `otherwise`.
+// results. For any other build, it returns `otherwise`.
 func (b *Build) flakyReason(otherwise string) string {
 	if !b.Rules.Has(RuleGuiltNeedsRepeat) || !b.seemsFlaky() {
 		return otherwise

@@ -45,7 +45,7 @@ type Checked struct {
 	Lacking []uint32
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Checked) Code(c *wire.Coder) {
 	m.Vouched.Code(c)
 	if !c.More(m.Attempts > 0) {

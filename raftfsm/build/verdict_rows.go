@@ -39,7 +39,8 @@ const (
 	planKeep    = 'k' // not disputed: a recheck keeps the worker's first result
 )
 
-// LeavingOut returns the plan that leaves out the rows whose results hit a limit. It is empty if none did.
+// LeavingOut returns a plan that leaves out the actions (rows) of a shift whose results hit a time or memory limit. The
+// plan is empty if none did.
 func LeavingOut(results []*Manifest) RowPlan {
 	plan := slices.Repeat([]byte{planRun}, len(results))
 	for i, m := range results {
@@ -234,9 +235,10 @@ func (b *Build) rowDigestsConflict(result ID) bool {
 	return slices.ContainsFunc(with, func(a *Attempt) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// builderSkippedRow reports whether the builder of a shift has evidently not run some action (row). That is so if all validators,
-// at least two, share a digest for the row, repeat it in their rechecks, and no other machine has the builder's digest.
-// Without this check, one flaky row would earn a builder the price of rows that it did not run.
+// builderSkippedRow reports whether the builder of a shift has evidently not run some action (row). That is so if all
+// validators, at least two, share a digest for the row, and no other machine has the builder's digest. No validator may
+// have got a different digest in its recheck. Without this check, one flaky row would earn a builder the price of rows
+// that it did not run.
 func (b *Build) builderSkippedRow(builder *Attempt) bool {
 	validators := slices.DeleteFunc(b.voters(), func(a *Attempt) bool { return a == builder })
 	if len(validators) < max(2, int(b.Terms.Validators)) {
@@ -253,8 +255,8 @@ func (b *Build) builderSkippedRow(builder *Attempt) bool {
 	return false
 }
 
-// DeliveredRows returns the row digests of the delivered result. It is nil until the result is stored, and for a
-// result without them.
+// DeliveredRows returns the digests of the single actions (rows) in the delivered result. It is nil until the result is
+// stored, and for a result without row digests.
 func (b *Build) DeliveredRows() []ID {
 	if !b.Delivers || int(b.Uploader) >= len(b.Attempts) || !b.Attempts[b.Uploader].Stored {
 		return nil
@@ -262,8 +264,8 @@ func (b *Build) DeliveredRows() []ID {
 	return b.Attempts[b.Uploader].Opening.Rows
 }
 
-// AgreedRow returns the digest of a delivered row that other machines have reproduced. ok is false until the
-// result is stored, and for a row that was left out.
+// AgreedRow returns the digest of one action (row) of the delivered result, if other machines have reproduced it. ok is
+// false until the result is stored, and for a row that was left out.
 func (b *Build) AgreedRow(row int) (digest ID, ok bool) {
 	rows := b.DeliveredRows()
 	if row < 0 || row >= len(rows) || b.RowAssurance(row).Meets(assurance.Order{Confirmations: 1}) != nil {

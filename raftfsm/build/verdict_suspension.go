@@ -25,10 +25,10 @@ const (
 	pointsConfirmed = -1
 )
 
-// Reinstate ends a worker's suspension and clears its penalty points. Sender is the admin.
+// Reinstate is the admin's command that ends a worker's suspension and clears its penalty points.
 type Reinstate struct{ Worker ID }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Reinstate) Code(c *wire.Coder) { c.Bytes32(&m.Worker) }
 
 // Points calls add with the penalty points that a settled build of a private pool gives to each worker.

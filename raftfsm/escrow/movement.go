@@ -42,7 +42,7 @@ type Movement struct {
 	Amount   Credits
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the value in its canonical form.
 func (m *Movement) Code(c *wire.Coder) {
 	c.Bytes32(&m.ID)
 	c.U8((*uint8)(&m.Kind))
