@@ -9,7 +9,8 @@ import (
 	"gavel/internal/protocol/assured"
 )
 
-// Given lists the builds whose results this account may have received, and the cache hits and uploaded results that it used.
+// Given lists the results that the farm may have handed out to this account: the builds, the cache hits, and the
+// results that clients uploaded to the cache.
 func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gavelv1.GivenBuilds, err error) {
 	err = c.conn.each(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)

@@ -52,10 +52,11 @@ type Options struct {
 	// original coordinators are replaced. Without Follow, the client learns of changes only when it connects or
 	// calls Info.
 	Follow bool
-	// Rosters are the member lists that an earlier client saved through Remember. The client dials the members of the
-	// newest list in addition to Endpoints, and refuses coordinators that were removed.
+	// Rosters are the lists of coordinators that an earlier client saved through Remember. The client dials the
+	// coordinators of the newest list in addition to Endpoints, and refuses coordinators that were removed.
 	Rosters build.Rosters
-	// Remember, unless nil, is called with the full list of rosters whenever the list grows.
+	// Remember, unless nil, is called with all known rosters (lists of coordinators) whenever the client learns of a new
+	// roster.
 	Remember func(build.Rosters)
 	// Recoveries, unless nil, returns the ids of the farm recoveries that the caller accepts. A recovery replaces
 	// the farm's coordinators after too many were lost. If the farm reports a recovery that is neither in this
@@ -68,7 +69,7 @@ type Options struct {
 	Sandbox *gavelv1.Sandbox
 }
 
-// Client speaks to one cluster through any of its coordinators. It is safe for concurrent use.
+// Client sends calls to one cluster, through any of its coordinators. It is safe for concurrent use.
 type Client struct {
 	conn        *failover
 	turns       *transferTurns
@@ -93,8 +94,9 @@ type Client struct {
 	asked    time.Time // when info was received
 }
 
-// UserAgent names this client to coordinators. A farm that has only the weak sandbox (sandbox/process) refuses
-// clients without this name, because those are of earlier releases and do not know that sandbox's limits.
+// UserAgent is the gRPC user agent that this client sends to coordinators. A farm that has only the weak sandbox
+// (sandbox/process) refuses clients without this user agent. Such clients are of earlier releases, and do not know that
+// sandbox's limits.
 const UserAgent = "gavel-client"
 
 // Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience runs
@@ -139,7 +141,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close ends all connections; calls under way fail.
+// Close closes all connections. Calls that are in progress fail.
 func (c *Client) Close() error {
 	if c.unfollow != nil {
 		c.unfollow()
@@ -147,9 +149,9 @@ func (c *Client) Close() error {
 	return c.conn.close()
 }
 
-// Account returns the id of the signer's account. It asks the farm and caches the answer, because the id is the hash
-// of the account's first key, and the signer may hold a later key. A false answer cannot make the client act for
-// another account: a command is valid only if that account's key signed it.
+// Account returns the id of the signer's account. The id is the hash of the account's first key, and the signer may
+// hold a later key, so Account asks the farm and caches the answer. A false answer cannot make the client act for
+// another account, because a command is valid only if that account's key signed it.
 func (c *Client) Account(ctx context.Context) ([32]byte, error) {
 	c.mu.Lock()
 	known := c.account
@@ -212,8 +214,8 @@ func wrapInfoError(err error) error {
 	return fmt.Errorf("asking for the farm's information: %w", err)
 }
 
-// changesIn checks that info is from the expected cluster, and stores the membership changes that info lists.
-// `grown` is true if any change was new to the client.
+// changesIn checks that info is from the expected cluster, and stores the membership changes that info lists. `grown`
+// is true if any change was new to the client.
 func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
 	if len(info.Cluster) != 32 {
 		return false, fmt.Errorf("the server is not a gavel coordinator: its cluster id has %d bytes, want 32; check the endpoints", len(info.Cluster))
@@ -229,7 +231,7 @@ func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
 	return c.adopt(id, 0, info.RosterChanges)
 }
 
-// learn stores a coordinator's Info and the addresses in it.
+// learn caches a coordinator's Info response, and adds the coordinators' addresses in it to the client's endpoints.
 func (c *Client) learn(info *gavelv1.InfoResponse) {
 	var addresses []string
 	for _, m := range info.Coordinators {

@@ -66,7 +66,8 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// renews reports whether err is an authentication failure that a new token may cure. If so, it tells f.creds to discard the cached token.
+// renews reports whether err is an authentication failure that a new token may cure. If so, it asks f.creds to discard
+// the cached token.
 func (f *failover) renews(err error) bool {
 	if status.Code(err) != codes.Unauthenticated {
 		return false
@@ -117,7 +118,8 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 	}
 }
 
-// take is like pick, but does not wait. The connection is nil if none is ready.
+// take returns a ready connection to a coordinator, the endpoint's index, and the call options. Unlike pick, it does
+// not wait: the connection is nil if none is ready.
 func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.CallOption, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,7 +176,8 @@ func (f *failover) dial(endpoint string) (*link, error) {
 	return l, err
 }
 
-// doubt marks an endpoint at which a call timed out. pick then avoids that endpoint until the endpoint wins a new race.
+// doubt marks an endpoint at which a call timed out. pick then avoids that endpoint until it is the first to answer in
+// a new round of connection attempts (a race).
 func (f *failover) doubt(at int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -249,8 +252,8 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 
 var errSlow = status.Error(codes.Unavailable, "no answer in time")
 
-// shareOf returns the time limit for one try. It is at most half of the caller's remaining time,
-// so that another coordinator can still answer.
+// shareOf returns the time limit for one try of a call: perTry, but at most half of the caller's remaining time, so
+// that another coordinator can still answer.
 func shareOf(ctx context.Context, perTry time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok && perTry > 0 {
 		return min(perTry, time.Until(deadline)/2)
@@ -299,8 +302,8 @@ func (e *unservedError) Error() string {
 
 func (e *unservedError) Unwrap() []error { return []error{ErrNoCluster, e.last} }
 
-// GRPCStatus returns a status that stops gRPC clients, such as the blob store client, from retrying the call. The
-// call has already been retried for the whole of failover.patience.
+// GRPCStatus returns a status that stops gRPC clients, such as the blob store client, from retrying the call. More
+// retries are useless, because failover has already retried the call for its full time limit (failover.patience).
 func (e *unservedError) GRPCStatus() *status.Status {
 	s := status.New(codes.DeadlineExceeded, e.Error()).Proto()
 	s.Details = status.Convert(e.last).Proto().GetDetails() // lets cas.StoreFailed recognise the error

@@ -12,9 +12,9 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// follow polls the current coordinator for membership changes until ctx ends. That coordinator may have been removed,
-// and may not know it or may hide it. So follow also asks all coordinators: once in surveyTurns turns, and
-// whenever the current one has no leader or does not answer.
+// follow polls the current coordinator for membership changes until ctx ends. That coordinator may have been removed
+// from the farm without knowing or admitting it. So follow also asks all coordinators: once in surveyTurns polls, and
+// whenever the current coordinator has no leader or does not answer.
 func (c *Client) follow(ctx context.Context) {
 	for turn := 1; retry.Pause(ctx, followEvery); turn++ {
 		c.conn.mu.Lock()

@@ -3,18 +3,20 @@ package api
 import "time"
 
 const (
-	// MaxTokenLifetime limits how long a stolen token can be used.
+	// MaxTokenLifetime is the longest time for which a token may be valid. It limits how long a stolen token can be used.
 	MaxTokenLifetime = 10 * time.Minute
-	// renewPause is how old a refused token must be before the client replaces it. This limits how often the client signs tokens.
+	// renewPause is the minimum age at which the client replaces a token that a coordinator has refused. This limits how
+	// often the client signs tokens.
 	renewPause = time.Second
 	// maxClockSkew is how far a caller's clock may run ahead of a coordinator's.
 	maxClockSkew = 2 * time.Minute
 	// maxTokenBytes limits how much metadata a coordinator decodes for an unauthenticated caller. A token has less
 	// than 400 bytes.
 	maxTokenBytes = 2048
-	// maxKeyBytes is far above the PKIX DER size of an Ed25519 key (44 bytes) or a P-256 key (91 bytes).
+	// maxKeyBytes limits the size of a public key in a token. It is far above the PKIX DER size of an Ed25519 key (44
+	// bytes) or a P-256 key (91 bytes).
 	maxKeyBytes = 512
-	// maxAudienceBytes is enough for "node/" and an id in hex.
+	// maxAudienceBytes limits the length of a token's audience. It is enough for "node/" and an id in hex.
 	maxAudienceBytes = 128
 
 	// DefaultPatience is how long a call is retried while no coordinator can
@@ -48,15 +50,17 @@ const (
 	// silenceLimit is how long a coordinator may take to answer a health check. After two missed checks,
 	// a client switches to another coordinator if one answers.
 	silenceLimit = time.Second
-	// workingStream is how long a stream without messages must stay open to count as healthy. A healthy stream can be silent,
-	// such as the log of a build that prints nothing. A stream to a stopped coordinator breaks in less than this time.
+	// workingStream is how long a stream without messages must stay open to count as healthy. A healthy stream can be
+	// silent, such as the log of a build that prints nothing. A stream to a stopped coordinator breaks in less than this
+	// time.
 	workingStream = 15 * time.Second
 	// pollSlack delays a health check a little, so that the next membership poll can be answered first and make the check unnecessary.
 	pollSlack = 100 * time.Millisecond
 
-	// spreadBytes is the size from which blob transfers are spread over all coordinators, for load balancing. Smaller transfers
-	// always use the client's current coordinator. Spreading them would gain little, because they are a small part of the traffic.
-	// It could also slow a build, which waits for them one after another and so would feel each failed try at another coordinator.
+	// spreadBytes is the minimum size of a blob transfer that is load-balanced over all coordinators. Smaller transfers
+	// always use the client's current coordinator. They are a small part of the traffic, so spreading them would gain
+	// little. A build also waits for them one after another, so each failed try at another coordinator would delay the
+	// build.
 	spreadBytes = 256 << 10
 	// restTime is how long a coordinator gets no blob transfers after it has failed a transfer or was slow to
 	// connect.

@@ -29,7 +29,8 @@ func (c *Client) Recall(ctx context.Context, in *gavelv1.RecallRequest) (*gavelv
 // Provenance returns the gRPC client of the service that signs statements about steps and files.
 func (c *Client) Provenance() gavelv1.ProvenanceClient { return gavelv1.NewProvenanceClient(c.conn) }
 
-// Explain asks the farm why a build ran again, or why the actions of one invocation of a build tool did.
+// Explain asks the farm why a build was run again. It can also ask this for the actions of one invocation of a build
+// tool.
 func (c *Client) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gavelv1.Explanation, error) {
 	return gavelv1.NewExplainerClient(c.conn).Explain(ctx, in)
 }

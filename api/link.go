@@ -18,7 +18,8 @@ type link struct {
 	*grpc.ClientConn
 	socket oneShotCredentials
 	who    atomic.Pointer[build.ID] // the server's id, set by Client.greet; nil if the server does not report it
-	// noTunnel is the reason why the HTTP proxy has not connected to the server. It is nil without a proxy, or once the proxy has connected.
+	// noTunnel is the error that explains why the HTTP proxy has not connected to the server. It is nil without a proxy, or
+	// once the proxy has connected.
 	noTunnel atomic.Pointer[webproxy.Error]
 	// polled is when the server last answered a membership poll (Client.askRosters). Such an answer counts as a health
 	// check.
@@ -45,7 +46,7 @@ func (f *failover) open(ctx context.Context, l *link) error {
 	return err
 }
 
-// among reports whether the server is in members. It returns true if members is nil.
+// among reports whether the link's server is one of members. It returns true if members is nil.
 func (l *link) among(members []build.Coordinator) bool {
 	who := l.who.Load()
 	return members == nil || who != nil && build.MemberIndex(members, *who) >= 0

@@ -16,7 +16,7 @@ import (
 	"gavel/internal/base/webproxy"
 )
 
-// entrant is one of the parallel connection attempts in a race.
+// entrant is one of the parallel attempts to connect to a coordinator that make up a race.
 type entrant struct {
 	at   int // index in the list of endpoints
 	conn *link
@@ -32,8 +32,8 @@ type race struct {
 	err     error         // set if all attempts failed; read it only after the channel `over` is closed
 }
 
-// join returns the running race. If no race is running, join creates one and returns own = true. The caller must
-// then run that race.
+// join returns the running round of connection attempts (the race). If no race is running, joinRace creates one and
+// returns own = true. The caller must then run that race.
 func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,8 +44,9 @@ func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	return f.racing, true
 }
 
-// finish ends a race and passes err to the calls that wait for it. `whole` is false if the race was cut short because
-// its starter's context ended. The waiting calls then do not get err, because their own contexts may still be live.
+// finish ends a round of connection attempts, and passes err to the calls that wait for it. `whole` is false if the
+// race was cut short because its starter's context ended. The waiting calls then do not get err, because their own
+// contexts may still be live.
 func (f *failover) finish(r *race, err error, whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -56,7 +57,8 @@ func (f *failover) finish(r *race, err error, whole bool) {
 	close(r.over)
 }
 
-// asked reports whether the race covered every endpoint outside `tried`, so that its error also holds for a call that skips `tried`.
+// asked reports whether the race contacted every endpoint that is not in `tried`. If so, the race's error also applies
+// to a call that skips those endpoints.
 func (r *race) asked(tried map[int]bool) bool {
 	for at := range r.without {
 		if !tried[at] {
@@ -79,8 +81,8 @@ func (f *failover) ready(tried map[int]bool) (*link, int) {
 	return nil, 0
 }
 
-// run runs a race: it contacts all untried endpoints in parallel and makes the first that answers the current one. So a
-// dead endpoint causes no delay. The endpoint that answered last gets a short head start, as in RFC 8305. run returns
+// run contacts all untried endpoints in parallel, and makes the first that answers the current endpoint. So a dead
+// endpoint causes no delay. The endpoint that answered last gets a short head start, as in RFC 8305. runRace returns
 // only after all its f.greet calls have ended, because f.greet changes the client's state and calls Options.Remember.
 func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Duration) error {
 	var greetings sync.WaitGroup
@@ -175,7 +177,7 @@ func (e entrant) drop() {
 	}
 }
 
-// win makes the winner's connection the current one, and closes the losers' connections.
+// win makes the connection that answered first the current one, and closes the connections of the other attempts.
 func (f *failover) win(winner entrant, all []entrant) {
 	for _, e := range all {
 		if e.at != winner.at {

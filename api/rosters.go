@@ -43,9 +43,9 @@ func addressesOf(chain build.Rosters) (out []string) {
 	return out
 }
 
-// anchor stores the coordinator keys from the genesis as the root of trust; only the first call has an effect.
-// From then on the client accepts a roster only if a chain of signatures leads from those keys to the roster. The
-// rosters in Options.Rosters must pass the same check.
+// anchor stores the coordinator keys from the genesis as the root of trust. Only the first call has an effect. From
+// then on the client accepts a roster (list of coordinators) only if a chain of signatures leads from those keys to the
+// roster. The rosters in Options.Rosters must pass the same check.
 func (c *Client) anchor(keys [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,8 +86,9 @@ func (c *Client) removed(id []byte) bool {
 	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
-// adopt adds the rosters that a server reports, and returns true if any was new. `changes` is the server's list of rosters without its
-// first `known` entries. The client drops a roster that it already has only after a disaster recovery that the caller has accepted.
+// adopt adds the rosters (lists of coordinators) that a server reports, and returns true if any was new. `changes` is
+// the server's list of rosters without its first `known` entries. The client drops a roster that it already has only
+// after a disaster recovery that the caller has accepted.
 func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
@@ -112,9 +113,12 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 	return true, nil
 }
 
-// extend returns the first `known` rosters of `have`, followed by the decoded `changes`. It returns nil if no change is new. It
-// checks the signatures of the new rosters; if founders (the genesis keys) is nil, it checks only those of disaster recoveries. The
-// changes may contradict `have` only if they include a newer recovery, because a recovered farm may have lost its latest rosters.
+// extend returns the first `known` rosters of `have`, followed by the decoded `changes`. It returns nil if no change is
+// new.
+//
+// It checks the signatures of the new rosters. If founders (the genesis keys) is nil, it checks only the signatures of
+// disaster recoveries. The changes may contradict `have` only if they include a newer recovery, because a recovered
+// farm may have lost its latest rosters.
 func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
 	if n := known + len(changes); n > build.MaxRosters {
 		return nil, fmt.Errorf("the server lists %d membership changes, but a farm can have at most %d", n, build.MaxRosters)

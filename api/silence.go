@@ -47,8 +47,8 @@ func respondsInTime(ctx context.Context, conn grpc.ClientConnInterface) bool {
 	return !isCut(err) && !retryable(err)
 }
 
-// otherAnswers reports whether any coordinator answers, apart from the one at endpoint index `but`. If none does, the fault
-// may be on this machine and not at that endpoint.
+// otherAnswers reports whether any coordinator responds, other than the one at endpoint index `but`. If none does, the
+// fault may be on this machine and not at that endpoint.
 func (f *failover) otherAnswers(ctx context.Context, but int) bool {
 	other, _, _, err := f.pick(ctx, "", map[int]bool{but: true}, infoTimeout)
 	return err == nil && respondsInTime(ctx, other)

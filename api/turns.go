@@ -14,9 +14,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// transferTurns holds the round-robin state that spreads a client's blob transfers over the coordinators. In this
-// file, the client's "own" or "current" coordinator is the one that serves all other calls. It is usually the leader,
-// because the leader is the fastest to answer the initial Info call.
+// transferTurns holds the round-robin state that spreads a client's blob transfers over the coordinators.
+//
+// In this file, the client's "own" or "current" coordinator is the coordinator that serves all calls other than blob
+// transfers. It is usually the leader, because the leader is the fastest to answer the initial Info call.
 type transferTurns struct {
 	mu      sync.Mutex
 	next    uint32               // the round-robin counter; it starts at random, so that clients do not all pick the same coordinator
@@ -55,8 +56,8 @@ func (t *transferTurns) nextCoordinator(all []*gavelv1.Coordinator) *gavelv1.Coo
 	return nil
 }
 
-// otherCoordinator is a connection to a coordinator that is not the client's own. Calls on this connection do not
-// fail over.
+// otherCoordinator is a connection to a coordinator other than the client's current one. Calls on this connection do
+// not fail over.
 type otherCoordinator struct {
 	conn    *link
 	address string
@@ -81,7 +82,8 @@ func (c *Client) InTurn(ctx context.Context) (conn grpc.ClientConnInterface, ok 
 	return nil, false
 }
 
-// inTurn is like InTurn, but returns nil where InTurn returns ok = false.
+// inTurn returns a connection to the next coordinator in the round-robin for blob transfers. It returns nil in the
+// cases in which InTurn returns ok = false, such as when the next coordinator is the client's current one.
 func (c *Client) inTurn(ctx context.Context) *otherCoordinator {
 	c.mu.Lock()
 	all := c.info.GetCoordinators()

@@ -42,21 +42,24 @@ const (
 	propertyPids   = "pids"   // processes
 	propertyDisk   = "disk"   // bytes
 	propertySource = "source" // git+URL@COMMIT: the commit whose tree is the input root
-	// propertyOutputs is "anew" if Action.Anew is set. An output that exists among
-	// the inputs then counts as made only if the command touches it.
+	// propertyOutputs is the platform property that encodes Action.Anew, with the value "anew". An output that is also an
+	// input then counts as produced only if the command touches the file.
 	propertyOutputs = "outputs"
 	outputsAnew     = "anew"
-	// propertyInputs is "later" if the inputs have the timestamp LaterInputEpoch.
+	// propertyInputs is the platform property that encodes Action.LaterInputs. Its value "later" gives the inputs the
+	// timestamp LaterInputEpoch.
 	propertyInputs = "inputs"
 	inputsLater    = "later"
 	propertyAnnex  = "annex" // annexStreams, or annexReports for a test
 	annexStreams   = "streams"
 	annexReports   = "reports"
-	// propertyPaths is "root" if outputs are relative to the input root.
+	// propertyPaths is the platform property that encodes Action.OutputsAtRoot. Its value "root" makes output paths
+	// relative to the input root.
 	propertyPaths  = "paths"
 	pathsRoot      = "root"
 	propertyReport = "report" // given once for each path in Action.Reports
-	// propertyScratch is "disk" if the command writes to the worker's disk.
+	// propertyScratch is the platform property that encodes Action.OnDisk. Its value "disk" lets the command write to the
+	// worker's disk.
 	propertyScratch = "scratch"
 	scratchDisk     = "disk"
 )
@@ -66,8 +69,8 @@ const (
 // coordinators still see the whole action. Other salts have no special meaning.
 const withheldSalt = "gavel/v1/withheld\x00"
 
-// ErrMalformed is wrapped if an action cannot be built as written. The
-// requester must change the action.
+// ErrMalformed is wrapped by the errors for an action that cannot be built as written. The requester must change the
+// action.
 var ErrMalformed = errors.New("this farm cannot build the action")
 
 // Action is a command with its inputs, environment, image and limits. Zero
@@ -90,8 +93,8 @@ type Action struct {
 	// Older workers refuse such an action, so set these fields only under build.RulesDependencies.
 	Dependencies   []attest.Dependency
 	DependencyRoot cas.Digest
-	// Anew says that an output that is also an input counts as made only if the command touches the file. Anew is
-	// false for actions from releases that lack this field.
+	// Anew says that an output that is also an input counts as produced only if the command touches the file. Anew is false
+	// for actions from releases that lack this field.
 	Anew bool
 	// LaterInputs gives the inputs the timestamp LaterInputEpoch instead of SourceDateEpoch. Older workers refuse
 	// such an action, so set this field only under build.RulesStated.
@@ -135,9 +138,9 @@ func (a *Action) InputEpoch() int64 {
 	return SourceDateEpoch
 }
 
-// Withheld returns the salt and the encoded command, or nil if the command is not withheld. The provenance
-// has only a hash of these two values (the commitment), so they are needed to prove which command ran. The
-// action must have been encoded or decoded.
+// Withheld returns the salt and the encoded command of an action whose command is kept out of the published provenance.
+// It returns nil for any other action. The provenance has only a hash of these two values (the commitment), so they are
+// needed to prove which command ran. The action must have been encoded or decoded.
 func (a *Action) Withheld() *attest.Withheld {
 	if a.Salt == nil {
 		return nil
@@ -400,7 +403,8 @@ func positive(s string) (int64, error) {
 	return n, nil
 }
 
-// thousandths reads a decimal with at most three places, "1.5" as 1500.
+// thousandths parses a decimal number with at most three places, and returns it in thousandths. For example, "1.5"
+// gives 1500.
 func thousandths(s string) (int64, error) {
 	micro, err := escrow.Parse(s) // exact decimals with six places
 	if err != nil || micro <= 0 || micro%1000 != 0 {
@@ -409,7 +413,7 @@ func thousandths(s string) (int64, error) {
 	return int64(micro / 1000), nil
 }
 
-// validate refuses an action that no worker could run.
+// validate returns an error for an action that no worker could run.
 func (a *Action) validate() error {
 	if len(a.Argv) == 0 || a.Argv[0] == "" {
 		return errors.New("the command is empty")

@@ -46,7 +46,8 @@ func (a *Action) checkDependencies() error {
 	return attest.CheckDependencies(a.Dependencies)
 }
 
-// Absent returns the first dependency that is not in files, or nil. files lists all files below InputRoot.
+// Absent returns the first dependency whose digest is not in files, or nil if all are present. files lists all files
+// below InputRoot.
 func (a *Action) Absent(files []cas.Digest) *attest.Dependency {
 	have := make(map[attest.Digest]bool, len(files))
 	for _, f := range files {

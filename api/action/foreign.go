@@ -15,7 +15,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// ForeignTimeout is the time limit of an action whose client gave none.
+// ForeignTimeout is the time limit, in milliseconds, of an action whose REAPI client gave none.
 const ForeignTimeout = 10 * 60 * 1000
 
 // foreignIgnored lists platform properties that other farms use and this farm ignores. Each is either met by every
@@ -37,7 +37,7 @@ type Place struct {
 	Warnings                        []string // warnings for the client about ignored properties
 }
 
-// Routed reports whether the platform asks for a pool or a kind of machines.
+// Routed reports whether the client's platform properties ask for a particular pool or machine kind.
 func (p Place) Routed() bool { return p.Pool != "" || p.Kind != "" }
 
 // Foreign is like ForeignAt, but converts the action as releases up to c4bcb39 did. Proxies of those releases

@@ -17,11 +17,13 @@ import (
 const (
 	// maxForeignOutputs is the sandbox's limit on the number of outputs. A command may list each output twice.
 	maxForeignOutputs = 125_000
-	// maxPlainOutputs replaces maxForeignOutputs for an action without an annex.
+	// maxPlainOutputs is the limit on the number of outputs for an action without an annex (see Action.Annexed). It
+	// replaces maxForeignOutputs.
 	maxPlainOutputs = 10_000
 )
 
-// NeedsRules9 is appended to the error if an action needs an annex and the farm's rules have none.
+// NeedsRules9 is the advice that ends an error message if an action needs an annex (see Action.Annexed), but the farm's
+// rules are too old to support one.
 const NeedsRules9 = "that needs rules 9, which the farm's admin turns on with `gavel cluster rules newest`"
 
 // askedOutputs records the output paths exactly as a REAPI client wrote them, for an action with an annex.
@@ -32,7 +34,7 @@ type askedOutputs struct {
 	directories bool          // the client wants Directory messages in addition to each Tree
 }
 
-// askedOutput is one output of a client.
+// askedOutput is one output that a REAPI client has declared.
 type askedOutput struct {
 	spelled string // the path as the client wrote it
 	path    string // the path in the action's Outputs

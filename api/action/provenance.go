@@ -6,7 +6,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// Author describes the worker that ran a build, as the farm has recorded it.
+// Author describes the worker that ran a build and signs its provenance, as the farm has recorded that worker.
 type Author struct {
 	Cluster, Build build.ID
 	Worker         *build.Worker
@@ -14,13 +14,13 @@ type Author struct {
 	Simulated      bool        // copied from the genesis
 	Warm           bool        // the worker reports that it reused directories from earlier builds
 	Form           attest.Form // the statement's format version: attest.FormUnder(the build's rules)
-	// The author's wall clock in milliseconds since 1970.
+	// StartedWallMillis and FinishedWallMillis are read from the worker's wall clock, in milliseconds since 1970.
 	StartedWallMillis, FinishedWallMillis int64
 }
 
-// AuthorOf returns the Author of an attempt whose worker has revealed its result. The Author has the class
-// that the worker had when it committed to the result. The role is builder for seat 0 of the first round, and
-// validator for every other attempt.
+// AuthorOf returns the Author of an attempt (one worker's run) whose result has been revealed. The Author has the class
+// that the worker had when it committed to the result. Its role is builder for seat 0 of the first round, and validator
+// for every other attempt.
 func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simulated bool) Author {
 	worker.Class = a.Class
 	by := Author{
@@ -33,10 +33,9 @@ func AuthorOf(cluster, of build.ID, a *build.Attempt, worker build.Worker, simul
 	return by
 }
 
-// Provenance returns the author's statement about a result of this action. The
-// action must have been encoded or decoded. The worker and the coordinators derive
-// the same statement from the same bytes, because the action itself says whether
-// its command is withheld.
+// Provenance returns the provenance statement that a worker signs for a result of this action. The action must have
+// been encoded or decoded. The worker and the coordinators derive the same statement from the same bytes, because the
+// action itself says whether its command is withheld.
 func (a *Action) Provenance(by Author, result *build.Manifest) *attest.Provenance {
 	p := &attest.Provenance{
 		Cluster: by.Cluster, Build: by.Build, Role: by.Role, Simulated: by.Simulated, Form: by.Form, Warm: by.Warm,

@@ -20,9 +20,9 @@ import (
 // output directory repeats all entries below it.
 const maxTreeEntries = 10 * build.MaxOutputs
 
-// ErrOutputType is wrapped if a successful command made a file where the client declared a directory. REAPI
-// requires FAILED_PRECONDITION in that case. A directory in place of a file is accepted, because Bazel 4 genrules
-// produce such outputs.
+// ErrOutputType is wrapped by the error for a successful command that made a file where the client declared a
+// directory. REAPI requires FAILED_PRECONDITION in that case. A directory in place of a file is accepted, because Bazel
+// 4 genrules produce such outputs.
 var ErrOutputType = errors.New("an output does not have its declared type")
 
 // Result converts a manifest to a REAPI ActionResult. It also returns the Tree and Directory messages that

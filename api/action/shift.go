@@ -23,27 +23,27 @@ import (
 // contains a file that says how each row ended, and one output directory per row.
 
 const (
-	// MaxRowsAtOnce limits how many rows a worker runs at the same time. Each row needs a sandbox, and creating a
-	// sandbox takes as long as running a short row.
+	// MaxRowsAtOnce limits how many rows (actions of a shift) a worker runs at the same time. Each row needs a sandbox, and
+	// creating a sandbox takes as long as running a short row.
 	MaxRowsAtOnce = 8
-	// shiftCommand is the first argument of every shift; the number of rows is the second. No
-	// program has this name.
+	// shiftCommand is the first argument of the command of every shift, a build that holds many short actions (rows). The
+	// second argument is the number of rows. No program has this name.
 	shiftCommand = attest.ShiftCommand
 	propertyRows = "rows" // the number of rows; workers without support for shifts refuse this property
 
-	// MaxRows is how many rows a shift can have.
+	// MaxRows is the maximum number of actions (rows) in a shift, a build that holds many short actions.
 	MaxRows = attest.MaxRows
-	// RowMillis is the time limit of a row.
+	// RowMillis is the time limit, in milliseconds, of one action (row) of a shift.
 	RowMillis = 10_000
 
 	rowsFile    = "rows"
 	endsFile    = attest.EndsSubject
 	rowsOutputs = "outputs"
-	// maxRowsBytes is the maximum total size of the encoded rows.
+	// maxRowsBytes is the maximum total size of the encoded actions (rows) of a shift.
 	maxRowsBytes = 32 << 20
 )
 
-// Rows returns the number of rows of a shift, or 0 for any other action.
+// Rows returns the number of actions (rows) that a shift holds. It returns 0 if a is not a shift.
 func (a *Action) Rows() int {
 	if len(a.Argv) != 2 || a.Argv[0] != shiftCommand {
 		return 0
@@ -79,12 +79,12 @@ type rows []row
 
 func (r *rows) Code(c *wire.Coder) { wire.Records(c, (*[]row)(r), MaxRows) }
 
-// nameOf returns the name of a row's directories.
+// nameOf returns the name of the input and output directories of one row (action) of a shift.
 func nameOf(row int) string { return fmt.Sprintf("%04d", row) }
 
-// NewShift returns a shift of the given actions, and the blobs that the shift needs besides the actions' input
-// roots. The actions must have the same Root, and either all or none must be Annexed. The shift's time limit is
-// RowMillis times the number of rows.
+// NewShift combines the given actions into a shift: a single action that runs them all as its rows. It also returns the
+// blobs that the shift needs besides the actions' input roots. The actions must have the same Root, and either all or
+// none must be Annexed. The shift's time limit is RowMillis times the number of rows.
 func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
 	return NewShiftWithin(of, int64(len(of))*RowMillis)
 }
@@ -207,7 +207,8 @@ func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err erro
 	return m, ends, m.Validate()
 }
 
-// EndsFile is the path of the file that Joined makes.
+// EndsFile is the path of the file in a shift's result that records how each row (action) ended. Joined creates its
+// content.
 const EndsFile = endsFile
 
 // Split returns the results of a shift's rows. It is the inverse of Joined, so a row that hit a limit has a
@@ -250,7 +251,7 @@ func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) (
 	return out, nil
 }
 
-// RowDigests returns one digest per row. results[i] is the result of rows[i].
+// RowDigests returns one digest for each row (action) of a shift. results[i] must be the result of rows[i].
 func RowDigests(rows []*Action, results []*build.Manifest) []build.ID {
 	out := make([]build.ID, len(rows))
 	for i, r := range rows {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// In a shift's log, each row's text follows a header line that gives the text's length.
+// rowLine is the format of the header line that precedes each row's text in the log of a shift. The header gives the
+// text's length.
 const rowLine = "gavel: action %d took %d ms and printed %d bytes (%08x)\n"
 
 // RowLog is the output of one row of a shift.

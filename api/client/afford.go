@@ -12,8 +12,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// afford changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user. It is
-// called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made cheap enough.
+// afford changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user.
+// It is called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made
+// cheap enough.
 func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	me, err := f.self.account(ctx)
 	if err != nil {
@@ -47,8 +48,9 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	return true
 }
 
-// within returns terms for the draft that cost at most balance, or nil if there are none. It lowers only defaults. In a rate pool it lowers the
-// run time that was guessed for a command's first build, down to shortGuess. In an auction it lowers the maximum price, down to a validator's fee.
+// within returns terms for the draft that cost at most balance, or nil if there are none. It lowers only default
+// values. In a rate pool it lowers the run time that was guessed for a command's first build, down to shortGuess. In an
+// auction it lowers the maximum price, down to a validator's fee.
 func (d *draft) within(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {

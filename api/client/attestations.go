@@ -27,11 +27,13 @@ import (
 	"gavel/verify/evidence"
 )
 
-// attestationsFirst is the first pause before the client asks again. An idle farm logs a build about so long after it has settled.
+// attestationsFirst is the first pause before the client asks for a build's attestations again. An idle farm needs
+// about this time to add a settled build to its transparency log.
 const attestationsFirst = 15 * time.Millisecond
 
-// fetchAttestations fetches a build's attestations. It retries until the log has the build, the status list has any withdrawal,
-// and workers have uploaded any results that differ. When the context `patience` is done, it returns the incomplete answer.
+// fetchAttestations fetches a build's attestations. It retries until three things are true: the transparency log has
+// the build, the status list records the withdrawal if there was one, and workers have uploaded any results that
+// differ. When the context `patience` is done, it returns the incomplete answer.
 func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
 	pauses := retry.Backoff{First: attestationsFirst, Most: evidenceEvery}
 	for {
@@ -157,8 +159,9 @@ func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID
 	return err == nil
 }
 
-// fetchEnds returns a shift's ends file, which lists the failed rows. Verification summaries from before rules version 9 lack that list.
-// fetchEnds returns "" if no row failed, or if the file cannot be fetched; in the second case, gavel verify asks the user for the file.
+// fetchEnds returns the action.EndsFile of a shift, which says which rows (actions) failed. Verification summaries from
+// before rules version 9 lack that information. fetchEnds returns "" if no row failed. It also returns "" if the file
+// cannot be fetched; gavel verify then asks the user for the file.
 func fetchEnds(ctx context.Context, f *Farm, manifest []byte) string {
 	var m build.Manifest
 	if wire.Decode(manifest, &m) != nil {

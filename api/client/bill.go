@@ -18,7 +18,7 @@ type Bill struct {
 	Total       int64      `json:"total"` // the amount that the requester paid
 }
 
-// BillLine is one run of a build.
+// BillLine is the part of a Bill for one worker's run of the build.
 type BillLine struct {
 	Worker string `json:"worker"`
 	Role   string `json:"role"` // builder, validator, recheck or panel

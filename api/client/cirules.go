@@ -18,7 +18,7 @@ import (
 // DefaultJobBudget is the default for CIRule.Budget on a farm with prices. It covers a few builds at once at the default price.
 const DefaultJobBudget = 100 * escrow.One
 
-// ciRules is the name of this feature in error messages.
+// ciRules is the name by which error messages refer to CI rules.
 const ciRules = "rules for CI jobs"
 
 // CIRule says which CI jobs may use the farm. It mirrors build.CIRule, but gives the payer by name. Farm.AddCIRule
@@ -41,7 +41,7 @@ type CIRule struct {
 	UnprotectedTags bool   `json:"unprotected_tags,omitempty"`
 }
 
-// AddCIRule adds a rule. It needs the admin's key.
+// AddCIRule adds a rule that lets CI jobs use the farm. It needs the admin's key.
 func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	o.Issuer = cmp.Or(strings.TrimSuffix(o.Issuer, "/"), openid.PublicIssuer(o.System))
 	if o.System == build.GitHub && o.Workflow != "" && !strings.Contains(o.Workflow, "/") {
@@ -88,7 +88,7 @@ func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
 	return err
 }
 
-// CIRules lists the rules, sorted by name. It needs the admin's key.
+// CIRules lists the rules that let CI jobs use the farm, sorted by name. It needs the admin's key.
 func (f *Farm) CIRules(ctx context.Context) ([]CIRule, error) {
 	_, accounts, err := f.administered(ctx, ciRules)
 	if err != nil {

@@ -126,8 +126,8 @@ func namesOf(parties []*party) string {
 	return strings.Join(names, ", ")
 }
 
-// compareParties compares the result of party a with the group's result. If a file is missing, it retries until
-// the context `patience` is done. The error then wraps cas.ErrNotFound.
+// compareParties compares the result of worker a with the result that a group of other workers got. If a file is
+// missing, it retries until the context `patience` is done. The error then wraps cas.ErrNotFound.
 func compareParties(ctx, patience context.Context, store cas.Store, a *party, group []*party, o diff.Options) (*diff.Report, error) {
 	for {
 		r, err := compareOnce(ctx, store, a, group, o)

@@ -54,7 +54,8 @@ func (f *Farm) readDelivered(ctx context.Context, p *party) bool {
 	return p.manifest != nil
 }
 
-// outline returns a stand-in for a manifest that cannot be read. It holds only public facts: the command's exit status and the result's digest.
+// outline returns a substitute for a worker's manifest that cannot be read. The substitute has only public facts: the
+// command's exit status and the result's digest.
 func (p *party) outline() *build.Manifest {
 	whole := build.Output{Path: "the whole result", Type: build.OutputFile, Size: p.attempt.ManifestBytes}
 	copy(whole.Digest[:], p.attempt.Manifest)

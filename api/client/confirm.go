@@ -20,15 +20,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Confirm checks the results that this account may have received within the last `since`. It waits for their verdicts, and meanwhile has the farm
-// run their validators ahead of new builds. It also checks the steps that made their inputs, however old. The report lists the refuted results,
-// the results built from those, and the results that nobody has confirmed. Confirm returns an error if a coordinator or a build is missing.
+// Confirm checks the results that this account may have received within the last `since`. It also checks the steps that
+// made their inputs, however old. It waits for the verdicts, and asks the farm to run the pending validators ahead of
+// new builds.
+//
+// The report lists the refuted results, the results that were built from refuted ones, and the results that nobody has
+// confirmed. Confirm returns an error if a coordinator or a build is missing.
 func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, error) {
 	return f.ConfirmCount(ctx, since, 0)
 }
 
-// ConfirmCount is like Confirm, and demands that so many parties besides the first vouch for each step. A step with fewer is listed in
-// Confirmed.NotRebuilt, so it fails a strict check.
+// ConfirmCount is like Confirm, but also requires that `validators` independent parties besides the first vouch for
+// each step. A step with fewer parties is listed in Confirmed.NotRebuilt, so it fails a strict check.
 func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators int) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)

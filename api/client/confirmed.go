@@ -10,7 +10,7 @@ import (
 
 // Confirmed is the report of Farm.Confirm, Farm.ConfirmInvocation and Farm.ConfirmBazel: whether the results that an account received turned out to be correct.
 type Confirmed struct {
-	// Early is true if the farm hands out results before it has verified them.
+	// Early is true if the farm hands results to clients before it has verified those results.
 	Early bool `json:"early"`
 	// Builds is the number of builds that were checked. One build can have many actions.
 	Builds int `json:"builds"`
@@ -20,13 +20,15 @@ type Confirmed struct {
 	Fallen []Fallen `json:"fallen"`
 	// Unchecked counts the actions whose result differs on each run or on each machine. Nobody can confirm them.
 	Unchecked int `json:"unchecked,omitempty"`
-	// NotReproducible lists the actions that Unchecked counts.
+	// NotReproducible lists the actions whose result differs on each run or on each machine. Unchecked is their number.
 	NotReproducible []Unconfirmed `json:"not_reproducible,omitempty"`
-	// NotRebuilt lists the results that lack a check: no second machine built them, or every run that got them was warm (used
-	// directories kept from earlier builds), or their validators were drawn from too few, or one of their inputs came from an unconfirmed step.
-	// With a graph it also lists the files that no worker made.
+	// NotRebuilt lists the results that are not checked well enough. That is so if no second machine built the result, if
+	// every run that got it was warm (used directories kept from earlier builds), if its validators were drawn from too few
+	// workers, or if one of its inputs came from an unconfirmed step. If Bazel's action graph was checked, NotRebuilt also
+	// lists the files that no worker made.
 	NotRebuilt []Unconfirmed `json:"not_rebuilt,omitempty"`
-	// Uploads lists the results that clients put into the action cache and that the account then used. No verified build has confirmed them.
+	// Uploads lists the unverified results that the account used from the action cache. Clients uploaded these results, and
+	// no verified build has confirmed them.
 	Uploads []UsedUpload `json:"uploads,omitempty"`
 	// TestsOnce counts the tests that ran only once, at the requester's wish. No second worker checked their status.
 	TestsOnce int `json:"tests_once,omitempty"`
@@ -43,54 +45,62 @@ type Confirmed struct {
 	Partial bool `json:"partial,omitempty"`
 	// Unfollowed says why some inputs or steps could not be checked. It is empty if all were checked.
 	Unfollowed string `json:"unfollowed,omitempty"`
-	// AlsoUnfollowed has all further reasons of that kind.
+	// AlsoUnfollowed lists the reasons, after the first one in Unfollowed, why some inputs or steps could not be checked.
 	AlsoUnfollowed []string `json:"also_unfollowed,omitempty"`
-	// Invocations are the given ids of which the farm has a record, and Unrecorded are the others.
+	// Invocations lists the requested Bazel invocation ids for which the farm has a record. Unrecorded lists the requested
+	// ids for which it has none.
 	Invocations []string `json:"invocations,omitempty"`
 	Unrecorded  []string `json:"unrecorded,omitempty"`
-	// Unexplained lists the generated inputs that no step of the farm made. Bazel wrote them, or a local command did. Only a graph tells which.
+	// Unexplained lists the generated inputs that no step of the farm made. Either Bazel itself or a local command wrote
+	// them. Only a check with Bazel's action graph can tell the two cases apart.
 	Unexplained []string `json:"unexplained,omitempty"`
-	// Count says who vouches for the weakest step. It is nil if there is no step. Tests that ran once and the
-	// unconfirmed results of accepted targets are not in the count.
+	// Count counts the parties that vouch for the least well checked step. It is nil if there is no step. It ignores tests
+	// that ran once, and the unconfirmed results of accepted targets.
 	Count *dossier.Count `json:"count,omitempty"`
-	// Outvoted lists the workers whose results other workers have overruled in the checked builds, sorted by name. That fails no check.
+	// Outvoted lists the workers whose results were overruled by other workers in the checked builds, sorted by name. An
+	// outvoted worker does not make the check fail.
 	Outvoted []OutvotedWorker `json:"outvoted,omitempty"`
-	// Shipped is set if a graph was checked.
+	// Shipped describes the check of the built files against Bazel's action graph. It is nil if no graph was given.
 	Shipped *Shipped `json:"shipped,omitempty"`
 }
 
-// OutvotedWorker is a worker that sent another result than the farm accepted. It is faulty, or it has tried a forgery.
+// OutvotedWorker is a worker whose result differed from the result that the farm accepted. The worker is faulty, or it
+// has tried a forgery.
 type OutvotedWorker struct {
 	Worker string   `json:"worker"`
 	Builds []string `json:"builds"`
 }
 
-// Shipped says what was checked by Bazel's graph.
+// Shipped describes the files and tests that were checked against Bazel's action graph.
 type Shipped struct {
 	Files int `json:"files"`
 	Tests int `json:"tests"` // each shard of a test counts
-	// Commands counts the commands of these files and tests, and all commands below them.
+	// Commands counts the commands that produced the checked files or ran the checked tests, and all commands that they
+	// depend on.
 	Commands int `json:"commands"`
-	// Unread counts the files that Bazel has not downloaded. Only their digests were judged.
+	// Unread counts the files that Bazel has not downloaded. Only their digests were checked.
 	Unread int `json:"unread,omitempty"`
-	// Uncompared counts the commands that have passed although the graph lacks a part of their arguments or variables.
+	// Uncompared counts the commands that passed the check without a full comparison, because Bazel's graph lacks some of
+	// their arguments or environment variables.
 	Uncompared int `json:"uncompared,omitempty"`
-	// Flags are the flags of Bazel that send the local actions to the farm.
+	// Flags are the Bazel flags that would make Bazel send its locally run actions to the farm.
 	Flags []string `json:"flags,omitempty"`
-	// Ask lists the failed outputs that Bazel has kept from elsewhere. Once they are deleted, Bazel asks the farm for them. Rebuild lists
-	// the outputs with weak steps, for which Bazel must skip the cache too. These paths begin at the execution root.
+	// Ask lists the outputs that failed the check because Bazel kept them from another source than this farm. Once they are
+	// deleted, Bazel asks the farm for them. Rebuild lists the outputs whose steps are not checked well enough; for these,
+	// Bazel must also skip the cache. All paths are relative to Bazel's execution root.
 	Ask     []string `json:"ask,omitempty"`
 	Rebuild []string `json:"rebuild,omitempty"`
-	// Written are the shipped files whose text Bazel wrote itself, and which the graph lacks. They pass with any content.
+	// Written lists the checked files that Bazel wrote itself, and whose text is not in the action graph. These files pass
+	// the check with any content.
 	Written []string `json:"written,omitempty"`
-	// Accepted lists each accepted target.
+	// Accepted lists the targets that the caller has exempted from confirmation (BazelBuild.Accept).
 	Accepted []AcceptedTarget `json:"accepted,omitempty"`
 }
 
-// AcceptedTarget is a target whose own outputs need no confirmation.
+// AcceptedTarget is a Bazel target that the caller has exempted from the check: its own outputs need no confirmation.
 type AcceptedTarget struct {
 	Target string `json:"target"`
-	// Unconfirmed counts its results that passed only because it is accepted.
+	// Unconfirmed counts the target's results that passed the check only because the target is exempt.
 	Unconfirmed int `json:"unconfirmed"`
 }
 
@@ -126,9 +136,11 @@ type Fallen struct {
 	Upload *WithdrawnUpload `json:"upload,omitempty"`
 	// Warm is true if every run that got this result used directories that its worker had kept from earlier builds.
 	Warm bool `json:"warm,omitempty"`
-	// Target is the Bazel target of the action. It is set only if the record of an invocation or the graph names it.
+	// Target is the Bazel target of the action. It is set only if the farm's record of an invocation, or Bazel's action
+	// graph, names the target.
 	Target string `json:"target,omitempty"`
-	// Why is a sentence about a file that was found by the graph, or about a test.
+	// Why explains the finding in a sentence. It is set for a file that the check of Bazel's action graph found, or for a
+	// test.
 	Why string `json:"why,omitempty"`
 }
 
@@ -155,18 +167,21 @@ type Unconfirmed struct {
 	Target string `json:"target,omitempty"`
 	// Outvoted is true for a flaky test that was reported to Bazel as passed, but whose later verdict has a different status.
 	Outvoted bool `json:"outvoted,omitempty"`
-	// Cause says what the result lacks, and Why says it in a sentence. If With is set, both describe that input.
+	// Cause is one of the Cause constants, and says why the result is not confirmed. Why gives the same reason as a
+	// sentence. If With is set, both describe that input.
 	Cause string `json:"cause,omitempty"`
 	Why   string `json:"why,omitempty"`
 }
 
-// Failed reports whether a result was refuted. With strict, it is also true if a result is not confirmed.
+// Failed reports whether any result was refuted. If strict is true, it also reports true if any result is not
+// confirmed.
 func (c *Confirmed) Failed(strict bool) bool {
 	return len(c.Fallen) > 0 || strict && len(c.NotRebuilt)+len(c.NotReproducible)+len(c.Uploads) > 0
 }
 
-// Holds reports whether the check passes: no result has failed it, and everything that was asked for could be checked. With strict,
-// other machines have then confirmed each result. Keyless does not count, because it concerns another account.
+// Holds reports whether the check passes: no result has failed, and everything that was requested could be checked. If
+// strict is true, a pass also means that other machines have confirmed each result. Holds ignores Keyless, which
+// concerns another account.
 func (c *Confirmed) Holds(strict bool) bool {
 	switch {
 	case c.Failed(strict), len(c.Unrecorded) > 0:
@@ -210,7 +225,7 @@ func (c *Confirmed) addOutvoted(worker string, builds []string) {
 	c.Outvoted[at].Builds = union(c.Outvoted[at].Builds, builds)
 }
 
-// union returns the strings of both lists, sorted and each once.
+// union returns the strings of both lists, sorted and without duplicates.
 func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }

@@ -23,20 +23,23 @@ import (
 
 // Each form of the check only lists results. Package gate judges them, and this file turns its findings into a Confirmed.
 
-// inputPatience is how long a check waits for the verdict of an unfinished build that made one of the input files again.
+// inputPatience is how long a check waits for the verdict of an unfinished build that has rebuilt one of the input
+// files.
 const inputPatience = 2 * time.Minute
 
-// listing is a question for the gate, with the details that only the report needs.
+// listing collects the results that package gate is to check (a gate.Question), plus details that only the Confirmed
+// report needs.
 type listing struct {
 	gate.Question
 	origins []origin                  // of each answer
 	uploads []*gavelv1.UploadedResult // of each upload
 	omitted error                     // why a result is not listed
-	// ofInvocation says that the answers are exactly those of Bazel's runs. Only then may a flaky test pass.
+	// ofInvocation says that the list has exactly the results that the given runs of Bazel received. Only then may a flaky
+	// test pass the check.
 	ofInvocation bool
 }
 
-// origin says where an answer came from. Each field may be nil.
+// origin records the build or the direct answer from which a checked result came. Each field may be nil.
 type origin struct {
 	view   *gavelv1.Build
 	direct *DirectAnswer
@@ -56,7 +59,8 @@ func (l *listing) add(a gate.Answer, from origin) {
 
 func (l *listing) omit(why error) { l.omitted = cmp.Or(l.omitted, why) }
 
-// awaitsPrice notes a build that is not in the log yet, and so has no evidence.
+// awaitsPrice records that b cannot be checked if the farm has not set its price yet. Such a build is not in the
+// transparency log, so it has no evidence.
 func (l *listing) awaitsPrice(b *givenBuild) {
 	if b.State == build.Pricing.String() {
 		l.omit(fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6]))
@@ -72,7 +76,7 @@ func (f *Farm) checker() walk.Checker {
 	return func(p *lineage.Proof) (map[lineage.Step]lineage.Checked, error) { return check.Steps(p, o) }
 }
 
-// judge has the gate judge the listed results, and adds its findings to out.
+// judge checks the listed results with gate.Judge, and adds the findings to out.
 func (l *listing) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
 	report, err := gate.Judge(ctx, farm, checker, &l.Question)
 	if err != nil {

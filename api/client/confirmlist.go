@@ -19,7 +19,7 @@ import (
 
 // This file lists the results that an account may have got within some time. The farm records only the builds, so each of their rows counts.
 
-// addGiven lists the results of some builds, oldest first, and the cache hits.
+// addGiven adds to the list the results of the `given` builds, oldest first, and then the cache hits from other builds.
 func (l *listing) addGiven(ctx context.Context, store blobSource, given []*givenBuild, hits []lineage.Step) error {
 	hitRows := map[build.ID][]int{}
 	for _, s := range hits {
@@ -45,7 +45,8 @@ func (l *listing) addGiven(ctx context.Context, store blobSource, given []*given
 	return nil
 }
 
-// addDelivered lists the delivered results of a build. hitRows are its rows that came from the cache.
+// addDelivered adds the delivered results of a build to the list. hitRows are the build's rows (actions) whose results
+// the account got from the cache.
 func (l *listing) addDelivered(b *givenBuild, hitRows []int) {
 	if !b.Delivered {
 		return
@@ -70,7 +71,8 @@ func (l *listing) addDelivered(b *givenBuild, hitRows []int) {
 	}
 }
 
-// addDoubted lists the results that the account may have got before the verdict, and that the verdict does not simply uphold.
+// addDoubted adds to the list the builder's results that the account may have received before the verdict, if the
+// verdict did not clearly confirm them.
 func (l *listing) addDoubted(ctx context.Context, store blobSource, b *givenBuild) error {
 	for _, run := range b.doubted() {
 		early := gate.Early{Worker: idOf(run.WorkerId), Slashed: run.Slashed}
@@ -108,7 +110,8 @@ func (l *listing) addRow(b *givenBuild, a numberedAction, early *gate.Early) {
 	l.add(gate.Answer{Step: said.Step, Logged: b.logged(a.number), Said: said, Early: early}, origin{view: b.Build})
 }
 
-// addRefutedDirect lists the direct answers that the farm could not confirm, also those whose blobs are gone.
+// addRefutedDirect adds to the list the direct answers that the farm could not confirm. It includes answers whose blobs
+// have been deleted.
 func (l *listing) addRefutedDirect(ctx context.Context, store blobSource, all []*gavelv1.FallenAnswer) error {
 	slices.SortStableFunc(all, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
 	for _, a := range all {
@@ -142,7 +145,7 @@ func (l *listing) addDirect(ctx context.Context, store blobSource, a *gavelv1.Fa
 	return nil
 }
 
-// idOf returns an id or a digest of a message, or zeros if it has another length.
+// idOf converts the bytes of an id or a digest to a build.ID. It returns the zero ID if raw has the wrong length.
 func idOf(raw []byte) build.ID {
 	if len(raw) != len(build.ID{}) {
 		return build.ID{}

@@ -12,7 +12,8 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// UsedUpload is a result that a client uploaded to the action cache, and that the account made or later got from the cache.
+// UsedUpload is a result that a client uploaded to the action cache. The checked account either uploaded the result
+// itself, or later got it from the cache.
 type UsedUpload struct {
 	Uploader string   `json:"uploader"`      // the name of the uploader's account
 	Action   string   `json:"action_digest"` // the action digest that the client sent, as HASH/SIZE
@@ -42,7 +43,7 @@ func withdrawnUpload(u *gavelv1.UploadedResult) Fallen {
 	}
 }
 
-// addUploads lists uploads that no verified build has confirmed.
+// addUploads adds to the list the results that clients uploaded to the cache and that no verified build has confirmed.
 func (l *listing) addUploads(all []*gavelv1.UploadedResult) error {
 	for _, u := range all {
 		wrong := map[lineage.Sum]string{}

@@ -140,8 +140,8 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 	return f, nil
 }
 
-// Again returns the flags that another gavel command needs in order to reach the same farm with the same key. Each
-// flag has a leading space. The result omits settings that commands find by themselves, and never includes a
+// Again returns the command-line flags that another gavel command needs in order to reach the same farm with the same
+// key. Each flag has a leading space. The result omits settings that commands find by themselves, and never includes a
 // secret key.
 func (f *Farm) Again() string { return f.again }
 
@@ -205,8 +205,8 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 const ReachTimeout = 3 * time.Second
 
 // reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in parallel, so a dead machine
-// causes no delay. If an endpoint is behind a proxy, reachable skips the check, because api.Dial itself fails quickly when
-// the proxy cannot connect. It also skips the check on a simulated network.
+// causes no delay. It skips the check if an endpoint is behind a proxy, because api.Dial itself fails quickly when the
+// proxy cannot connect. It also skips the check on a simulated network.
 func reachable(ctx context.Context, o *api.Options) error {
 	if dialer.Of(ctx) != nil {
 		return nil

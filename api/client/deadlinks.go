@@ -10,7 +10,7 @@ import (
 	"gavel/verify/diff"
 )
 
-// DeadLink is a link among the outputs whose target is not an output.
+// DeadLink is a symlink among a build's outputs whose target is not an output.
 type DeadLink struct {
 	Path   string `json:"path"`
 	Target string `json:"target"`

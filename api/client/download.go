@@ -92,8 +92,8 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	return nil
 }
 
-// DeclaredOutputs returns the paths that a build's action declares as its outputs. A worker may list others in its result.
-// It returns none if the farm has deleted the action.
+// DeclaredOutputs returns the paths that a build's action declares as its outputs. A worker's result may list other
+// paths. DeclaredOutputs returns no paths if the farm has deleted the action.
 func (f *Farm) DeclaredOutputs(ctx context.Context, id [32]byte) ([]string, error) {
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {

@@ -25,15 +25,15 @@ const (
 	evidenceEvery = 200 * time.Millisecond
 )
 
-// party is a worker whose result is compared.
+// party is one side of a comparison of results: a worker, its run of the build, and the manifest of its result.
 type party struct {
 	name     string
 	attempt  *gavelv1.Attempt
 	manifest *build.Manifest
 }
 
-// explain says how the results of a build differ, down to the first differing file and byte.
-// It returns "" if they are equal, or if the results were not uploaded before ctx ended.
+// explain describes how the results of a build differ, down to the first differing file and byte. It returns "" if they
+// are equal, or if the results were not uploaded before ctx ended.
 func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	a, others := sides(b)
 	for len(others) > 0 {
@@ -44,8 +44,9 @@ func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	return ""
 }
 
-// sides splits a build's revealed results for comparison. `a` is the worker with the delivered result, or else the
-// first worker that revealed one. `others` are the workers whose results differ from a's.
+// sides splits the workers that revealed a result into the two sides of a comparison. `a` is a worker with the
+// delivered result, or else the first worker that revealed a result. `others` are the workers whose results differ from
+// a's.
 func sides(b *gavelv1.Build) (a *party, others []*party) {
 	var opened []*party
 	for _, t := range b.Attempts {
@@ -127,7 +128,7 @@ func (p *party) read(ctx context.Context, store cas.Store) bool {
 	return p.manifest != nil
 }
 
-// firstByte returns the first byte in which the files at path differ.
+// firstByte returns the first byte in which the file at path differs between the results a and b.
 func firstByte(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) (*result.ByteDifference, error) {
 	left, err := openOutput(ctx, store, a, path)
 	if err != nil {

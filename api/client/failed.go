@@ -22,7 +22,8 @@ import (
 const (
 	notExecutable = 126
 	notFound      = 127
-	// If a signal ends a command, the shell exits with bySignal plus the signal number.
+	// bySignal is the base of a shell's exit status for a command that a signal ended: the status is bySignal plus the
+	// signal number.
 	bySignal = 128
 )
 
@@ -185,7 +186,7 @@ func noBidAdvice(b *gavelv1.Build) string {
 	return fmt.Sprintf("you offered a builder at most %v credits: offer more with --max-price", escrow.Credits(b.MaximumPrice))
 }
 
-// Failure says how a command failed, or returns "" if it succeeded.
+// Failure returns a message that describes how a command failed, or "" if the command succeeded.
 func Failure(status string, exitCode uint32) string {
 	switch {
 	case status != build.StatusExited.String():

@@ -40,7 +40,8 @@ func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32
 	return f.OnBuild(ctx, id, do)
 }
 
-// OnBuild calls `do` with a build. If `do` misses a file of another account's build, the error says whose build it is.
+// OnBuild calls `do` with the build's id. If `do` fails because it cannot find a file of another account's build,
+// OnBuild returns an error that says whose build it is.
 func (f *Farm) OnBuild(ctx context.Context, id [32]byte, do func(f *Farm, id [32]byte) error) error {
 	err := do(f, id)
 	if errors.Is(err, cas.ErrNotFound) {

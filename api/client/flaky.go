@@ -33,7 +33,7 @@ type Flaky struct {
 	// Causes explains why the results differ. It covers only results that could be compared.
 	Causes []diff.Cause `json:"causes"`
 	// Test is true if the action is a test, so only its exit status differed. Target is the test's Bazel label. All runs
-	// and shards of a target share one Flaky, whose other fields describe the newest run.
+	// and shards of a target share one Flaky, and its other fields describe the newest run.
 	Test   bool   `json:"test,omitempty"`
 	Target string `json:"target,omitempty"`
 	// Convicted is true if, in every build that Builds counts, the farm caught a worker forging the result.
@@ -110,7 +110,8 @@ func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []fla
 	return added
 }
 
-// differing returns the rows of a shift whose results differ. If b is not a shift, or those rows are unknown, it returns the build's own action.
+// differing returns the actions (rows) of a shift whose results differ between workers. If b is not a shift, or those
+// rows are unknown, it returns the build's own action.
 func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
 	if len(b.DifferingRows) > 0 {
 		rows, err := actionsOf(ctx, store, b)
@@ -132,7 +133,8 @@ func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbe
 	return []numberedAction{{a, wholeBuild}}, err
 }
 
-// explain records which outputs of a row differ, and why.
+// explain records in x which outputs of the action differ between workers, and why. row is the action's number in its
+// shift, or wholeBuild.
 func (x *Flaky) explain(reports []*diff.Report, row int) {
 	prefix := ""
 	if row != wholeBuild {

@@ -20,43 +20,46 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// BazelBuild says what Farm.ConfirmBazel checks.
+// BazelBuild describes the runs of Bazel, and the files that they built, for Farm.ConfirmBazel to check.
 type BazelBuild struct {
 	// Invocations are the ids that Bazel got with --build_request_id or --invocation_id.
 	Invocations []string
-	// Graph is the output of bazel aquery --output=jsonproto, with the build's flags. If it is nil, only the answers are checked,
-	// and the other fields must be empty.
+	// Graph is Bazel's action graph: the output of bazel aquery --output=jsonproto, with the build's flags. If Graph is
+	// nil, only the results that Bazel received are checked, and Files, Run and Accept must be empty.
 	Graph io.Reader
 	// Workspace is Bazel's workspace, or a directory below it. "" is the working directory.
 	Workspace string
-	// Files are the files that ship, in Bazel's output directory. A directory stands for all files in it.
+	// Files are the built files to check, in Bazel's output directory. A directory means all files in it.
 	Files []string
-	// Run, unless nil, takes the place of Workspace and Files. It also says which tests of the graph must have passed.
+	// Run, unless nil, is used instead of Workspace and Files. It also lists the tests of the graph that must have passed.
 	Run *BazelRun
 	// Accept are the labels of targets whose own outputs need no confirmation. A refuted result is never accepted.
 	Accept []string
-	// Validators is how many parties besides the first must vouch for each step. A step with fewer is listed in Confirmed.NotRebuilt,
-	// so it fails a strict check. With 0 the check demands no count.
+	// Validators is how many independent parties besides the first must vouch for each step. A step with fewer is listed in
+	// Confirmed.NotRebuilt, so it fails a strict check. 0 means no minimum.
 	Validators int
 }
 
-// BazelRun is what the build events of one run of Bazel say. That run must have had a new id.
+// BazelRun describes one run of Bazel, as reported by its build events. The run must have used a new invocation id.
 type BazelRun = gate.Run
 
 // BazelOutput is a file that Bazel says it has built.
 type BazelOutput = gate.Output
 
-// ConfirmInvocation is ConfirmBazel for one id, without a graph.
+// ConfirmInvocation checks the results that one run of Bazel received. It calls ConfirmBazel with that run's id and no
+// action graph.
 func (f *Farm) ConfirmInvocation(ctx context.Context, id string) (*Confirmed, error) {
 	return f.ConfirmBazel(ctx, BazelBuild{Invocations: []string{id}})
 }
 
-// ConfirmBazel is like Confirm, for some runs of Bazel. It checks the answers that they got with this account, and all steps that made their
-// inputs. With a graph, it also checks that a confirmed step ran each command below the files and below the graph's tests. A majority of the
-// coordinators must answer. If the farm has a record of none of the ids, the field Nothing is true. Confirmed.Holds gives the outcome.
+// ConfirmBazel is like Confirm, but checks the results that the given runs of Bazel received under this account, and
+// all steps that made their inputs. If b has an action graph, it also checks that a confirmed step ran each command on
+// which the files and the graph's tests depend. A majority of the coordinators must respond. If the farm has no record
+// of any of the ids, the report's field Nothing is true. Confirmed.Holds gives the outcome.
 //
-// A test whose runs differ is listed as flaky if enough other machines got the status that Bazel was told. An early or direct answer may have no
-// verdict, for example because its coordinator died. ConfirmBazel then submits the action again.
+// A test whose runs differ is listed as flaky if enough other machines got the status that was reported to Bazel. An
+// early or direct answer may have no verdict, for example because its coordinator died. ConfirmBazel then submits the
+// action again.
 func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, error) {
 	if len(b.Invocations) == 0 || b.Graph == nil && (len(b.Files)+len(b.Accept) > 0 || b.Run != nil) {
 		return nil, errors.New("the check of a Bazel build needs an invocation, and files and accepted targets need a graph")
@@ -103,7 +106,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	return out, nil
 }
 
-// shipment reads the graph and the files. It returns nil if there is no graph.
+// shipment reads Bazel's action graph and the files to check. It returns nil if b has no graph.
 func (b *BazelBuild) shipment() (*gate.Shipment, error) {
 	if b.Graph == nil {
 		return nil, nil
@@ -118,7 +121,8 @@ func (b *BazelBuild) shipment() (*gate.Shipment, error) {
 	return gate.NewShipment(graph, b.Workspace, b.Files, b.Accept)
 }
 
-// readOutputs implements gate.Question.Read. The gate reports each output that is missing.
+// readOutputs implements gate.Question.Read: it fetches the wanted outputs from the farm's store. It omits outputs that
+// it cannot read, and package gate reports those as missing.
 func (f *Farm) readOutputs(ctx context.Context, wanted []lineage.Digest) map[lineage.Sum][]byte {
 	found := map[lineage.Sum][]byte{}
 	store, err := f.blobs()
@@ -137,7 +141,8 @@ func (f *Farm) readOutputs(ctx context.Context, wanted []lineage.Digest) map[lin
 	return found
 }
 
-// addAnswers lists the answers of Bazel's runs, and returns the number of their builds.
+// addAnswers adds to the list the results that runs of Bazel received. It returns the number of distinct builds that
+// produced them.
 func (l *listing) addAnswers(answers []*answer) int {
 	builds := map[build.ID]bool{}
 	for _, a := range answers {
@@ -189,8 +194,8 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	}
 }
 
-// distinct removes duplicate answers. The farm records a direct answer twice: first without a Step, and later with
-// the Step (build and row) that gave its verdict. distinct keeps the first record, and copies the Step into it.
+// distinct removes duplicate answers. The farm records a direct answer twice: first without a Step, and later with the
+// Step (build and row) that gave its verdict. dedupeAnswers keeps the first record, and copies the Step into it.
 func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
 	type result struct{ action, manifest string }
 	type key struct {

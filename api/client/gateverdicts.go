@@ -36,7 +36,7 @@ type answer struct {
 	unknown error       // why the answer has no verdict
 }
 
-// verdicts looks up the verdict for each answer of an invocation.
+// verdicts looks up the verdict for each result that a run of Bazel received.
 type verdicts struct {
 	farm   *Farm
 	store  blobSource
@@ -56,7 +56,8 @@ func (f *Farm) verdictsOn(ctx context.Context, recorded []*gavelv1.InvocationAns
 	return all, cas.Parallel(ctx, verdictsAtOnce, all, v.find)
 }
 
-// find waits for the verdict on an answer, and fills in the answer's fields. It rebuilds an action that got no verdict.
+// find waits for the verdict on a result that Bazel received, and fills in a's fields. If the action got no verdict,
+// awaitVerdict builds it again.
 func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	var b *givenBuild
 	a.worker = idOf(a.Worker)
@@ -80,7 +81,8 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	return nil
 }
 
-// findGiver notes which worker gave an early answer, and whether the worker of an early or direct answer was slashed in build b.
+// findGiver sets a.worker to the worker that gave an early answer. It also records in a.slashed whether the worker of
+// an early or direct answer was slashed in build b.
 func (a *answer) findGiver(b *givenBuild) {
 	builders := slices.DeleteFunc(slices.Clone(b.Attempts), func(run *gavelv1.Attempt) bool { return !committedAsBuilder(run) })
 	if len(a.Worker) == 0 && len(builders) == 1 {
@@ -89,8 +91,8 @@ func (a *answer) findGiver(b *givenBuild) {
 	a.slashed = slices.ContainsFunc(b.Attempts, func(run *gavelv1.Attempt) bool { return run.Slashed && idOf(run.WorkerId) == a.worker })
 }
 
-// decides reports whether b delivered a result for the row that is readable, has a verdict and is not contradicted.
-// It is false if b is nil or if the run hit a resource limit.
+// decides reports whether b delivered a result for the row (action) that is readable, has a verdict and is not
+// contradicted. It is false if b is nil or if the run hit a resource limit.
 func (b *givenBuild) decides(row int) bool {
 	m := b.resultOf(row)
 	if m == nil || m.Status.ResourceLimit() {

@@ -40,13 +40,14 @@ func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
 	return assured.OfRow(b.Build, row)
 }
 
-// refuted reports whether the farm delivered a row that must not be used, because it is withdrawn, contradicted or without a verdict.
+// refuted reports whether the farm delivered a result for the row (action) that must not be used, because the result is
+// withdrawn, is contradicted or has no verdict.
 func (b *givenBuild) refuted(row int) bool {
 	return b.Delivered && b.assuranceOf(row).Meets(assurance.Order{}) != nil
 }
 
-// keptBack reports whether the front end that serves Bazel kept a delivered row from its clients. A front end never
-// hands out a row of a shift if the row is contradicted or has no verdict.
+// keptBack reports whether the front end that serves Bazel withheld a delivered row (action result) from its clients. A
+// front end never hands out a row of a shift if the row is contradicted or has no verdict.
 func (b *givenBuild) keptBack(row int) bool {
 	a := b.assuranceOf(row)
 	a.Withdrawn = false // ignore a withdrawal, because clients may have received the row before it was withdrawn
@@ -58,7 +59,8 @@ func (b *givenBuild) notReproducible(row int) bool {
 	return errors.Is(b.assuranceOf(row).Meets(assurance.Confirmed()), assurance.ErrNotReproducible)
 }
 
-// doubted returns the builder's attempts whose results the account may have received early, and that the verdict then did not confirm.
+// doubted returns the builder's runs whose results the account may have received before the verdict, and that the
+// verdict then did not confirm.
 func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		if b.early && committedAsBuilder(a) && (!b.Delivered || b.notReproducible(wholeBuild) || b.refuted(wholeBuild) || !bytes.Equal(a.Result, b.Result)) {
@@ -80,13 +82,14 @@ func (b *givenBuild) resultOf(row int) *build.Manifest {
 	return b.results[max(0, row)]
 }
 
-// logged reports whether the log has a result of a row. A row that hit a limit is left out of its shift.
+// logged reports whether the transparency log has a result for the row (action). A row that hit a resource limit is
+// left out of its shift's result.
 func (b *givenBuild) logged(row int) bool {
 	m := b.resultOf(row)
 	return m != nil && b.State != build.Pricing.String() && (row == wholeBuild || !m.Status.ResourceLimit())
 }
 
-// said returns what the farm's view says about one action of the build.
+// said returns one action of the build as a step, with the result and the verdict that the farm reports for it.
 func (b *givenBuild) said(a numberedAction) *walk.Step {
 	s := saidOf(lineage.Step{Build: build.ID(b.Id), Row: a.number}, a.Action)
 	s.Checked = lineage.Checked{Assurance: b.assuranceOf(a.number), Result: b.resultOf(a.number), Verdict: b.Verdict, Once: b.Once}
@@ -101,7 +104,7 @@ func (b *givenBuild) said(a numberedAction) *walk.Step {
 	return s
 }
 
-// saidOf returns a step of an action that has no verdict.
+// saidOf returns a walk.Step that describes action a and has no verdict.
 func saidOf(step lineage.Step, a *action.Action) *walk.Step {
 	s := &walk.Step{Step: step, Recipe: &lineage.Recipe{Argv: a.Argv, Outputs: a.Outputs, Test: a.Test}}
 	s.Assurance.Verdict = assurance.Undecided

@@ -9,7 +9,7 @@ import (
 )
 
 // noteGuessable records which runs in a delivered result produced no output bytes. A validator could guess such a
-// result without building. For a shift, noteGuessable needs the ends file, which says how each row ended. It
+// result without building. For a shift, noteGuessable needs action.EndsFile, which says how each row ended. It
 // downloads that file unless the digest alone shows that all rows succeeded.
 func (r *Report) noteGuessable(ctx context.Context, store cas.Store, m *build.Manifest) (err error) {
 	var ends attest.Ends

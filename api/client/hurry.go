@@ -9,16 +9,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// hurryFirst and hurryMost are the first and the longest pause between two hurry commands. One command is not enough,
-// because builds may appear after it: the build that checks a direct answer is submitted up to a second after the
-// answer, and may be resubmitted later. The pause grows because each command stays in the farm's log forever.
+// hurryFirst and hurryMost are the first and the longest pause between two requests to run deferred validators now. One
+// request is not enough, because builds may appear after it: the build that checks a direct answer is submitted up to a
+// second after the answer, and may be resubmitted later. The pause grows because each request stays in the farm's log
+// forever.
 const (
 	hurryFirst = 200 * time.Millisecond
 	hurryMost  = 2 * time.Second
 )
 
-// hurry asks the farm to run the validators of this account's builds now instead of deferring them, because somebody is waiting for
-// the verdicts. It repeats the request until `stop` is called. It does nothing under older rules, which never defer validators.
+// hurry asks the farm to run the validators of this account's builds now instead of deferring them, because somebody is
+// waiting for the verdicts. It repeats the request until `stop` is called. It does nothing under older rules, which
+// never defer validators.
 func (f *Farm) hurry(ctx context.Context, rules build.Rules) (stop func()) {
 	if !rules.Has(build.RuleIdleRebuilds) {
 		return func() {}

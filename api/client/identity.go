@@ -9,15 +9,16 @@ import (
 	"gavel/api/refusal"
 )
 
-// identity finds the account of a connection's key. An account's id is the hash of its first key, so after
-// a rotation only the farm knows it.
+// identity finds the account to which a connection's key belongs. An account's id is the hash of its first key, so
+// after a key rotation the client must ask the farm for the id.
 type identity struct {
 	keyID [32]byte
 	ask   func(context.Context) ([32]byte, error) // api.Client.Account, which keeps the answer
 }
 
-// among returns the account that tells which of the builds are the caller's. It does not ask the farm if a build
-// names the key's hash as an account: no other account can ever have that key.
+// among returns the caller's account id, for deciding which of `builds` are the caller's. If builds is empty, or one of
+// them has the key's hash as its requester or worker, accountFor returns that hash without asking the farm. This is
+// safe because no other account can ever have that key.
 func (i identity) among(ctx context.Context, builds ...*gavelv1.Build) (account, error) {
 	if first := account(i.keyID); len(builds) == 0 || slices.ContainsFunc(builds, first.hasPartIn) {
 		return first, nil

@@ -116,8 +116,8 @@ func (f *Farm) resolveImage(ctx context.Context, ref string) (root string, bytes
 	return "", 0, err
 }
 
-// FindImage returns the image that a name, a digest or the first digits of a digest mean. It tells the user if the name
-// belongs to another account that is no member of the farm.
+// FindImage looks up an image by its name, its digest or the first digits of its digest. It warns the user if the name
+// belongs to another account that is not a member of the farm.
 func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error) {
 	r, err := f.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: ref})
 	if digits := strings.TrimPrefix(ref, "sha256:"); status.Code(err) == codes.NotFound && shortid.Valid(digits) && !sandbox.ValidRoot(ref) {

@@ -124,7 +124,8 @@ func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResp
 	return info, ledger.Accounts, nil
 }
 
-// ofWorker copies the pool, stake and sponsor from o into the worker invitation v. Where o leaves one unset, it stores a default in both.
+// ofWorker copies the pool, stake and sponsor from o into the worker invitation v. If o leaves one of them unset, it
+// stores a default in both o and v.
 func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
 	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, sizing.WorkersPool(pools)) })
 	if i < 0 {

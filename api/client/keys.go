@@ -58,13 +58,15 @@ func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 	return k, nil
 }
 
-// kmsLogKey returns the path of the log key for a key in a KMS, which has no file to lie beside.
+// kmsLogKey returns the path of the log key for a signing key in a KMS. A log key is normally stored beside the signing
+// key's file, but a KMS key has no file.
 func kmsLogKey(kept farmdir.Dir, key [32]byte) string {
 	return kept.Node("log-" + hex.EncodeToString(key[:8]))
 }
 
-// PassLogKey gives this key's log key to its successor, so that the logs of earlier builds stay readable. `next` is the successor's file or
-// URI, and id is its hash. PassLogKey does nothing if this key has no log key of its own. It never replaces a log key of the successor.
+// PassLogKey copies the log key of the current signing key to the key that replaces it, so that the logs of earlier
+// builds stay readable. `next` is the new key's file or URI, and id is the new key's hash. PassLogKey does nothing if
+// the current key has no log key of its own. It never overwrites a log key that the new key already has.
 func (f *Farm) PassLogKey(next string, id [32]byte) error {
 	k := f.lineLogKey
 	if k == nil {

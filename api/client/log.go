@@ -19,7 +19,7 @@ type LogPart struct {
 	Text  []byte
 	First bool // true for the first part of a builder's log
 	Anew  bool // another builder has taken over, so this part starts a new log
-	// Superseded is true if this builder had lost the build when the part was read.
+	// Superseded is true if the build had already moved to another builder when this part was read.
 	Superseded bool
 	// Assignment is the id of the builder's assignment, and Offset is the part's sequence number in that builder's log.
 	Assignment [32]byte

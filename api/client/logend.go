@@ -46,8 +46,8 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build) {
 	}
 }
 
-// errorAboveEnd returns the text of `lines`, an excerpt of a log, if the log's tail that the user sees may miss their
-// first error. Otherwise it returns nil.
+// errorAboveEnd returns the text of `lines`, an excerpt of a failed build's log, if their first error may be too far
+// from the log's end to appear in the last lines that the user sees. Otherwise it returns nil.
 func errorAboveEnd(lines []errorlines.Line) (text []string) {
 	const alwaysShown = 5 // this many last lines are always shown, even if many jobs fail
 	at, count := slices.IndexFunc(lines, errorlines.IsError), 0
@@ -86,7 +86,7 @@ func readable(lines []string) (out []string) {
 	return out
 }
 
-// Tail keeps the end of a log.
+// Tail is a writer that keeps only the end of a log.
 type Tail struct{ buf bytes.Buffer }
 
 const tailBytes = 8 << 10 // a few hundred lines; only the last ones are shown

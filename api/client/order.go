@@ -65,9 +65,10 @@ type Order struct {
 	// Products are the paths in Dir where builds write their results. Files under these paths are uploaded only if git
 	// tracks them.
 	Products []string
-	// Listed, unless nil, gets the entries that are uploaded from Dir. It is not called for an action with a source.
+	// Listed, unless nil, is called with the entries that are uploaded from Dir. It is not called if the action names a
+	// source commit (Action.Source).
 	Listed func([]tree.Entry)
-	// Made lists outputs of other builds that this build gets as inputs, in addition to the files in Dir.
+	// Made lists outputs of other builds. This build gets them as inputs, in addition to the files in Dir.
 	Made []upload.Made
 	// Upload, if set, replaces the upload of Dir: it stores the action's inputs and returns their size. Action must
 	// then be complete, because it is submitted unchanged. No package is fetched.
@@ -98,11 +99,12 @@ type Order struct {
 	// WorthPerMinute is what the requester would pay to get the result one minute sooner. It needs a pool with auctions.
 	WorthPerMinute *escrow.Credits
 
-	// Journal, if set, gets the id of each build of the order, and may name an earlier build in place of a new one.
+	// Journal, if set, records the id of each build of the order. It may also supply an earlier build, which is then
+	// resumed instead of submitting a new one.
 	Journal Journal
 }
 
-// Placed is an order that the farm has accepted.
+// Placed describes an Order that the farm has accepted as a build.
 type Placed struct {
 	ID      [32]byte         // the build's id
 	Pool    *gavelv1.Pool    // the build's pool

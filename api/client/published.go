@@ -38,7 +38,8 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 // published is a tlog.Source that reads the transparency log from a farm's coordinators.
 type published struct{ from *api.Client }
 
-// Grows tells an audit that the farm runs, so that it may wait for what is not published yet.
+// Grows is a marker method. It tells an audit that the farm is running, so the audit may wait for files that are not
+// published yet.
 func (published) Grows() {}
 
 // Read implements tlog.Source.

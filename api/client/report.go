@@ -39,8 +39,8 @@ type Report struct {
 	Status string `json:"status"`
 	Reason string `json:"reason"`
 	Winner string `json:"winner"`
-	// Undrawn says that Winner was named in the build's terms, not drawn at random. Winner had already run the build's
-	// actions, and had given the results to the client as direct (provisional) answers.
+	// Undrawn says that the build's terms named Winner as the builder, so it was not drawn at random. Winner had already
+	// run the build's actions, and had given the results to the client as direct (provisional) answers.
 	Undrawn    bool     `json:"undrawn,omitempty"`
 	Price      *int64   `json:"price,omitempty"`
 	Payment    *int64   `json:"payment,omitempty"`
@@ -55,10 +55,12 @@ type Report struct {
 	// Tests summarises the JUnit files in NotCompared. MissingReports lists the --report paths that the command did not write.
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
-	// Warm lists the workers that had warm directories. WarmOnly says that no machine built the delivered result cold.
+	// Warm lists the workers that used warm directories (caches kept from earlier builds). WarmOnly says that no machine
+	// built the delivered result without such directories.
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
-	// Narrowed says from how few parties the validators came, if the result fails a strict check for that reason.
+	// Narrowed is set if the validators were drawn from so few independent parties that the result fails a strict check. It
+	// says how few there were.
 	Narrowed string `json:"narrowed,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
 	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.
@@ -73,7 +75,8 @@ type Report struct {
 	Signal string `json:"signal,omitempty"`
 	// MissingOutputs lists the declared outputs that a successful command did not make.
 	MissingOutputs []string `json:"missing_outputs,omitempty"`
-	// NotWritten is set only by gavel submit --download and gavel download. It lists what they did not write.
+	// NotWritten lists the outputs and reports that could not be written to the local directory. Only gavel submit
+	// --download and gavel download set it.
 	NotWritten []Unwritten `json:"not_written,omitempty"`
 	// Guessable says that the command produced no output bytes. A validator could then guess the result without
 	// building, so its agreement proves little. For a shift, GuessableRows lists the rows that produced no bytes.
@@ -133,7 +136,8 @@ type Report struct {
 
 	// Passes counts the invited workers that declined to bid in the last auction.
 	Passes uint32 `json:"passes,omitempty"`
-	// Ceiling is the most that the auction's winner is paid, because few workers were free. It is set after the verdict.
+	// Ceiling is an upper limit on the winner's pay, which applied because few workers were free. It is set after the
+	// verdict.
 	Ceiling int64 `json:"ceiling,omitempty"`
 
 	Command   []string `json:"-"` // the command line; set only if the build failed because a program was not found
@@ -157,8 +161,8 @@ type Fine struct {
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
 }
 
-// fines sums, for each worker of a build, what the worker had to pay to the treasury or for other workers' runs. It
-// omits slashed workers, and the fines that Report.Lapsed lists.
+// fines returns the total that each worker of a build had to pay to the treasury or for other workers' runs. It omits
+// slashed workers, and the fines that Report.Lapsed lists.
 func fines(b *gavelv1.Build) (out []Fine) {
 	for _, a := range b.Attempts {
 		if slices.Contains(b.Slashed, a.Worker) || slices.ContainsFunc(out, func(f Fine) bool { return f.Worker == a.Worker }) {
@@ -187,13 +191,15 @@ type Bid struct {
 	FinishMillis int64  `json:"finish_millis"`
 	Finished     bool   `json:"finished,omitempty"` // the bid offers a result that the worker already has
 	Defaulted    bool   `json:"defaulted,omitempty"`
-	// Score is what the bid's finish time is worth to the requester, minus Price. It is nil unless the requester pays for speed.
+	// Score is the value to the requester of a result at the bid's finish time, minus Price. It is nil unless the requester
+	// pays for speed.
 	Score *int64 `json:"score,omitempty"`
-	// Skipped says that the award passed over the bid: its worker had no free slot or too little stake, or Price is above Report.Ceiling.
+	// Skipped says that the bid was passed over when the build was awarded. Either its worker had no free slot or too
+	// little stake, or Price is above Report.Ceiling.
 	Skipped bool `json:"skipped,omitempty"`
 }
 
-// Seat is a validator or a member of a panel.
+// Seat describes one drawn worker of a build: a validator, or a member of a panel that decides a dispute.
 type Seat struct {
 	Worker   string        `json:"worker"`
 	Operator string        `json:"operator"`
@@ -388,8 +394,8 @@ func exitCode(b *gavelv1.Build) uint32 {
 	return b.ExitCode
 }
 
-// explainLabel prefixes r.Reason with "unverified" if the verdict is "unsampled", because that word does not tell a
-// user that nobody rebuilt the result.
+// explainLabel prefixes r.Reason with "unverified" if the verdict is "unsampled". The word "unsampled" alone does not
+// tell a user that nobody rebuilt the result.
 func (r *Report) explainLabel(b *gavelv1.Build) {
 	switch {
 	case r.Verdict != build.Unsampled.String():

@@ -16,10 +16,11 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// Journal remembers an order's build beyond the end of a process, so that a later process can wait for that build and
-// need not pay for another. Its methods get a digest of all that the order asks for, with the inputs.
+// Journal stores the id of an order's build persistently, so that a later process can wait for that build instead of
+// paying for another. Its methods identify the order by a digest of its options and inputs.
 type Journal interface {
-	// Resume returns a build that an earlier process has noted with this digest, and for which usable returns true.
+	// Resume returns a build that an earlier process has recorded with Note under this digest, and for which usable returns
+	// true.
 	Resume(ctx context.Context, digest [32]byte, usable func(*gavelv1.Build) bool) (id [32]byte, found bool)
 	// Note records the order's newest build. The farm may not have accepted that build yet, and may refuse it.
 	Note(digest, id [32]byte)
@@ -28,8 +29,9 @@ type Journal interface {
 // resumeWithin is how long a build can be resumed after its end. The farm may remove the outputs of older builds.
 const resumeWithin = 24 * time.Hour
 
-// digest identifies what a draft with uploaded inputs asks for. It leaves out the terms that change with time: the
-// deadline, and the amounts that follow from the estimated run time.
+// digest returns a hash of the draft's action, inputs and options, by which a Journal identifies the order. The inputs
+// must be uploaded already. The hash omits the terms that change with time: the deadline, and the amounts that follow
+// from the estimated run time.
 func (d *draft) digest() [32]byte {
 	o, t := d.order, d.terms
 	raw, _ := json.Marshal([]any{ // these types always encode
@@ -39,7 +41,8 @@ func (d *draft) digest() [32]byte {
 	return sha256.Sum256(raw)
 }
 
-// resumes reports whether b can take the place of a new build of the draft. It trusts the farm's record, not the journal.
+// resumes reports whether the earlier build b can be used instead of submitting the draft as a new build. It decides by
+// the farm's record of b, and does not trust the journal.
 func (d *draft) resumes(account [32]byte, b *gavelv1.Build) bool {
 	t := d.terms
 	same := bytes.Equal(b.Requester, account[:]) && bytes.Equal(b.ActionDigest, t.ActionDigest[:]) && b.Pool == t.Pool && b.Validators == t.Validators
@@ -64,7 +67,8 @@ func (d *draft) resumes(account [32]byte, b *gavelv1.Build) bool {
 	return b.Delivered && d.info.FarmMillis-b.SettledMillis < resumeWithin.Milliseconds()
 }
 
-// resume returns the build that the order's journal has for a draft with uploaded inputs, or nil.
+// resume returns the earlier build that the order's Journal has recorded for this draft, or nil if there is no usable
+// one. The draft's inputs must be uploaded already.
 func (f *Farm) resume(ctx context.Context, d *draft) (*Placed, error) {
 	if d.order.Journal == nil {
 		return nil, nil
@@ -80,7 +84,8 @@ func (f *Farm) resume(ctx context.Context, d *draft) (*Placed, error) {
 	return &Placed{ID: id, Pool: d.pool, digest: d.digest()}, nil
 }
 
-// send submits a draft's terms. The journal gets the build's id first, because a process can end before the farm answers.
+// send submits a draft's terms to the farm. It first records the build's id in the order's Journal, because the process
+// may end before the farm responds.
 func (f *Farm) send(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
 	var request [16]byte
 	_, _ = rand.Read(request[:]) // never fails
@@ -94,8 +99,8 @@ func (f *Farm) send(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
 	return f.DoAs(ctx, request, build.TypeSubmit, &build.Submit{Terms: *d.terms})
 }
 
-// noting returns changed, but first tells the journal each build's id. It differs from the submitted one if the farm has
-// answered with an earlier build, or if a build replaces the placed one.
+// noting wraps the callback `changed` so that each new build id is first recorded in the journal. The id differs from
+// the submitted one if the farm has answered with an earlier build, or if another build replaces the placed one.
 func (p *Placed) noting(journal Journal, changed func(*gavelv1.Build)) func(*gavelv1.Build) {
 	if journal == nil {
 		return changed

@@ -24,7 +24,7 @@ func stopReason(b *gavelv1.Build) string {
 	return fmt.Sprintf("pool %s stopped the command after %s, because the command was expected to take only %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
 }
 
-// Watch holds the progress callbacks of Run. Each may be nil.
+// Watch holds the progress callbacks of Farm.Run. Each may be nil.
 type Watch struct {
 	// Placed is called each time the farm accepts the order.
 	Placed func(*Placed)
@@ -88,7 +88,7 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 	return r, err
 }
 
-// again is the reason why a build runs again.
+// again is the reason why a build is submitted again.
 type again int
 
 const (

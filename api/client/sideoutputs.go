@@ -22,7 +22,7 @@ type Stream struct {
 	Name string `json:"name"`          // stdout or stderr
 	Row  *int   `json:"row,omitempty"` // the action's index in a shift (a batch of actions)
 	Size uint64 `json:"size"`
-	// Compared is true if other machines printed the same bytes.
+	// Compared is true if the stream was compared between machines, and the other machines printed the same bytes.
 	Compared bool `json:"compared"`
 	// Cut says that the stream was truncated, because it exceeded the farm's size limit.
 	Cut bool `json:"cut,omitempty"`

@@ -16,7 +16,8 @@ import (
 
 const (
 	firstGuess = sizing.FirstGuess
-	// shortGuess is the run time that Order.Terms declares by default. It is short because callers of Order.Terms build many small actions.
+	// shortGuess is the expected run time that Order.Terms declares by default. It is short because callers of Order.Terms
+	// build many small actions.
 	shortGuess = time.Second
 	// earlierAsked is how many earlier builds of a command are used to estimate its run time.
 	earlierAsked = 16
@@ -140,7 +141,8 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	return nil
 }
 
-// guessed returns a notice for the user. The notice says that the run time was guessed, and what follows from that in a rate pool.
+// guessed returns a message that tells the user that the command's run time was guessed, and how that affects the build
+// in a rate pool.
 func (d *draft) guessed() string {
 	text := fmt.Sprintf("no earlier build shows how long this command takes, so gavel tells pool %s to expect %s (set it with --expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
 	if d.order.Once {

@@ -22,7 +22,8 @@ type Team struct {
 	CIRules  []string `json:"ci_rules"` // CI jobs that match these rules are members too
 	// Operator says that the team is named after an operator and includes all of that operator's requesters.
 	Operator bool `json:"operator"`
-	// SharedUploads says that results which a member uploads to the cache are served to the whole team. SetTeam ignores this field.
+	// SharedUploads says that the whole team is served the results that any member uploads to the cache. SetTeam ignores
+	// this field.
 	SharedUploads bool `json:"shared_uploads"`
 	// SharedLogs says that members may read each other's build logs in private pools. SetTeam ignores this field.
 	SharedLogs bool `json:"shared_logs"`

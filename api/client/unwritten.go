@@ -9,7 +9,7 @@ const (
 	UnwrittenError      = "error"      // downloading or writing has failed
 )
 
-// Unwritten names outputs or reports that a command should have written into a directory, and did not.
+// Unwritten lists outputs or reports that a gavel command should have downloaded into a directory, but did not write.
 type Unwritten struct {
 	// Paths are relative to the directory of the command. For gavel run that is the project's top directory.
 	Paths  []string `json:"paths"`

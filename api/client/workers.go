@@ -30,12 +30,13 @@ type Worker struct {
 	// State is idle, busy, draining (it takes no new work), absent (it does not answer),
 	// sick, suspended, or removed.
 	State string `json:"state"`
-	// Sick is the part that has failed on a sick worker: disk, engine, sandbox, or unknown if the worker only offers no platform.
+	// Sick names the part of the worker that has failed: disk, engine or sandbox. It is "unknown" if the only sign of a
+	// failure is that the worker offers no platform.
 	Sick      string   `json:"sick,omitempty"`
 	Busy      uint32   `json:"busy"` // the number of assignments for which the worker has not sent a result yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
-	// SeatsHidden says that State and Busy do not count the worker's validator runs for accounts other than the caller's.
+	// SeatsHidden says that State and Busy omit the worker's runs as a validator of other accounts' builds.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
 	// Kind is the machine kind that the admin has set for the worker. KindTooSmall lists the pools in which too few
 	// independent parties have machines of that kind. In those pools the worker gets no work that needs a stake.
@@ -92,7 +93,8 @@ const (
 	WorkerRemoved   = "removed"
 )
 
-// failedPart returns Worker.Sick. A coordinator of an earlier release does not say that a worker is sick.
+// failedPart returns the value for Worker.Sick: the part of the worker that has failed, or "". Coordinators of earlier
+// releases do not report failures, so a worker that offers no platform and is not draining counts as sickness.Unknown.
 func failedPart(w *gavelv1.Worker) string {
 	switch {
 	case w.Absent:
@@ -170,7 +172,8 @@ func (f *Farm) withoutWorkers(ctx context.Context, err error) error {
 	return &api.RefusedError{Code: build.CodePlatform, Detail: "the farm has no workers. Its admin invites one with `gavel cluster invite --worker --operator NAME`"}
 }
 
-// Itself returns the worker whose key f signs with. It fails if there is no such worker, or if that worker is not called `name`.
+// Itself returns the worker to which this connection's key belongs. It fails if there is no such worker, or if that
+// worker is not called `name`.
 func (f *Farm) Itself(ctx context.Context, name string) (*Worker, error) {
 	all, err := f.Workers(ctx)
 	if err != nil {
@@ -269,7 +272,8 @@ func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
 	return ctx.Err()
 }
 
-// awaitNone waits until no build needs the worker whose key f signs with. It calls `seen` when the number of such builds changes.
+// awaitNone waits until no build needs the worker to which this connection's key belongs. It calls `seen` when the
+// number of such builds changes.
 func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
 	last := 0
 	for ctx.Err() == nil {
