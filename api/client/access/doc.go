@@ -1,4 +1,5 @@
-// Package access knows how a user names a farm and a key: by a flag, by the environment, or by what
-// gavel login remembered. It reads and writes the line that is a key and names its farm. It never
-// connects to a farm, and never puts a key into an error.
+// Package access resolves the farm and the key that a user has named: by a flag, by an environment variable, or through
+// the login that gavel login saved. It also reads and writes key lines. A key line is a single line of text, printed by
+// gavel keys export, that contains a private key and its farm's id. The package never connects to a farm, and never
+// puts a key into an error message.
 package access

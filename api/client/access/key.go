@@ -21,15 +21,16 @@ import (
 // KeyVariable is the environment variable that names the user's key, as --key does.
 const KeyVariable = "GAVEL_KEY"
 
-// Key is a signing key, with what a line says besides.
+// Key is a signing key, together with the farm id and the log key that an exported key line carries.
 type Key struct {
 	api.Signer
 	ID [32]byte
-	// Cluster is the id of the only cluster that the key is for; zero if the key does not say it.
+	// Cluster is the id of the only cluster for which the key may be used. It is zero if the key does not name a cluster.
 	Cluster [32]byte
-	// LogKey opens the logs of the key's builds; nil if it lies in a file beside the key.
+	// LogKey decrypts the logs of the key's builds. It is nil if the log key is stored in a file beside the signing key.
 	LogKey *seal.PrivateKey
-	// File is where the key is, or its URI in a KMS; empty if it was given as a line.
+	// File is the path of the key's file, or its URI in a KMS. It is empty if the key was given directly as an exported
+	// line.
 	File string
 }
 
@@ -39,13 +40,14 @@ type Signer struct{ *keys.Signer }
 // PublicPKIX implements api.Signer.
 func (s Signer) PublicPKIX() []byte { return s.Public }
 
-// maybeSecret finds what is rather a part of a key than a file's name.
+// maybeSecret matches text that looks more like part of a private key than like a file name.
 var maybeSecret = regexp.MustCompile(`^[^/]*[A-Za-z0-9+_=-]{24}[^/]*$|-----BEGIN|\n`)
 
-// maybeBody finds what may be the body of a key's file, which has slashes as paths do.
+// maybeBody matches text that may be the base64 body of a key file. Such text can contain slashes, so it can resemble a
+// path.
 var maybeBody = regexp.MustCompile(`^["']?[A-Za-z0-9+/ ]{40,}={0,2}["']?$`)
 
-// secretRather reports whether a text that names no file may be a part of a key.
+// secretRather reports whether text, which is not the name of an existing file, may be part of a private key.
 func secretRather(text string) bool {
 	if maybeSecret.MatchString(text) {
 		return true
@@ -61,8 +63,8 @@ func secretRather(text string) bool {
 	return true
 }
 
-// LoadKey opens a key that a user names: by its line, by a file with a private key or with a line,
-// or by the URI of a key in a KMS.
+// LoadKey loads the key that text names. text is a line from gavel keys export, the path of a file that contains a
+// private key or such a line, or the URI of a key in a KMS.
 func LoadKey(ctx context.Context, text string) (*Key, error) {
 	text = strings.TrimSpace(text)
 	if isLine(strings.Trim(text, `"'`)) {
@@ -83,8 +85,9 @@ func LoadKey(ctx context.Context, text string) (*Key, error) {
 	return &Key{Signer: Signer{s}, ID: s.ID, File: text}, nil
 }
 
-// ClusterOfVariable returns the id of the farm that the line in $GAVEL_KEY is for, or zero. A key in a
-// file has no id, so this one says which farm must answer when such a key is used beside the variable.
+// ClusterOfVariable returns the farm id from the exported key line in $GAVEL_KEY, or zero if the variable has no such
+// line. A plain key file has no farm id. If such a file is used while the variable is set, the client expects the farm
+// with this id.
 func ClusterOfVariable() (id [32]byte) {
 	text := strings.Trim(strings.TrimSpace(os.Getenv(KeyVariable)), `"'`)
 	if !isLine(text) {
@@ -96,7 +99,7 @@ func ClusterOfVariable() (id [32]byte) {
 	return id
 }
 
-// lineIn reads a file that has a key's line. For other files it returns nil.
+// lineIn returns the key from a file that contains an exported key line. For other files it returns nil.
 func lineIn(path string) (*Key, error) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
@@ -121,8 +124,8 @@ func lineIn(path string) (*Key, error) {
 	return key, nil
 }
 
-// Export returns the key of a file as a line for a farm. A key that has no log key yet gets one,
-// beside its file.
+// Export returns the key in the file at path as an exported key line for the given cluster. If the key has no log key
+// yet, Export creates one beside the file.
 func Export(ctx context.Context, path string, cluster [32]byte) (string, error) {
 	raw, err := farmdir.ReadFile(path, farmdir.MaxPublicKeyBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -18,34 +18,34 @@ import (
 	"gavel/verify/keys"
 )
 
-// linePrefix begins each key's line. The number changes if what follows does.
+// linePrefix begins every exported key line. Its number is the version of the format that follows.
 const linePrefix = "gavelkey1_"
 
-// The kinds of signing keys in a line.
+// These values identify the signature algorithm of the key in an exported key line.
 const (
 	lineEd25519 = 1
 	lineP256    = 2
 )
 
-// What a line has after its prefix, in base64url: the kind, the cluster's id, the signing key, the
-// key that opens the logs, and a checksum.
+// These are the sizes of the parts of an exported key line. After its prefix, a line has, in base64url: the key's
+// algorithm, the cluster's id, the signing key, the log key, and a checksum.
 const (
 	partBytes = 32
 	bodyBytes = 1 + 3*partBytes
 	sumBytes  = 4
 )
 
-// ErrLine says that a key's line was mistyped or cut off.
+// ErrLine says that an exported key line was mistyped or truncated.
 var ErrLine = errors.New("the key is not intact: some of its characters are missing or wrong. It is not shown here, because it is secret. Copy the whole line from `gavel keys export` again")
 
-// lines finds keys in a text, also parts of them.
+// lines matches exported key lines in a text, including truncated ones.
 var lines = regexp.MustCompile(`(?i)` + linePrefix + `[A-Za-z0-9_=-]*`)
 
-// Hide replaces keys in a text that people will see.
+// Hide redacts all exported key lines in text, so that the text is safe to show.
 func Hide(text string) string { return lines.ReplaceAllLiteralString(text, linePrefix+"…") }
 
-// Shown is how a user's setting of a key is written in advice: a file's name as it is, and never a
-// line.
+// Shown returns a user's key setting in a form that is safe to print. A file name is returned unchanged, and an
+// exported key line is replaced by "KEY".
 func Shown(key string) string {
 	if isLine(strings.Trim(strings.TrimSpace(key), `"'`)) {
 		return "KEY"
@@ -53,8 +53,8 @@ func Shown(key string) string {
 	return key
 }
 
-// Line returns a signing key as one printable line, with the id of its farm's cluster and the key
-// that opens the logs of its builds.
+// Line encodes a signing key as one printable line. The line also contains the farm's cluster id, and the log key that
+// decrypts the logs of the account's builds.
 func Line(private crypto.PrivateKey, cluster [32]byte, log *seal.PrivateKey) (string, error) {
 	var body []byte
 	switch private := private.(type) {
@@ -73,18 +73,19 @@ func Line(private crypto.PrivateKey, cluster [32]byte, log *seal.PrivateKey) (st
 	return linePrefix + base64.RawURLEncoding.EncodeToString(append(body, checksum(body)...)), nil
 }
 
-// checksum finds mistakes of people. It protects against nobody.
+// checksum returns the checksum of a key line's body. It detects typing and copying mistakes, but not deliberate
+// changes.
 func checksum(body []byte) []byte {
 	sum := sha256.Sum256(append([]byte(linePrefix), body...))
 	return sum[:sumBytes]
 }
 
-// isLine reports whether a text was meant to be a key's line.
+// isLine reports whether text begins with the prefix of an exported key line, ignoring case.
 func isLine(text string) bool {
 	return len(text) >= len(linePrefix) && strings.EqualFold(text[:len(linePrefix)], linePrefix)
 }
 
-// parseLine reads a key's line.
+// parseLine decodes an exported key line.
 func parseLine(text string) (*Key, error) {
 	encoded, ok := strings.CutPrefix(text, linePrefix)
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
@@ -116,7 +117,7 @@ func parseLine(text string) (*Key, error) {
 	return key, nil
 }
 
-// lineSigner signs with a key that was in a line.
+// lineSigner is an api.Signer for a key that was decoded from an exported key line.
 type lineSigner struct {
 	public  []byte
 	private crypto.Signer

@@ -12,17 +12,17 @@ import (
 	"gavel/internal/base/shortid"
 )
 
-// Login is what gavel login remembers for a user.
+// Login holds the farm and the key that gavel login saves for a user.
 type Login struct {
-	// Farm has the addresses of the farm's coordinators.
+	// Farm lists the addresses of the farm's coordinators.
 	Farm []string `json:"farm"`
 	// Cluster is the farm's id, in hex.
 	Cluster string `json:"cluster"`
-	// Key is the key's line, or the absolute path of its file.
+	// Key is an exported key line, or the absolute path of the key's file.
 	Key string `json:"key"`
 }
 
-// loginPath is in the user's configuration directory.
+// loginPath returns the path of the saved login, which is in the user's configuration directory.
 func loginPath() (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -31,7 +31,7 @@ func loginPath() (string, error) {
 	return filepath.Join(dir, "gavel", "login.json"), nil
 }
 
-// ReadLogin returns what gavel login remembered, or nil.
+// ReadLogin returns the login that gavel login saved, or nil if there is none.
 func ReadLogin() (*Login, error) {
 	path, err := loginPath()
 	if err != nil {
@@ -66,7 +66,7 @@ func ParseCluster(text string) (id [32]byte, err error) {
 	return id, nil
 }
 
-// Write remembers a login in a file that only the user can read, and returns the file's path.
+// Write saves the login in a file that only the user can read, and returns the file's path.
 func (l *Login) Write() (path string, err error) {
 	if path, err = loginPath(); err != nil {
 		return "", err
@@ -81,7 +81,7 @@ func (l *Login) Write() (path string, err error) {
 	return path, err
 }
 
-// Forget removes what gavel login remembered. It reports whether there was anything.
+// Forget deletes the login that gavel login saved. It reports whether there was one.
 func Forget() (bool, error) {
 	path, err := loginPath()
 	if err != nil {

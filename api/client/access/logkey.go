@@ -15,7 +15,8 @@ import (
 // decrypts its logs.
 const LogKeySuffix = "-log"
 
-// LogKeyAt reads the key that opens an account's logs, or makes it.
+// LogKeyAt reads the key that decrypts an account's build logs from path. If the file does not exist, LogKeyAt
+// generates a key and writes it there.
 func LogKeyAt(path string) (*seal.PrivateKey, error) {
 	k, err := seal.ReadKey(path)
 	if !errors.Is(err, fs.ErrNotExist) {

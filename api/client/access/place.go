@@ -14,32 +14,34 @@ import (
 	"gavel/internal/base/recoveryids"
 )
 
-// Place is where a farm is: a directory of this machine, or addresses.
+// Place is the location of a farm: either a directory on this machine, or the addresses of its coordinators.
 type Place struct {
 	// Dir is the farm's directory; empty if the farm is named by addresses.
 	Dir farmdir.Dir
-	// Addresses are HOST:PORT of coordinators.
+	// Addresses lists the coordinators, as HOST:PORT.
 	Addresses []string
-	// Cluster is the farm's id, if gavel login remembered it; zero otherwise.
+	// Cluster is the farm's id, if gavel login saved it or a worker's configuration names it. Otherwise it is zero.
 	Cluster [32]byte
-	// Recoveries are accepted besides those of gavel cluster accept, such as the one in an invitation.
+	// Recoveries are the ids of disaster recoveries that the client accepts in addition to those accepted with gavel
+	// cluster accept. An invitation, for example, can carry such an id.
 	Recoveries [][32]byte
-	// Key is the key that gavel login remembered for this farm; empty otherwise.
+	// Key is the key that gavel login saved for this farm, or empty if there is none.
 	Key string
-	// LoginErr says why it is unknown what gavel login remembered. It matters only to those who
-	// need that: a farm that was named needs it no more than its key does.
+	// LoginErr is the error from reading the saved login. It matters only if the caller needs that login, which is not the
+	// case if the user has named both the farm and the key.
 	LoginErr error
 	// NoProxy says that the addresses are reached without HTTPS_PROXY, as a coordinator reaches them.
 	NoProxy bool
-	// Named says that --farm named the farm.
+	// Named is true if the farm was given with the --farm flag.
 	Named bool
-	// WorkerKey is the key of the worker by whose directory the farm was named; empty otherwise. Only --key comes before it.
+	// WorkerKey is the worker's key if the farm was given as a worker's directory, and empty otherwise. Only --key takes
+	// precedence over it.
 	WorkerKey string
 	workerDir string
 }
 
-// Locate finds the farm that a user means: that of --farm, else of $GAVEL_FARM, else ./farm, else
-// that of gavel login. A worker's directory stands for the worker's farm and key.
+// Locate finds the farm that a user means. It tries, in order: the value of the --farm flag, $GAVEL_FARM, ./farm, and
+// the farm that gavel login saved. A worker's directory selects that worker's farm and key.
 func Locate(flag string) (*Place, error) {
 	named := farmdir.Named(flag)
 	p := &Place{Named: flag != "", Addresses: farmdir.Addresses(named)}
@@ -68,12 +70,12 @@ func Locate(flag string) (*Place, error) {
 	return p, err
 }
 
-// String is how the farm was named.
+// String returns the farm's directory or addresses, as the user named them.
 func (p *Place) String() string {
 	return cmp.Or(p.workerDir, string(p.Dir), strings.Join(p.Addresses, ","))
 }
 
-// Keep is the directory in which attestations of a farm are kept that is named by its addresses.
+// Keep returns the local directory in which attestations are saved for a farm that is reached by its addresses.
 func Keep(cluster [32]byte) farmdir.Dir {
 	data := cmp.Or(recoveryids.UserDir(), filepath.Join(os.TempDir(), fmt.Sprintf("gavel-%d", os.Getuid()), "gavel"))
 	return farmdir.Dir(filepath.Join(data, hex.EncodeToString(cluster[:8])))

@@ -14,7 +14,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// followWorker makes p the place of a worker's farm, if p.Dir has a worker's configuration and no farm.
+// followWorker points p at a worker's farm and key, if p.Dir is a worker's directory and not a farm's.
 func (p *Place) followWorker() error {
 	dir, path := string(p.Dir), p.Dir.Node("worker.json")
 	if _, err := os.Stat(p.Dir.File()); !errors.Is(err, fs.ErrNotExist) { // a farm, or an error that reading the farm explains

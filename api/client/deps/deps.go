@@ -23,13 +23,13 @@ import (
 	"gavel/verify/attest"
 )
 
-// Root is where a build sees the directory of all packages.
+// Root is the directory in which a build finds all downloaded packages.
 const Root = "/build/" + attest.DependenciesDir
 
-// None is the name that stands for no lock file.
+// None is the value of --lock that selects no lock file.
 const None = "none"
 
-// Observer gets reports while packages are brought. Both functions may be nil.
+// Observer receives messages and progress while packages are downloaded. Both functions may be nil.
 type Observer struct {
 	Say    func(format string, args ...any)
 	Moving func(fetch.Progress)
@@ -41,11 +41,11 @@ func (o *Observer) say(format string, args ...any) {
 	}
 }
 
-// Set is what lock files brought.
+// Set holds the packages and support files that were fetched for a build's lock files.
 type Set struct {
-	// Env are variables by which the tools find it, sorted by name.
+	// Env lists the environment variables that point the build's tools at the packages, sorted by name.
 	Env []attest.EnvVar
-	// Packages are the packages in it, sorted by URL.
+	// Packages lists the packages in the set, sorted by package URL.
 	Packages []attest.Dependency
 
 	entries []tree.Entry
@@ -55,7 +55,7 @@ type Set struct {
 	git     fetch.Repositories
 }
 
-// CacheDir returns where downloaded packages are kept for the next build.
+// CacheDir returns the directory in which downloaded packages are cached between builds.
 func CacheDir() (string, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -64,7 +64,8 @@ func CacheDir() (string, error) {
 	return filepath.Join(dir, "gavel", "packages"), nil
 }
 
-// Check returns the paths of lock files in dir, cleaned. It refuses what is no lock file.
+// Check validates the lock file names that the user gave, and returns them as clean paths relative to dir. It returns
+// an error for a name that is not a supported lock file.
 func Check(dir string, given []string) ([]string, error) {
 	var out []string
 	for _, name := range given {
@@ -98,7 +99,8 @@ func Check(dir string, given []string) ([]string, error) {
 	return out, nil
 }
 
-// locksIn returns the lock files in a directory, those of one tool for each family.
+// locksIn returns the lock files in the subdirectory `below` of dir. If several tools of one family have lock files
+// there, such as npm and Yarn, it returns only those of the first tool.
 func locksIn(dir, below string) (out []string) {
 	found := map[string]bool{}
 	for _, t := range tools {
@@ -119,13 +121,13 @@ func absolute(dir string) string {
 	return dir
 }
 
-// Bring reads lock files and downloads what they name. locks are paths in dir that Check returned.
-// Its errors are refusals.
+// Bring reads lock files and downloads the packages that they list. locks are paths in dir, as returned by Check. Its
+// errors are refusals (see package refusal), which mean that nothing was submitted.
 func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, o Observer) (*Set, error) {
 	return BringWith(ctx, web, dir, locks, "", o)
 }
 
-// BringWith is Bring for a build that also gets a release of Go, unless toolchain is "".
+// BringWith is like Bring, but also downloads the Go release that toolchain names, unless toolchain is "".
 func BringWith(ctx context.Context, web *fetch.Client, dir string, locks []string, toolchain string, o Observer) (*Set, error) {
 	s := &Set{open: map[cas.Digest]func() (io.ReadCloser, error){}, web: web, env: map[string]string{}}
 	if err := s.bring(ctx, dir, locks, toolchain, o); err != nil {
@@ -144,7 +146,7 @@ func BringWith(ctx context.Context, web *fetch.Client, dir string, locks []strin
 	return s, nil
 }
 
-// Toolchain returns the release of Go that a build's variables name, or "".
+// Toolchain returns the Go release that GOTOOLCHAIN names in a build's environment, or "".
 func Toolchain(env []attest.EnvVar) string {
 	for _, v := range env {
 		if v.Name == "GOTOOLCHAIN" && golang.IsRelease(v.Value) {
@@ -180,7 +182,7 @@ func (s *Set) bring(ctx context.Context, dir string, locks []string, toolchain s
 	return s.include(ctx, "git", s.git.Wanted(path.Join(Root, "git")), o)
 }
 
-// include downloads what the lock files of one family want, and adds it.
+// include downloads the files that the lock files of one tool family need, and adds them to the set.
 func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, o Observer) error {
 	for _, note := range wanted.Notes {
 		o.say("%s", note)
@@ -220,7 +222,8 @@ func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, 
 	return nil
 }
 
-// leftOut names the optional files that Fetch did not return. got has the order of files.
+// leftOut returns a message that names the optional files that Fetch did not return. got must be in the same order as
+// files.
 func leftOut(files []*fetch.File, got []fetch.Got) string {
 	var labels []string
 	for _, f := range files {
@@ -233,7 +236,8 @@ func leftOut(files []*fetch.File, got []fetch.Got) string {
 	return fmt.Sprintf("the build does not get %s, because the download failed. The project's own packages compile without it", words.Paths(labels))
 }
 
-// unique removes files that several lock files name. It refuses two that would have one place.
+// unique removes duplicates of files that several lock files list. It returns an error if two files with different
+// hashes would have the same path in the build.
 func unique(files []*fetch.File) ([]*fetch.File, error) {
 	var out []*fetch.File
 	seen := map[string]*fetch.File{}
@@ -251,7 +255,7 @@ func unique(files []*fetch.File) ([]*fetch.File, error) {
 	return out, nil
 }
 
-// take adds files that are in the cache, and says how much that is.
+// take adds fetched files to the set, and reports the number and size of their packages to o.
 func (s *Set) take(family string, got []fetch.Got, o Observer) {
 	var packages, fresh int
 	var size int64
@@ -289,11 +293,12 @@ func (s *Set) add(family, p string, d cas.Digest, open func() (io.ReadCloser, er
 // Entries lists the files, sorted by their paths below Root.
 func (s *Set) Entries() []tree.Entry { return s.entries }
 
-// Empty reports whether there is nothing to put beside the inputs.
+// Empty reports whether the set has no files.
 func (s *Set) Empty() bool { return len(s.entries) == 0 }
 
-// Apply changes an action so that its tools find the packages. given are the variables that the user set,
-// which count more, but for lists: those get both values.
+// Apply changes an action so that its tools find the packages. given are the environment variables that the user set,
+// and they override the set's variables. The list variables NODE_OPTIONS and PYTHONPATH are an exception: they get both
+// values.
 func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
 	for _, v := range s.Env {
 		same := func(other attest.EnvVar) bool { return other.Name == v.Name }
@@ -310,8 +315,8 @@ func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
 	}
 }
 
-// Upload stores what the farm does not have yet, and returns the digest of the directory. report is
-// called one call at a time.
+// Upload uploads the files of the set that the farm does not have yet, and returns the digest of their directory.
+// report is never called concurrently.
 func (s *Set) Upload(ctx context.Context, to cas.Uploader, report func(tree.Progress)) (root cas.Digest, totals tree.Totals, err error) {
 	root, lists, err := tree.Directories(s.entries)
 	if err != nil {
@@ -356,13 +361,14 @@ func (s *Set) Upload(ctx context.Context, to cas.Uploader, report func(tree.Prog
 	return root, totals, nil
 }
 
-// checked reads a file and fails if its content is another than its name in the cache says.
+// checked reads a cached file, and fails if the content does not match the file's digest.
 type checked struct {
 	io.Reader
 	io.Closer
 }
 
-// explain removes damaged files from the cache, so that the next call downloads them again.
+// explain returns the error to report for a failed upload. After a digest mismatch it also removes the damaged files
+// from the cache, so that the next call downloads them again.
 func (s *Set) explain(err error) error {
 	if !errors.Is(err, cas.ErrDigestMismatch) {
 		return fmt.Errorf("uploading packages: %w", err)

@@ -18,11 +18,11 @@ import (
 type File struct {
 	URL string
 	Sum fetch.Sum // a SHA-256
-	// Path is its place in the directory to build.
+	// Path is the file's path in the directory to build.
 	Path string
 }
 
-// Here is such a file on this machine.
+// Here is a File that has been downloaded to this machine.
 type Here struct {
 	Path    string // its place in the directory to build
 	Local   string
@@ -30,8 +30,8 @@ type Here struct {
 	Package attest.Dependency
 }
 
-// ParseFile reads "URL=sha256:HEX", with or without "=PATH" behind it. Without a path the file has
-// the name that it has in the URL.
+// ParseFile parses "URL=sha256:HEX" or "URL=sha256:HEX=PATH". Without PATH, the file gets the last element of the URL's
+// path as its name.
 func ParseFile(text string) (File, error) {
 	bad := func(format string, args ...any) (File, error) {
 		return File{}, refusal.Malformed("--fetch %.300s: %s. Want URL=sha256:HEX or URL=sha256:HEX=PATH", fetch.Shown(text), fmt.Sprintf(format, args...))
@@ -64,7 +64,7 @@ func ParseFile(text string) (File, error) {
 	return f, nil
 }
 
-// Files brings files to this machine.
+// Files downloads the listed files into the local cache, and verifies their hashes.
 func Files(ctx context.Context, web *fetch.Client, list []File, o Observer) ([]Here, error) {
 	wanted := make([]*fetch.File, len(list))
 	for i, f := range list {

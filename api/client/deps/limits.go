@@ -1,4 +1,5 @@
 package deps
 
-// maxShells limits how deep a command's shells are looked into.
+// maxShells limits how many nested shells and wrappers, such as sh -c or env, are searched for the programs that a
+// command starts.
 const maxShells = 8

@@ -23,15 +23,17 @@ import (
 	"gavel/verify/typed"
 )
 
-// tool is a program that brings packages with it by a lock file.
+// tool describes a package manager or build tool that installs the packages listed in a lock file.
 type tool struct {
-	// family names the reader, and its directory beside the inputs.
+	// family is the tool's key in `readers`. It is also the name of the directory in which the build finds the tool's
+	// packages.
 	family string
-	// locks are patterns for its lock files. If several match in one directory, the first counts.
+	// locks are glob patterns for the tool's lock files. If several patterns match in one directory, the first is used.
 	locks []string
-	// other are names that the user may give for the lock file beside them.
+	// other lists further file names, such as go.mod, that the user may give in place of the lock file in the same
+	// directory.
 	other []string
-	// commands are programs that need the packages.
+	// commands are the names of the programs that need the tool's packages.
 	commands []string
 }
 
@@ -47,12 +49,12 @@ var tools = []tool{
 	{"meson", []string{"subprojects/*.wrap", "*.wrap"}, nil, []string{"meson"}},
 }
 
-// readers read the lock files of each family. See fetch.Wanted.
+// readers maps each tool family to the function that parses its lock files. See fetch.Wanted.
 var readers = map[string]func(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error){
 	"go": golang.Read, "npm": npm.Read, "cargo": cargo.Read, "python": python.Read, "meson": meson.Read,
 }
 
-// familyOf returns the family of a lock file, or "".
+// familyOf returns the tool family of a lock file, such as "go" or "npm", or "" if the file is not a known lock file.
 func familyOf(lock string) string {
 	for _, t := range tools {
 		for _, pattern := range slices.Concat(t.locks, t.other) {
@@ -64,7 +66,7 @@ func familyOf(lock string) string {
 	return ""
 }
 
-// Known lists the names of lock files, for messages.
+// Known returns the names of the supported lock files, as text for messages.
 func Known() string {
 	var names []string
 	for _, t := range tools {
@@ -73,15 +75,16 @@ func Known() string {
 	return typed.Choice(names)
 }
 
-// Find returns the lock files at the top of dir that belong to the tools of a command, as in
-// go build and sh -c 'npm ci && npm run build'. Go and cargo count also if a Makefile or a script of
-// the command calls them.
+// Find returns the lock files at the top of dir that belong to the tools that a command starts. For example, it finds
+// go.sum for go build, and package-lock.json for sh -c 'npm ci && npm run build'. The lock files of Go and cargo are
+// also returned if the command's Makefile or script calls those tools.
 func Find(dir string, command []string) []string {
 	locks, _, _ := find(dir, command)
 	return locks
 }
 
-// LeftOut tells a user which lock files Find leaves out although the command may want them, or returns "".
+// LeftOut returns a message that names the lock files that Find omits although the command may need them. It returns ""
+// if there are none.
 func LeftOut(dir string, command []string) string {
 	locks, maybe, unpinned := find(dir, command)
 	var advice []string
@@ -94,8 +97,9 @@ func LeftOut(dir string, command []string) string {
 	return strings.Join(advice, "; ")
 }
 
-// find also returns the lock files of other tools that a Makefile or a script calls, which often serve other
-// targets such as documentation, and the wraps that pin nothing.
+// find returns the same lock files as Find, and two lists of files that Find omits. `maybe` has the lock files of other
+// tools that a Makefile or a script calls; these often serve other targets, such as documentation. `unpinned` has the
+// Meson wrap files that pin no hash or commit.
 func find(dir string, command []string) (locks, maybe, unpinned []string) {
 	programs := started(command, 0)
 	var inner []string
@@ -136,8 +140,8 @@ func regularFiles(dir, pattern string) []string {
 	})
 }
 
-// called returns the words of the file that a program runs, if it is make or a script in dir. Comments are
-// left out, and $(GO) counts as go.
+// called returns the words of the Makefile in dir if program is make, or of the script if program is a script in dir.
+// It skips comments, and treats $(GO) as go.
 func called(dir, program string) (out []string) {
 	names := []string{program}
 	if name := path.Base(program); name == "make" || name == "gmake" {
@@ -161,7 +165,7 @@ func called(dir, program string) (out []string) {
 	return out
 }
 
-// needless reports whether a tool is started in a way that installs nothing from its lock file.
+// needless reports whether a tool's arguments show that it installs nothing from its lock file.
 func needless(name string, args []string) bool {
 	switch name {
 	case "uv", "poetry":
@@ -173,7 +177,7 @@ func needless(name string, args []string) bool {
 	return false
 }
 
-// started returns the programs and scripts that a command starts, as far as it shows them.
+// started returns the programs and scripts that a command starts, as far as its arguments show.
 func started(command []string, depth int) []string {
 	for len(command) > 0 && (strings.Contains(command[0], "=") && !strings.HasPrefix(command[0], "=") || strings.HasPrefix(command[0], "-")) {
 		command = command[1:] // a variable or an option of env
@@ -202,7 +206,7 @@ func started(command []string, depth int) []string {
 	return command[:1]
 }
 
-// scripted returns the names of the programs in a shell script.
+// scripted returns the names of the programs that a shell script calls.
 func scripted(text string, depth int) (out []string) {
 	f, err := syntax.NewParser().Parse(strings.NewReader(text), "")
 	if err != nil {

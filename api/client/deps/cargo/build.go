@@ -11,10 +11,11 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// replicasDir is below CARGO_HOME, where cargo itself uses other names.
+// replicasDir is the subdirectory of CARGO_HOME that holds the local copies of registries. Cargo itself does not use
+// this name.
 const replicasDir = "sources"
 
-// build is what cargo finds in the build.
+// build collects the cargo configuration, environment variables and local registries that a build gets.
 type build struct {
 	base     string // name of CARGO_HOME's directory; paths in its settings are relative to the parent
 	settings buildSettings
@@ -23,10 +24,11 @@ type build struct {
 	attached map[string]*replica // what replaces a source, by its name in settings
 }
 
-// buildSettings are the config.toml in CARGO_HOME. The project's own settings count more.
+// buildSettings is the content of the config.toml in the build's CARGO_HOME. The project's own settings take precedence
+// over it.
 type buildSettings struct {
-	// Offline makes cargo say at once that something is missing. Otherwise it asks for it again
-	// and again.
+	// Net is the [net] table. Its Offline key makes cargo fail immediately if a crate is missing, instead of retrying the
+	// download many times.
 	Net struct {
 		Offline bool `toml:"offline"`
 		ByGit   bool `toml:"git-fetch-with-cli,omitempty"`
@@ -40,10 +42,11 @@ func newBuild(base string) *build {
 	return b
 }
 
-// replace returns what stands for the source of a crate in the build, and has cargo use it. The
-// project's settings may replace the source too, and count more than those made here. So all sources on
-// their route are replaced: the last one for commands that start where the project's settings count,
-// and the others for those that start elsewhere.
+// replace returns the local replica that replaces a crate's source in the build, and configures cargo to use it.
+//
+// The project's settings may replace the same source, and they take precedence over the generated ones. So every source
+// in their replace-with chain is replaced. The last source serves commands that start where the project's settings
+// apply, and the others serve commands that start elsewhere.
 func (b *build) replace(c *crate, project *settings, inBuild *route, k kind) (*replica, error) {
 	names := inBuild.names
 	if len(names) == 0 {
@@ -76,8 +79,9 @@ func (b *build) replace(c *crate, project *settings, inBuild *route, k kind) (*r
 	return r, nil
 }
 
-// elsewhere returns a source as the project's settings have it. Cargo wants a place for each source,
-// and no place twice. Paths of this machine mean nothing in the build, so nowhere stands for them.
+// elsewhere returns the project's [source.NAME] table in a form that is valid in the build. Cargo requires a location
+// for each source, and no location twice. Paths of this machine do not exist in the build, so they are replaced by the
+// placeholder path `nowhere`.
 func (s *settings) elsewhere(name, nowhere string) sourceTable {
 	var t sourceTable
 	if has := s.Source[name]; has != nil {
@@ -109,7 +113,7 @@ func (b *build) newReplica(of string, k kind) *replica {
 	return r
 }
 
-// plainName returns the name of a source, or the host in its URL, as the name of a directory.
+// plainName converts the name of a source, or the host in its URL, to a valid directory name.
 func plainName(name string) string {
 	if _, rest, ok := strings.Cut(name, "://"); ok {
 		name, _, _ = strings.Cut(rest, "/")
@@ -123,8 +127,8 @@ func plainName(name string) string {
 	}, name)
 }
 
-// know tells cargo the names that the user's settings have for a registry, because Cargo.toml uses
-// them. Those in the project's settings come along with it.
+// know passes the user's names for a registry to cargo in the build, through environment variables, because Cargo.toml
+// refers to the registry by name. Names in the project's own settings are uploaded with the project.
 func (b *build) know(user, project *settings, of source) {
 	if of == cratesIO {
 		return
@@ -136,7 +140,7 @@ func (b *build) know(user, project *settings, of source) {
 	}
 }
 
-// index makes the indexes of the local registries.
+// index generates the index files of all local registries, and returns their contents by path.
 func (b *build) index(got []fetch.Got) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, r := range b.replicas {
@@ -147,7 +151,7 @@ func (b *build) index(got []fetch.Got) (map[string][]byte, error) {
 	return out, nil
 }
 
-// written returns the settings as a file.
+// written returns the content of the build's config.toml.
 func (b *build) written() ([]byte, error) {
 	text, err := toml.Marshal(b.settings)
 	if err != nil {

@@ -8,12 +8,12 @@ import (
 
 const registriesPrefix = "CARGO_REGISTRIES_"
 
-// variable is the name of the environment variable for a key of [registries.NAME].
+// variable returns the name of the environment variable that sets a key of [registries.NAME].
 func variable(name, key string) string {
 	return registriesPrefix + strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToUpper(name)) + "_" + key
 }
 
-// environment adds what variables say, which counts more than all files.
+// environment adds the settings from cargo's environment variables, which take precedence over all files.
 func (s *settings) environment() error {
 	for _, entry := range os.Environ() {
 		key, value, _ := strings.Cut(entry, "=")
@@ -46,8 +46,8 @@ func (s *settings) environment() error {
 	return err
 }
 
-// setIndex sets the index of the registry whose variables have this name. It may have another one in
-// files: those of my-registry are called MY_REGISTRY.
+// setIndex sets the index URL of a registry. name is the registry's name as environment variables spell it, which may
+// differ from its name in files: my-registry is spelled MY_REGISTRY.
 func (s *settings) setIndex(name, index string) {
 	found := false
 	for known, r := range s.Registries {

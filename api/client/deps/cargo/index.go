@@ -24,7 +24,7 @@ type entry struct {
 	Format      int                 `json:"v,omitempty"`
 }
 
-// need is a dependency in an index.
+// need is one dependency of a crate, as a registry's index lists it.
 type need struct {
 	Name     string   `json:"name"` // by which the crate calls it
 	Wanted   string   `json:"req"`
@@ -37,7 +37,7 @@ type need struct {
 	Package  *string  `json:"package"`  // its own name, if Name is another
 }
 
-// indexPath is where an index has the versions of a crate.
+// indexPath returns the path of the file in a registry's index that lists the versions of a crate.
 func indexPath(name string) string {
 	name = strings.ToLower(name)
 	return indexPrefix(name) + "/" + name
@@ -53,10 +53,11 @@ func indexPrefix(name string) string {
 	return name[:2] + "/" + name[2:4]
 }
 
-// rustVersion is how an index can have it. Old cargos published others, which cargo now refuses.
+// rustVersion matches the rust-version values that are valid in an index. Old versions of cargo published other forms,
+// which current cargo refuses.
 var rustVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+){0,2}$`)
 
-// indexed returns the line for a crate, as the index of its registry has it.
+// indexed returns the line that describes a crate in the index of its registry.
 func (m *manifest) indexed(c *crate) ([]byte, error) {
 	if m.Package.Name != c.name || m.Package.Version != c.version {
 		return nil, fmt.Errorf("its Cargo.toml describes a different crate, %.100q", m.Package.Name+" "+m.Package.Version)
@@ -92,7 +93,8 @@ func isNewFeature(part string) bool {
 	return strings.HasPrefix(part, "dep:") || strings.Contains(part, "?/")
 }
 
-// need adds the dependencies for a target, or for all of them if it is empty.
+// need adds the dependencies in `all` to the index entry. target is the platform to which they apply; "" means all
+// platforms.
 func (e *entry) need(all needs, target string, c *crate) error {
 	for _, group := range []struct {
 		kind  string
@@ -113,7 +115,7 @@ func (e *entry) need(all needs, target string, c *crate) error {
 	return nil
 }
 
-// readNeed reads a dependency of a crate.
+// readNeed converts one dependency from a crate's Cargo.toml to its form in a registry index.
 func readNeed(name string, value any, c *crate) (*need, error) {
 	n := &need{Name: name, Features: []string{}, Default: true}
 	registry, address := cratesIO, cratesIO.at

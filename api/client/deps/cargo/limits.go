@@ -1,14 +1,14 @@
 package cargo
 
 const (
-	// maxTextBytes limits a lock file, a file of settings, and a crate's Cargo.toml. The largest
-	// lock files name some thousand crates, with 300 bytes each.
+	// maxTextBytes limits the size of a lock file, a settings file, or a crate's Cargo.toml. The largest lock files list a
+	// few thousand crates, at 300 bytes each.
 	maxTextBytes = 8 << 20
-	// maxIndexConfigBytes is far more than the config.json of a registry has.
+	// maxIndexConfigBytes limits the size of a registry's config.json. Real files are far smaller.
 	maxIndexConfigBytes = 1 << 20
-	// maxUnpackedBytes limits how far a crate is unpacked to find its Cargo.toml. Cargo itself
-	// unpacks no more.
+	// maxUnpackedBytes limits how much of a crate is unpacked to find its Cargo.toml. Cargo itself unpacks no more than
+	// this.
 	maxUnpackedBytes = 512 << 20
-	// maxIncludes limits how deeply files of settings include each other.
+	// maxIncludes limits the nesting depth of settings files that include each other.
 	maxIncludes = 16
 )

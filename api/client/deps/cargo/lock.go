@@ -11,7 +11,7 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// crate is a package that a lock file names and that is not the project's own.
+// crate is an external package that a lock file lists, as opposed to a package of the project itself.
 type crate struct {
 	name, version string
 	from          source
@@ -23,16 +23,16 @@ type crate struct {
 	unused        bool     // it is a patch that no package needs
 }
 
-// failed says of an error that it is about this crate.
+// failed prefixes err with the names of the lock file and the crate.
 func (c *crate) failed(err error) error {
 	return fmt.Errorf("%s names %s: %w", c.lock, c.label(), err)
 }
 
-// address returns the URL of the crate's registry to the letter, because cargo compares it so when it
-// checks whether the lock file is up to date.
+// address returns the URL of the crate's registry exactly as the lock file spells it. Cargo compares the exact text
+// when it checks whether the lock file is up to date.
 func (c *crate) address() string { return strings.TrimPrefix(c.source, string(gitIndex)+"+") }
 
-// table returns the keys by which settings name the crate's source.
+// table returns the [source.NAME] table that identifies the crate's source in cargo's settings.
 func (c *crate) table() sourceTable {
 	if c.from.kind != git {
 		return sourceTable{Registry: c.address()}
@@ -51,10 +51,11 @@ func (c *crate) table() sourceTable {
 
 func (c *crate) label() string { return c.name + " " + c.version }
 
-// stem is the name of a crate's file without its ending, and of the directory in it.
+// stem returns NAME-VERSION. That is the name of the crate's file without its extension, and of the directory inside
+// that file.
 func (c *crate) stem() string { return c.name + "-" + c.version }
 
-// needed returns the crate that the lock file has for a dependency of this one, or nil.
+// needed returns the crate to which the lock file resolves c's dependency `name`, or nil.
 func (c *crate) needed(name string) *crate {
 	for _, need := range c.needs {
 		words := strings.Fields(need)
@@ -87,14 +88,15 @@ type lockPackage struct {
 	Dependencies []string `toml:"dependencies"`
 }
 
-// Names and versions become parts of paths and URLs, so only those that cargo allows are read.
+// These patterns match the crate names and versions that cargo allows. Others are refused, because names and versions
+// become parts of paths and URLs.
 var (
 	crateName    = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
 	crateVersion = regexp.MustCompile(`^[0-9]+\.[0-9]+\.[0-9]+(-[A-Za-z0-9.-]+)?(\+[A-Za-z0-9.-]+)?$`)
 )
 
-// readLock returns the crates of a lock file that are not the project's own. Those from git have no
-// hash. name is the file as the user wrote it.
+// readLock returns the external crates that a lock file lists. Crates from git have no hash. name is the lock file's
+// path as the user wrote it.
 func readLock(path, name string) ([]*crate, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -138,7 +140,8 @@ func parseLock(text io.Reader, name string) ([]*crate, error) {
 	return out, nil
 }
 
-// identity checks who a package is. It returns nil for one of the project.
+// identity validates a package's name, version and source, and returns it as a crate without a hash. It returns nil for
+// a package of the project itself.
 func (p *lockPackage) identity() (*crate, error) {
 	if p.Source == "" {
 		return nil, nil
@@ -154,8 +157,8 @@ func (p *lockPackage) identity() (*crate, error) {
 	return c, nil
 }
 
-// crate returns a package with its hash, or nil for one of the project. sums are the hashes that stand
-// apart from the packages.
+// crate returns the package as a crate with its hash, or nil for a package of the project itself. sums is the lock
+// file's [metadata] table, in which version 1 of the format stores the hashes.
 func (p *lockPackage) crate(sums map[string]string) (*crate, error) {
 	c, err := p.identity()
 	if err != nil || c == nil || c.from.kind == git {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// manifest is what a crate's Cargo.toml says of other crates and to them. Published ones have no
-// inheritance from a workspace any more.
+// manifest holds the parts of a crate's Cargo.toml that a registry index needs: the package's identity, its features
+// and its dependencies. Published crates inherit nothing from a workspace.
 type manifest struct {
 	Package  packageTable `toml:"package"`
 	Project  packageTable `toml:"project"` // the old name of package
@@ -27,7 +27,7 @@ type packageTable struct {
 	RustVersion string `toml:"rust-version"`
 }
 
-// needs are tables of dependencies. Each entry is a version, or a table.
+// needs holds the dependency tables of a Cargo.toml. Each entry is a version string or a table.
 type needs struct {
 	Normal   map[string]any `toml:"dependencies"`
 	Build    map[string]any `toml:"build-dependencies"`
@@ -36,7 +36,7 @@ type needs struct {
 	OldDev   map[string]any `toml:"dev_dependencies"`
 }
 
-// readManifest reads the Cargo.toml in a crate's file, which lies below the directory stem.
+// readManifest reads the file stem/Cargo.toml from the crate archive at path.
 func readManifest(path, stem string) (*manifest, error) {
 	f, err := os.Open(path)
 	if err != nil {

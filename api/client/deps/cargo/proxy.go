@@ -11,8 +11,8 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// via returns how URLs are reached. As for cargo, the proxy of git's settings counts if its own name
-// none, and hosts in NO_PROXY are reached without one.
+// via returns a function that gives the proxy and the CA file for a URL. Like cargo, it uses the proxy from git's
+// settings if cargo's settings name none, and no proxy for hosts in NO_PROXY.
 func (s *settings) via(ctx context.Context) func(address string) fetch.Via {
 	proxy := s.HTTP.Proxy
 	if proxy == "" {

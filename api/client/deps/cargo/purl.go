@@ -18,5 +18,5 @@ func (c *crate) url() string {
 	return out + "?repository_url=" + escape(c.from.String())
 }
 
-// escape escapes all that the specification of package URLs wants escaped. It allows colons.
+// escape percent-encodes s as the package URL specification requires. Colons stay unescaped.
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "%3A", ":") }

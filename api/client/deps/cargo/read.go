@@ -36,7 +36,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	return r.wanted(at)
 }
 
-// reader collects what the lock files of one project want.
+// reader collects the files, commits and settings that the lock files of one project need.
 type reader struct {
 	web        *fetch.Client
 	root, home string
@@ -53,7 +53,7 @@ func (r *reader) note(format string, args ...any) {
 	}
 }
 
-// read adds what one lock file names.
+// read adds the crates that one lock file lists.
 func (r *reader) read(ctx context.Context, name string) error {
 	place := filepath.Join(r.root, filepath.FromSlash(name))
 	crates, err := readLock(place, name)
@@ -83,7 +83,7 @@ func (r *reader) read(ctx context.Context, name string) error {
 	return nil
 }
 
-// wanted returns what was collected.
+// wanted returns the collected files, commits and settings as a fetch.Wanted.
 func (r *reader) wanted(at string) (*fetch.Wanted, error) {
 	if len(r.files)+len(r.commits)+len(r.build.env) == 0 {
 		return &fetch.Wanted{Notes: r.notes}, nil

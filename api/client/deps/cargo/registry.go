@@ -11,10 +11,11 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// cratesIODownloads is where crates.io has its files. Its index says so too, but need not be asked.
+// cratesIODownloads is the base URL of crate files on crates.io. The index of crates.io gives the same URL, so this
+// constant saves a request.
 const cratesIODownloads = "https://static.crates.io/crates"
 
-// downloads is how the files of a registry are downloaded.
+// downloads holds the URL template, credentials and proxy settings for downloading crates from one registry.
 type downloads struct {
 	template string // URL, or one with markers for name, version and hash
 	header   http.Header
@@ -35,7 +36,7 @@ func (d *downloads) sourceOf(c *crate) fetch.Source {
 	return fetch.Source{URL: address, Header: d.header, Via: d.via(address)}
 }
 
-// downloads asks a registry where its files are. It sends a token only if the registry wants one.
+// downloads asks a registry for the download URL of its crates. It sends a token only if the registry requires one.
 func (s *settings) downloads(ctx context.Context, web *fetch.Client, at source) (*downloads, error) {
 	via := s.via(ctx)
 	if at == cratesIO {

@@ -7,8 +7,8 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// replica stands for a source in the build. It is a local registry with the crates as they were
-// published, or a directory with unpacked ones.
+// replica is a local copy that replaces a source of crates in the build. It is either a local registry with the crates
+// as they were published, or a directory of unpacked crates.
 type replica struct {
 	name   string // of the replica's directory
 	kind   kind
@@ -16,13 +16,14 @@ type replica struct {
 	crates map[*fetch.File]*crate // of a local registry
 }
 
-// dir is the replica's directory in CARGO_HOME.
+// dir returns the replica's directory, relative to CARGO_HOME.
 func (r *replica) dir() string { return path.Join(replicasDir, r.name) }
 
-// source is the replica's name in cargo's settings. Projects have names of their own there.
+// source returns the replica's source name in cargo's settings. Its prefix avoids clashes with the source names that
+// projects define.
 func (r *replica) source() string { return "gavel-" + r.name }
 
-// add adds a file, unless another lock file has named it already.
+// add adds a file to the replica, unless another lock file has already added it.
 func (r *replica) add(f *fetch.File, c *crate) (added bool, err error) {
 	if has := r.places[f.Place]; has != nil {
 		if has.Sums[0] != f.Sums[0] {
@@ -35,7 +36,7 @@ func (r *replica) add(f *fetch.File, c *crate) (added bool, err error) {
 	return true, nil
 }
 
-// index returns the files of a local registry's index, by path in CARGO_HOME.
+// index generates the index files of a local registry, and stores them in `into` by their paths in CARGO_HOME.
 func (r *replica) index(got []fetch.Got, into map[string][]byte) error {
 	lines := map[*crate][]byte{}
 	for _, g := range got {

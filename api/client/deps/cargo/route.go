@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// cratesIOName is the name under which settings know crates.io.
+// cratesIOName is the name of crates.io in cargo's settings.
 const cratesIOName = "crates-io"
 
-// route is how settings replace a source.
+// route is the chain of replace-with settings that leads from a source to the place from which its crates really come.
 type route struct {
 	names []string // [source.NAME], each replaced with the next one; none: no table is about the source
 	end   source   // the place from which the crates come; its kind is empty if the last name is unknown
@@ -37,7 +37,7 @@ func (s *settings) route(from source) (*route, error) {
 	}
 }
 
-// named returns the name of the table that is about a source, or "".
+// named returns the NAME of the [source.NAME] table that describes a source, or "".
 func (s *settings) named(from source) (string, error) {
 	if from == cratesIO {
 		return cratesIOName, nil
@@ -52,8 +52,8 @@ func (s *settings) named(from source) (string, error) {
 	return "", nil
 }
 
-// place returns what a name stands for, which may also be that of a registry. The kind is empty if
-// the settings do not say it.
+// place returns the location of the source or registry with the given name. The result's kind is empty if the settings
+// give no location.
 func (s *settings) place(name string) (source, error) {
 	if t := s.Source[name]; t != nil {
 		at, err := t.place()
@@ -73,7 +73,8 @@ func (s *settings) place(name string) (source, error) {
 	return source{}, nil
 }
 
-// place returns the place that the table itself names. Its kind is empty if it names none.
+// place returns the location that the table itself gives, ignoring replace-with. The result's kind is empty if the
+// table gives none.
 func (t *sourceTable) place() (source, error) {
 	var all []source
 	if t.Registry != "" {

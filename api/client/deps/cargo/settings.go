@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// settings are what config.toml files say about where crates come from, with all paths absolute.
+// settings holds the parts of cargo's config.toml files that say where crates come from. All paths are absolute.
 type settings struct {
 	Include    any                      `toml:"include"`
 	Source     map[string]*sourceTable  `toml:"source"`
@@ -22,7 +22,7 @@ type settings struct {
 	} `toml:"http"`
 }
 
-// sourceTable is [source.NAME].
+// sourceTable is a [source.NAME] table of cargo's settings.
 type sourceTable struct {
 	ReplaceWith   string `toml:"replace-with,omitempty"`
 	Registry      string `toml:"registry,omitempty"`
@@ -34,7 +34,7 @@ type sourceTable struct {
 	Rev           string `toml:"rev,omitempty"`
 }
 
-// registryData is [registries.NAME].
+// registryData is a [registries.NAME] table of cargo's settings.
 type registryData struct {
 	Index    string `toml:"index"`
 	Token    string `toml:"token"`
@@ -56,9 +56,9 @@ func homeDir() (string, error) {
 	return filepath.Join(home, ".cargo"), nil
 }
 
-// userSettings are those that count for a cargo that is started in a directory of this machine. What
-// is nearer to it counts more, and variables of the environment count most. If root is a temporary copy, the
-// directories above it do not count, because any user of the machine can write there.
+// userSettings returns the settings that apply when cargo is started in dir on this machine. Files nearer to dir take
+// precedence, and environment variables override all files. If root is a temporary copy, the directories above it are
+// ignored, because any user of the machine can write there.
 func userSettings(dir, root, home string, temporary bool) (*settings, error) {
 	all := &settings{}
 	for at := dir; !temporary || below(at, root); at = filepath.Dir(at) {
@@ -80,7 +80,8 @@ func userSettings(dir, root, home string, temporary bool) (*settings, error) {
 	return stored, stored.environment()
 }
 
-// projectSettings are those that come along with the project, so that they count in the build too.
+// projectSettings returns the settings from the files inside the project. These files are uploaded, so they also apply
+// in the build.
 func projectSettings(dir, root string) (*settings, error) {
 	all := &settings{}
 	for at := dir; below(at, root); at = filepath.Dir(at) {
@@ -94,7 +95,7 @@ func projectSettings(dir, root string) (*settings, error) {
 	return all, nil
 }
 
-// read adds a file of settings, if there is one. Of NAME and NAME.toml, cargo reads the first.
+// read merges the settings file `name` in dir into s, if the file exists. Like cargo, it prefers NAME to NAME.toml.
 func (s *settings) read(dir, name string, trusted bool) error {
 	for _, name := range []string{name, name + ".toml"} {
 		path := filepath.Join(dir, name)
@@ -111,7 +112,7 @@ func (s *settings) read(dir, name string, trusted bool) error {
 	return nil
 }
 
-// readSettings reads one file and those that it includes, which count less.
+// readSettings reads one settings file and the files that it includes. The including file takes precedence.
 func readSettings(path string, trusted bool, depth int) (*settings, error) {
 	if depth > maxIncludes {
 		return nil, fmt.Errorf("%s is part of an include cycle", path)
@@ -147,7 +148,7 @@ type include struct {
 	optional bool
 }
 
-// includes reads include, which is a list of paths, or of tables with path and optional.
+// includes parses the include key, which is a list of paths, or of tables with the keys path and optional.
 func (s *settings) includes() ([]include, error) {
 	if s.Include == nil {
 		return nil, nil
@@ -174,7 +175,7 @@ func (s *settings) includes() ([]include, error) {
 	return out, nil
 }
 
-// resolve makes paths absolute. They are relative to the directory that has .cargo.
+// resolve makes the paths in s absolute. They are relative to base, the directory that contains .cargo.
 func (s *settings) resolve(base string, trusted bool) {
 	absolute := func(path *string) {
 		if *path != "" && !filepath.IsAbs(*path) {
@@ -194,7 +195,7 @@ func (s *settings) resolve(base string, trusted bool) {
 	}
 }
 
-// add adds settings that count less.
+// add copies from `less` the settings that s does not set.
 func (s *settings) add(less *settings) {
 	fill(&s.HTTP.Proxy, less.HTTP.Proxy)
 	fill(&s.HTTP.CAInfo, less.HTTP.CAInfo)

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// kind is a kind of place from which cargo takes crates. Its values are the beginnings of sources in
-// lock files, but the last two, which only settings have.
+// kind is the type of a source of crates. Lock files use the values gitIndex, sparse and git as prefixes of sources.
+// The values localRegistry and directory occur only in settings.
 type kind string
 
 const (
@@ -19,17 +19,17 @@ const (
 	directory     kind = "directory"
 )
 
-// source is a place from which cargo takes crates. Two that are equal are the same place.
+// source is a location from which cargo gets crates. Equal values mean the same location.
 type source struct {
 	kind kind
 	at   string // URL in the form that cargo compares, or absolute path
 	ref  string // of git: branch=main, tag=v1 or rev=1234; empty for the default branch
 }
 
-// cratesIO is the registry that counts if nothing else is said.
+// cratesIO is cargo's default registry, crates.io.
 var cratesIO = source{kind: gitIndex, at: "https://github.com/rust-lang/crates.io-index"}
 
-// cratesIOSparse is another index of the same registry.
+// cratesIOSparse is the URL of the sparse index of crates.io. It is treated as the same registry as cratesIO.
 const cratesIOSparse = "https://index.crates.io"
 
 // parseSource reads a source as lock files write it, such as
@@ -60,7 +60,7 @@ func parseSource(text string) (source, error) {
 	return source{}, fmt.Errorf("%.100q is not a valid cargo source", text)
 }
 
-// registryAt returns the registry whose index has a URL. Sparse ones begin with sparse+.
+// registryAt returns the registry whose index is at address. The address of a sparse index begins with sparse+.
 func registryAt(address string) (source, error) {
 	plain, isSparse := strings.CutPrefix(address, "sparse+")
 	u, err := parseURL(plain)
@@ -99,8 +99,8 @@ func parseURL(address string) (*url.URL, error) {
 	return u, nil
 }
 
-// canonical returns the URL of a git repository as cargo compares it: GitHub knows no capitals, and
-// a repository is the same with and without .git.
+// canonical normalises the URL of a git repository as cargo does before comparing it: GitHub paths become lower case,
+// and a trailing .git is removed.
 func canonical(u *url.URL) string {
 	c := *u
 	c.Path, c.RawPath = strings.TrimSuffix(c.Path, "/"), ""
@@ -111,7 +111,7 @@ func canonical(u *url.URL) string {
 	return c.String()
 }
 
-// String returns what messages call the source.
+// String returns the source's name for messages, without credentials.
 func (s source) String() string {
 	switch s.kind {
 	case localRegistry, directory:
@@ -128,7 +128,7 @@ func (s source) String() string {
 	return u.String()
 }
 
-// address is the URL as settings and lock files write it.
+// address returns the source's URL in the form that settings and lock files use.
 func (s source) address() string {
 	if s.kind == sparse {
 		return "sparse+" + s.at + "/"
@@ -136,7 +136,7 @@ func (s source) address() string {
 	return s.at
 }
 
-// below reports whether a path lies in a directory or is it. Both are absolute.
+// below reports whether path is dir or is inside dir. Both must be absolute.
 func below(path, dir string) bool {
 	rel, err := filepath.Rel(dir, path)
 	return err == nil && filepath.IsLocal(rel)

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// supply finds out how the crates of a lock file come into the build.
+// supply decides how the crates of one lock file get into the build, from the user's and the project's cargo settings.
 type supply struct {
 	*reader
 	user    *settings // which count here
@@ -62,8 +62,9 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 	return s.packed(ctx, here.end, crates, replica)
 }
 
-// fromGit adds crates of a git repository. Cargo finds them only by fetching, which it refuses offline, and
-// only the git program reads the settings that lead to the repository in the build.
+// fromGit adds crates from a git repository, and configures cargo to fetch them with the git program. Cargo gets such
+// crates only by fetching, which it refuses in offline mode. Only the git program reads the settings that redirect a
+// fetch to the build's local repository.
 func (s *supply) fromGit(crates []*crate) error {
 	for _, c := range crates {
 		commit, err := fetch.ParseCommit(c.source)
@@ -78,7 +79,7 @@ func (s *supply) fromGit(crates []*crate) error {
 	return nil
 }
 
-// own checks that the project has its crates itself, as after cargo vendor.
+// own checks that the project contains the directory from which its settings take crates, as after cargo vendor.
 func (s *supply) own(at source) error {
 	name, err := filepath.Rel(s.root, at.at)
 	if err != nil {
@@ -95,7 +96,7 @@ func (s *supply) own(at source) error {
 	return fmt.Errorf("the project's cargo settings say that the crate is in %s, which does not exist: run `%s`", name, how)
 }
 
-// packed adds the files of crates as registries have them.
+// packed adds crates as .crate archives, the form in which registries serve them.
 func (s *supply) packed(ctx context.Context, at source, crates []*crate, to *replica) error {
 	var files []*fetch.File
 	for _, c := range crates {
@@ -119,7 +120,7 @@ func (s *supply) packed(ctx context.Context, at source, crates []*crate, to *rep
 	return s.locate(ctx, at, files, to)
 }
 
-// locate says of files where they can be had, if they are not on this machine.
+// locate sets the URLs from which the files are downloaded if they are not on this machine.
 func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of *replica) error {
 	switch {
 	case at.kind == localRegistry:

@@ -12,7 +12,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// readFile reads a TOML file that cargo reads too.
+// readFile decodes one of cargo's TOML files into `into`.
 func readFile(path string, into any) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // errNoToken says that the settings have no token for a registry.
 var errNoToken = errors.New("your cargo settings have no token for this registry")
 
-// names returns the names under which the settings know a registry. The environment's come first.
+// names returns the names that the settings give to a registry. Names from environment variables come first.
 func (s *settings) names(at source) []string {
 	var out []string
 	for name, r := range s.Registries {
@@ -34,7 +34,7 @@ func (s *settings) names(at source) []string {
 	return out
 }
 
-// token returns what a registry wants as Authorization. The error wraps errNoToken if there is none.
+// token returns the value of the Authorization header for a registry. The error wraps errNoToken if there is none.
 func (s *settings) token(ctx context.Context, at source) (string, error) {
 	err := errNoToken
 	for _, name := range s.names(at) {
@@ -52,7 +52,7 @@ func (s *settings) token(ctx context.Context, at source) (string, error) {
 	return "", err
 }
 
-// providers returns the commands that know a registry's token, in the order in which cargo asks them.
+// providers returns the credential provider commands for a registry, in the order in which cargo tries them.
 func (s *settings) providers(r *registryData) [][]string {
 	switch p := r.Provider.(type) {
 	case string:

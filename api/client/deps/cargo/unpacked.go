@@ -15,13 +15,12 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// checksumFile lies in each crate of a directory that cargo vendor has written. It has the hash of
-// the crate and those of its files.
+// checksumFile is the file that cargo vendor writes into each crate's directory. It has the hash of the crate and the
+// hashes of its files.
 const checksumFile = ".cargo-checksum.json"
 
-// unpacked adds crates of a directory that is not part of the project, such as one that several
-// projects share. A lock file has no hash of an unpacked crate, but the directory names the hash that
-// the crate had.
+// unpacked adds crates from a vendor directory outside the project, such as one that several projects share. A lock
+// file has no hash of an unpacked crate, but each crate's directory records the hash of the archive that it came from.
 func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
 	places, err := vendored(dir)
 	if err != nil {
@@ -42,7 +41,7 @@ func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
 	return nil
 }
 
-// vendored returns where a directory has crates, by name and version.
+// vendored returns the directory of each crate in a vendor directory, keyed by NAME-VERSION.
 func vendored(dir string) (map[string]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -64,7 +63,7 @@ func vendored(dir string) (map[string]string, error) {
 	return out, nil
 }
 
-// sameAs checks that an unpacked crate is the one that the lock file names.
+// sameAs checks that the unpacked crate in dir records the hash that the lock file has for c.
 func (c *crate) sameAs(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, checksumFile))
 	if err != nil {

@@ -14,15 +14,15 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// The cache has the files under the digest of their content, and for each hash of a lock file a
-// link to its file. So the digest of a file that is here is known without reading it.
+// These are the subdirectories of the cache. Each file is stored under the digest of its content, and each hash from a
+// lock file is a link to its file. So the digest of a cached file is known without reading the file.
 const (
 	filesDir = "files"
 	sumsDir  = "sums"
 	partsDir = "parts" // downloads that have not ended, by the hash of what they should become
 )
 
-// find returns a file that is in the cache.
+// find looks up a file in the cache by its hashes.
 func (c *Client) find(f *File) (Got, bool) {
 	for _, s := range f.Sums {
 		target, err := readLink(filepath.Join(c.dir, sumsDir, s.key()))
@@ -52,7 +52,7 @@ func makeLink(target, link string) error {
 	return err
 }
 
-// readLink reads what makeLink has made.
+// readLink returns the target of a link that makeLink created.
 func readLink(link string) (string, error) {
 	if target, err := os.Readlink(link); err == nil || errors.Is(err, fs.ErrNotExist) {
 		return target, err
@@ -61,8 +61,7 @@ func readLink(link string) (string, error) {
 	return string(target), err
 }
 
-// adopt takes a file of another place into the cache, if it has one of the wanted hashes. The
-// file stays where it is.
+// adopt adds the local file `from` to the cache, if it has one of f's hashes. The original file stays where it is.
 func (c *Client) adopt(f *File, from string) (Got, error) {
 	from, err := filepath.EvalSymlinks(from) // os.Link would take the symbolic link itself
 	if err != nil {
@@ -91,7 +90,7 @@ func (c *Client) adopt(f *File, from string) (Got, error) {
 	return c.keep(f, temporary)
 }
 
-// temporary makes an empty file in the cache.
+// temporary creates an empty temporary file in the cache, and returns its path.
 func (c *Client) temporary() (string, error) {
 	dir := filepath.Join(c.dir, partsDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -118,8 +117,8 @@ func copyFile(from, to string, mode os.FileMode) error {
 	return errors.Join(err, out.Close())
 }
 
-// keep checks a file that lies in the cache's file system, and moves it to its place. The error
-// wraps *mismatch if it is another file.
+// keep checks a temporary file against f's hashes, and moves it to its final path in the cache. The file must be in the
+// cache's file system. The error wraps *mismatch if no hash matches.
 func (c *Client) keep(f *File, temporary string) (Got, error) {
 	sum, err := match(temporary, f.Sums)
 	if err != nil {
@@ -159,7 +158,7 @@ func (c *Client) keep(f *File, temporary string) (Got, error) {
 	return Got{File: f, Path: at, Digest: d}, nil
 }
 
-// Recheck reads a file in the cache, and removes it if its content has changed there.
+// Recheck hashes a cached file again, and removes it if its content does not match the digest d.
 func (c *Client) Recheck(d cas.Digest) {
 	at := filepath.Join(c.dir, filesDir, fmt.Sprintf("%s-%d", d.Hash, d.Size))
 	if sum, err := SHA256.hashFile(at); err == nil && sum.Hex != d.Hash {
@@ -167,7 +166,7 @@ func (c *Client) Recheck(d cas.Digest) {
 	}
 }
 
-// tidy removes old parts of files, such as those of a gavel that was killed.
+// tidy removes old partial downloads, such as those left by a killed gavel process.
 func (c *Client) tidy() {
 	dir := filepath.Join(c.dir, partsDir)
 	parts, err := os.ReadDir(dir)

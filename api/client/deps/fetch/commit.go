@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Commit is a dependency that a lock file pins to a commit of a git repository. The commit's id is its hash.
+// Commit is a dependency that a lock file pins to a commit of a git repository. The commit's id serves as the
+// dependency's hash.
 type Commit struct {
 	// Package is the package URL without the repository, such as pkg:npm/left-pad@1.3.0.
 	Package     string
@@ -19,8 +20,8 @@ type Commit struct {
 	URLs []string
 	// Ref, if set, is a name by which the tool asks for the commit, such as refs/heads/main or HEAD.
 	Ref string
-	// Archive, if set, asks for the commit's files as a tar file too, below one directory. It is given
-	// the file's hash, and returns its Place.
+	// Archive, if set, also requests the commit's files as a tar file with a single top directory. It is called with the
+	// tar file's hash, and returns the file's path in the build (see File.Place).
 	Archive func(Sum) string
 }
 
@@ -28,12 +29,14 @@ var (
 	commitID = regexp.MustCompile(`^[0-9a-f]{40}$`)
 	hexOnly  = regexp.MustCompile(`^[0-9a-fA-F]{7,40}$`)
 	refName  = regexp.MustCompile(`^(HEAD|refs(/[\w+@][\w.+@-]*)+)$`)
-	// Neither form can be taken for an option, or for a helper program of git such as ext::.
+	// repositoryURL and repositorySCP match the two accepted forms of a repository's address. Git cannot mistake either
+	// form for an option, or for a helper program such as ext::.
 	repositoryURL = regexp.MustCompile(`^(file://|(https?|ssh|git)://[^-/])[^\x00-\x1f"\\]*$`)
 	repositorySCP = regexp.MustCompile(`^(?:ssh://)?(\w[\w.-]*@\w[\w.-]*):([A-Za-z_~/][^\x00-\x20"\\]*)$`)
 )
 
-// NewCommit checks the address of a repository, with or without git+ before it, and a commit's id.
+// NewCommit validates a repository's address and a commit's id, and returns the Commit. The address may begin with
+// git+.
 func NewCommit(address, id string) (*Commit, error) {
 	c := &Commit{ID: strings.ToLower(id)}
 	address = strings.TrimPrefix(address, "git+")
@@ -78,7 +81,7 @@ func ParseCommit(text string) (*Commit, error) {
 	return c, nil
 }
 
-// shown returns the repository's first address that is a URL, without a password.
+// shown returns the first of the repository's addresses that has the form of a URL, without its password.
 func (c *Commit) shown() string {
 	return Shown(c.URLs[slices.IndexFunc(c.URLs, func(address string) bool { return strings.Contains(address, "://") })])
 }
@@ -86,7 +89,8 @@ func (c *Commit) shown() string {
 // local reports whether the repository is on this machine.
 func (c *Commit) local() bool { return strings.HasPrefix(c.URLs[0], "file:") }
 
-// packageURL returns Package with the repository. A path of this machine means nothing to others.
+// packageURL returns c.Package with the repository and the commit id added. A local repository is omitted, because its
+// path means nothing on other machines.
 func (c *Commit) packageURL() string {
 	if c.local() {
 		return c.Package + "?commit=" + c.ID
@@ -94,7 +98,7 @@ func (c *Commit) packageURL() string {
 	return c.Package + "?vcs_url=" + strings.ReplaceAll(url.QueryEscape("git+"+c.shown()+"@"+c.ID), "%3A", ":")
 }
 
-// submodule returns a commit that this one links to. address is the one in .gitmodules.
+// submodule returns the Commit of one of c's submodules. address is the submodule's URL from .gitmodules.
 func (c *Commit) submodule(dir, address, id string) (*Commit, error) {
 	addresses := []string{address}
 	if strings.HasPrefix(address, "../") || strings.HasPrefix(address, "./") {

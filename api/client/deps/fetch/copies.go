@@ -10,21 +10,23 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// Release sets a client up for the packages of a release, which must be the same for every user.
+// Release configures a Client to fetch the packages of a release, which must be the same for every user.
 type Release struct {
-	// Copies, unless empty, is a directory with files that are named by their hashes in lock files. The client looks
-	// there before it asks a registry, and checks each file as it checks a download.
+	// Copies, unless empty, is a directory of package files, each named by its hash in the lock file. The client looks
+	// there before it asks a registry, and verifies each copy as it verifies a download.
 	Copies string
 	// Keep makes the client write every file that it returns into Copies.
 	Keep bool
-	// Foreign says that the project is somebody else's, so its files may not read the user's variables.
+	// Foreign says that the project belongs to somebody else, so its files may not read the user's environment variables.
 	Foreign bool
-	// ByContent says that the user's proxies and settings choose only where packages come from. The client writes the
-	// zip of each Go module, and the files of each commit, in one form. It is false for recipe 1.
+	// ByContent says that the user's proxies and settings may affect only where packages are downloaded from, not their
+	// bytes. The client then rewrites the zip of each Go module, and the files of each commit, in a canonical form. It is
+	// false for releases of recipe 1, the first version of the way in which releases are built.
 	ByContent bool
-	// Python, unless empty, is the build's version of Python. With ByContent it replaces that of the user's pip settings.
+	// Python, unless empty, is the build's version of Python. If ByContent is set, it overrides the version in the user's
+	// pip settings.
 	Python string
-	// Arch, unless empty, is the build's architecture as Go names it. It replaces the one of this machine.
+	// Arch, unless empty, is the build's architecture, as a GOARCH value. It overrides this machine's architecture.
 	Arch string
 }
 
@@ -36,14 +38,16 @@ func (c *Client) Arch() string {
 	return hostos.WorkerArch()
 }
 
-// ByContent reports whether the client is for a release with that setting.
+// ByContent reports whether the client fetches for a release that has Release.ByContent set.
 func (c *Client) ByContent() bool { return c != nil && c.Release != nil && c.Release.ByContent }
 
-// Recipe1 reports whether the client is for a release of recipe 1, whose inputs never change.
+// Recipe1 reports whether the client fetches for a release of recipe 1, the first version of the way in which releases
+// are built. The inputs of such releases must never change.
 func (c *Client) Recipe1() bool { return c != nil && c.Release != nil && !c.Release.ByContent }
 
-// MayExpand returns an error if a file of a foreign project has taken the value of a variable. The project chooses the
-// hosts of its packages, so it could have a secret sent anywhere. written is the place with the variable's name.
+// MayExpand returns an error if a file of somebody else's project (Release.Foreign) reads one of the user's environment
+// variables. The project chooses the hosts of its packages, so it could send a secret anywhere. `written` is the text
+// in the file that names the variable, or "" if there is none.
 func (c *Client) MayExpand(file, written string) error {
 	if c == nil || c.Release == nil || !c.Release.Foreign || written == "" {
 		return nil
@@ -51,7 +55,7 @@ func (c *Client) MayExpand(file, written string) error {
 	return fmt.Errorf("%s of the commit reads a variable of yours in %.100q, and could have it sent to any host: unset that variable for this check", file, written)
 }
 
-// copyOf returns the path of a file among the copies, or "".
+// copyOf returns the path that f has in the directory r.Copies, or "" if there is no such directory.
 func (r *Release) copyOf(f *File) string {
 	if r == nil || r.Copies == "" || len(f.Sums) == 0 {
 		return ""
@@ -62,7 +66,8 @@ func (r *Release) copyOf(f *File) string {
 	return filepath.Join(r.Copies, f.Sums[0].key())
 }
 
-// findCopy is find, but prefers a copy: the archives of a Go module can differ in bytes and have the same hash.
+// findCopy looks up a file first in the release's directory of copies, and then in the cache. The copy is preferred
+// because two archives of a Go module can differ in their bytes and still have the same hash.
 func (c *Client) findCopy(f *File) (Got, bool) {
 	if at := c.Release.copyOf(f); at != "" && !c.Release.Keep {
 		if got, err := c.adopt(f, at); err == nil {

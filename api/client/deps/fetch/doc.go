@@ -1,6 +1,6 @@
-// Package fetch brings the files that lock files name to this machine, and keeps them in a cache
-// of the user. It downloads several at a time, goes on with a download where it ended, and
-// returns only files whose hash the lock file has. It knows no tool and no farm: the packages
-// beside it say where each file is, and with which credentials it is asked for. Credentials are
-// sent to the host that they are for, and are never stored.
+// Package fetch downloads the files that lock files list, and stores them in the user's cache. It downloads several
+// files at a time, resumes interrupted downloads, and returns only files whose hash matches the lock file.
+//
+// It knows nothing of tools or farms: its sibling packages say where each file is, and which credentials to use.
+// Credentials are sent only to the host that they are for, and are never stored.
 package fetch

@@ -15,9 +15,8 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// Fetch returns the files in the order in which they were asked for. Those that are not on this
-// machine are downloaded. progress, which may be nil, is called one call at a time. An error
-// names the lock file, the package, its file and the cause.
+// Fetch returns the files in the requested order, and downloads those that are not on this machine. progress may be
+// nil, and is never called concurrently. An error names the lock file, the package, its file and the cause.
 func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progress)) ([]Got, error) {
 	out := make([]Got, len(files))
 	var missing []int
@@ -72,7 +71,7 @@ func (m *meter) add(done int, bytes, doneBytes int64) {
 	}
 }
 
-// bring gets a file that is not in the cache.
+// bring gets a file that is not in the cache. It tries f.Local, then f.From, then f.Otherwise.
 func (c *Client) bring(ctx context.Context, f *File, m *meter) (Got, error) {
 	for _, at := range f.Local {
 		if got, err := c.adopt(f, at); err == nil {
@@ -107,15 +106,15 @@ func (c *Client) bring(ctx context.Context, f *File, m *meter) (Got, error) {
 	return got, nil
 }
 
-// failed names package, file and lock file.
+// failed prefixes err with the names of the lock file, the package and the file.
 func (f *File) failed(err error) error {
 	return fmt.Errorf("%s names %s, but the package's file %s cannot be fetched: %w", f.Lock, f.Label, f.Name, err)
 }
 
-// ErrReplaced says that a registry has another file than the one that the lock file names.
+// ErrReplaced says that a registry served a file whose hash differs from the hash in the lock file.
 var ErrReplaced = errors.New("the published file was replaced after the lock file was written, or the lock file was changed")
 
-// explain says what it means that a file is not the one that the lock file names.
+// explain returns an error that gives the likely reason why a fetched file failed its hash check.
 func (f *File) explain(err error, from string, page bool) error {
 	var other *mismatch
 	if from != "" {
@@ -130,7 +129,7 @@ func (f *File) explain(err error, from string, page bool) error {
 	return fmt.Errorf("the file%s cannot be used: %w", from, err)
 }
 
-// download gets a file from one source. What is there of an earlier attempt is not sent again.
+// download gets a file from one source. It resumes a partial download from an earlier attempt.
 func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got, error) {
 	if len(f.Sums) == 0 {
 		return Got{}, errors.New("the lock file has no hash for this file")
@@ -163,7 +162,7 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 	}
 }
 
-// receive continues a download to its end.
+// receive downloads the rest of a partially downloaded file. page reports whether the server sent a web page.
 func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (page bool, err error) {
 	body, begin, err := c.open(ctx, s, part.size, true)
 	if err != nil {
@@ -212,8 +211,8 @@ func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (p
 	}
 }
 
-// part is a download that has not ended. It stays in the cache if the download fails, so that the
-// next one goes on there.
+// part is a partially downloaded file. It stays in the cache if the download fails, so that the next attempt can resume
+// it.
 type part struct {
 	*os.File
 	size int64
@@ -229,8 +228,8 @@ func (p *part) reportProgress(m *meter, whole int64) {
 	p.wholeTold, p.sizeTold = whole, p.size
 }
 
-// part opens what is there of a file. If another process is downloading it now, the part is a new
-// file.
+// part opens or creates the partial download of the file with hash s. If another process is downloading that file,
+// openPart creates a separate new file.
 func (c *Client) part(s Sum) (*part, error) {
 	dir := filepath.Join(c.dir, partsDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -261,8 +260,9 @@ func (c *Client) part(s Sum) (*part, error) {
 	return &part{File: f, size: info.Size()}, nil
 }
 
-// reserve locks a download for this process. It returns false if another process has it, or has
-// moved it to its place since f was opened: then f is a finished file, which nobody may change.
+// reserve locks a partial download for this process. It returns false if another process holds the lock. It also
+// returns false if another process has finished and moved the file since f was opened, because nobody may change a
+// finished file.
 func reserve(f *os.File) bool {
 	if hostos.TryLock(f) != nil {
 		return false

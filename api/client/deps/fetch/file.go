@@ -12,26 +12,27 @@ import (
 
 // File is one file that a lock file names.
 type File struct {
-	// Package is the package URL of the dependency that the file is, such as
-	// pkg:npm/left-pad@1.3.0. It is empty if the file only describes other files, as a go.mod.
+	// Package is the package URL of the dependency in this file, such as pkg:npm/left-pad@1.3.0. It is empty if the file is
+	// only metadata, such as a go.mod.
 	Package string
 	// Label is how messages name the package, such as "left-pad 1.3.0".
 	Label string
 	// Name is the file's name on the registry, such as left-pad-1.3.0.tgz.
 	Name string
-	// Lock is the lock file that names it, as the user wrote it.
+	// Lock is the path of the lock file that lists this file, as the user wrote it.
 	Lock string
 	// Sums are hashes from the lock file. The file must have one of them.
 	Sums []Sum
-	// Local are files of this machine that may be the same, such as those in the tool's own cache.
+	// Local lists paths on this machine that may already have the file, such as in the tool's own cache.
 	Local []string
-	// From are the places to download it from, in order.
+	// From lists the sources from which the file can be downloaded, in the order in which they are tried.
 	From []Source
-	// Otherwise, if set, gets the file in another way when no source has it, and returns its path.
+	// Otherwise, if set, is a fallback that gets the file when no source in From has it. It returns the file's local path.
 	Otherwise func(ctx context.Context) (path string, err error)
 	// Place is the file's path among the dependencies that the build sees.
 	Place string
-	// Optional says that few commands need the file. Fetch leaves it out if it cannot be downloaded, except for a release.
+	// Optional says that few commands need the file. Fetch omits an optional file that cannot be downloaded, unless it
+	// fetches for a release.
 	Optional bool
 }
 
@@ -46,7 +47,8 @@ type Source struct {
 	Skip bool
 }
 
-// SourceAt returns a URL with the credentials that .netrc has for it, unless it has its own.
+// SourceAt returns a Source for a URL. If the URL has no credentials, the Source gets those that .netrc has for the
+// host.
 func SourceAt(address string) Source {
 	if u, err := url.Parse(address); err == nil && u.User == nil {
 		return Source{URL: address, Header: Netrc(address)}
@@ -54,8 +56,8 @@ func SourceAt(address string) Source {
 	return Source{URL: address}
 }
 
-// Generic returns the package URL of a file that is in no registry, without passwords and what else a
-// query may have. A path of this machine means nothing to others.
+// Generic returns the package URL of a file that is in no registry. The package URL includes the download address
+// without its password and query. A file: address is omitted, because it means nothing on other machines.
 func Generic(name, address string, sha256 Sum) string {
 	out := "pkg:generic/" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20") + "?checksum=sha256:" + sha256.Hex
 	if strings.HasPrefix(strings.ToLower(address), "file:") {
@@ -64,14 +66,14 @@ func Generic(name, address string, sha256 Sum) string {
 	return out + "&download_url=" + url.QueryEscape(Shown(address))
 }
 
-// Via is how a registry is reached, if the user's settings say more than the URL.
+// Via holds the proxy and TLS settings with which a registry is reached.
 type Via struct {
 	Proxy    string // URL of an HTTP proxy; empty: that of the environment (HTTPS_PROXY)
 	CAFile   string // certificates in PEM that count besides those of the system
 	Insecure bool   // do not check the registry's certificate; the file's hash is checked all the same
 }
 
-// Got is a file that is on this machine.
+// Got is a file that has been fetched into the local cache.
 type Got struct {
 	*File
 	Path   string     // in the cache
@@ -89,10 +91,10 @@ type Progress struct {
 // concurrent use.
 type Client struct {
 	dir string // of the cache
-	// Patience is how long a registry may send nothing. Pause is the time before the first
-	// retry, and doubles with each further one. Zero is the default of all retries.
+	// Patience is how long a registry may send nothing before the request fails. Pause is the time before the first retry,
+	// and doubles with each further retry. A Pause of zero selects package httpretry's default.
 	Patience, Pause time.Duration
-	// Release is nil unless the packages are those of a release.
+	// Release is set only if the client fetches the packages of a release.
 	Release    *Release
 	transports transports
 }

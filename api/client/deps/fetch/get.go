@@ -13,13 +13,13 @@ import (
 	"gavel/internal/base/httpretry"
 )
 
-// ErrAbsent says that a registry answered that it does not have what was asked for.
+// ErrAbsent says that a registry does not have the requested file.
 var ErrAbsent = errors.New("is not available")
 
-// ErrUnknown says that a registry wants to know who asks (401).
+// ErrUnknown says that a registry requires authentication (HTTP status 401).
 var ErrUnknown = errors.New("wants credentials")
 
-// answerError is the error for an answer that has not what was asked for.
+// answerError is the error for an HTTP response with an unexpected status.
 type answerError struct {
 	host, status string
 	code         int
@@ -40,7 +40,7 @@ func (e *answerError) Error() string {
 	return out
 }
 
-// Is makes 404 and 410 ErrAbsent, and 401 ErrUnknown.
+// Is reports whether the error matches target. The statuses 404 and 410 match ErrAbsent, and 401 matches ErrUnknown.
 func (e *answerError) Is(target error) bool {
 	return target == ErrAbsent && (e.code == http.StatusNotFound || e.code == http.StatusGone) || target == ErrUnknown && e.code == http.StatusUnauthorized
 }
@@ -69,8 +69,8 @@ func (c *Client) Get(ctx context.Context, from []Source, limit int64) ([]byte, e
 	return nil, err
 }
 
-// open asks a source for its content from the byte at on. It waits if the source is busy, and the body goes on
-// after a cut. verified says that the caller checks the content's hash.
+// open requests a source's content, starting at the byte offset `at`. It waits and retries if the source is busy, and
+// the returned body resumes after a broken connection. verified says that the caller checks the content's hash.
 func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (io.ReadCloser, *start, error) {
 	way, err := c.transports.get(s.Via)
 	if err != nil {
@@ -110,13 +110,14 @@ func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (i
 	return answer.Body, got, nil
 }
 
-// start says where an answer's content begins. size is that of the whole, or -1.
+// start describes a response: `at` is the offset at which its content begins, and size is the size of the whole file,
+// or -1 if unknown.
 type start struct {
 	at, size int64
 	page     bool // it is a web page
 }
 
-// firstLine returns the first line of an answer's text, which often says what is wrong.
+// firstLine returns the first line of a plain-text response, which often explains the error.
 func firstLine(r *http.Response) string {
 	if kind := r.Header.Get("Content-Type"); !strings.HasPrefix(kind, "text/plain") {
 		return ""

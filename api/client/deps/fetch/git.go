@@ -17,17 +17,18 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// commitsDir of the cache has a packed for each commit, as JSON.
+// commitsDir is the cache's subdirectory that has one JSON record (see packed) for each fetched commit.
 const commitsDir = "commits"
 
-// packed names the files of one commit in the cache. They follow from the commit alone, whatever
-// else its repository has.
+// packed holds the hashes of the cached files of one commit. These files depend only on the commit, not on anything
+// else in its repository.
 type packed struct {
 	Pack, Index, Archive Sum
 	Submodules           []struct{ Dir, URL, ID string }
 }
 
-// packedCommit returns a commit's files, and asks its repository if they are not in the cache.
+// packedCommit returns the record of a commit's cached files. It fetches the commit from its repository if they are not
+// in the cache.
 func (c *Client) packedCommit(ctx context.Context, commit *Commit) (p *packed, fresh bool, err error) {
 	record := filepath.Join(c.dir, commitsDir, commit.ID)
 	if c.ByContent() {
@@ -63,8 +64,8 @@ func (c *Client) packedCommit(ctx context.Context, commit *Commit) (p *packed, f
 // repository is the directory of a bare repository for one download.
 type repository string
 
-// run runs git. Only a fetch gets the user's settings, which have credentials and proxies: the other
-// commands must give the same on every machine.
+// run runs git in the repository. Only git fetch gets the user's settings, which have credentials and proxies. All
+// other commands run without them, because they must give the same output on every machine.
 func (r repository) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
 	git := checkout.Isolated
 	if args[0] == "fetch" {
@@ -105,8 +106,8 @@ func (r repository) fetch(ctx context.Context, c *Commit) error {
 	return first
 }
 
-// pack puts a commit without its history into the cache. Nothing is compressed, because versions of
-// git compress differently.
+// pack stores a commit, without its history, in the cache. Nothing is compressed, because different versions of git
+// compress differently.
 func (c *Client) pack(ctx context.Context, r repository, id string) (*packed, error) {
 	objects, err := r.run(ctx, nil, "rev-list", "--objects", "--no-object-names", "--no-walk", id)
 	if err != nil {
@@ -134,7 +135,8 @@ func (c *Client) pack(ctx context.Context, r repository, id string) (*packed, er
 	return p, r.submodules(ctx, id, p)
 }
 
-// submodules adds the submodules of a commit. Tools leave out those with update = none.
+// submodules appends the submodules of a commit to to.Submodules. It skips submodules with update = none, as the
+// package managers do.
 func (r repository) submodules(ctx context.Context, id string, to *packed) error {
 	listed, err := r.run(ctx, nil, "config", "--null", "--list", "--blob", id+":.gitmodules")
 	if err != nil {

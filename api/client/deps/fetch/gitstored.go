@@ -16,7 +16,8 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// packStored writes a commit's pack, index and archive in a form that no version of git changes. objects has one id a line.
+// packStored writes a commit's pack, index and archive in a canonical form that does not depend on the version of git.
+// objects lists the commit's object ids, one per line.
 func (r repository) packStored(ctx context.Context, commit string, objects []byte) error {
 	ids, content := slices.Sorted(strings.Lines(string(objects))), map[string][]byte{}
 	rest, err := r.run(ctx, []byte(strings.Join(ids, "")), "cat-file", "--batch")

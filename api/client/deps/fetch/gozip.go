@@ -13,13 +13,13 @@ import (
 	"gavel/cas"
 )
 
-// repacks reports whether a release gets a file in gavel's own form.
+// repacks reports whether f is the zip of a Go module that this release rewrites in a canonical form.
 func (r *Release) repacks(f *File) bool {
 	return r != nil && r.ByContent && len(f.Sums) > 0 && f.Sums[0].Kind == GoZip
 }
 
-// repackAll replaces the zips of Go modules by their one form. A go.sum hashes only the names and the contents in a zip,
-// so honest proxies serve different bytes.
+// repackAll replaces the zips of Go modules by their canonical form. This is needed because go.sum hashes only the
+// names and contents in a zip, so honest proxies may serve different bytes.
 func (c *Client) repackAll(ctx context.Context, files []Got) error {
 	var zips []*Got
 	for i := range files {
@@ -63,7 +63,7 @@ func (c *Client) repack(g *Got) (Got, error) {
 	return c.keep(f, temporary) // which checks the new zip against go.sum
 }
 
-// writeStored writes files sorted by name, without compression, times, modes or comments.
+// writeStored writes a zip of the files, sorted by name, without compression, times, modes or comments.
 func writeStored(to io.Writer, files []*zip.File) error {
 	const version = 20 // 2.0, as package zip writes it
 	slices.SortStableFunc(files, func(a, b *zip.File) int { return strings.Compare(a.Name, b.Name) })

@@ -3,25 +3,27 @@ package fetch
 import "time"
 
 const (
-	// atOnce is how many files are downloaded at the same time. Most are small, so that the way
-	// to the registry takes longer than their bytes.
+	// atOnce is how many files are downloaded at the same time. Most files are small, so the round trip to the registry
+	// takes longer than the transfer.
 	atOnce = 16
-	// defaultPatience is long enough for a registry that first fetches the file itself.
+	// defaultPatience is the default for Client.Patience. It is long enough for a proxy registry that must first fetch the
+	// file itself.
 	defaultPatience = time.Minute
-	// gitExitDelay is how long the output of a git that has ended may stay open.
+	// gitExitDelay is how long to wait for git's output pipes to close after git has exited.
 	gitExitDelay = time.Second
-	// maxRedirects is what browsers and curl allow at least.
+	// maxRedirects limits the HTTP redirects of one request. Browsers and curl allow at least this many.
 	maxRedirects = 10
 	// MaxFileBytes limits a downloaded file. The largest wheels have 3 GB.
 	MaxFileBytes = 8 << 30
-	// maxModuleBytes is Go's limit for a module's zip. The others are a zip's bytes for each file, and at most at its end.
+	// maxModuleBytes is Go's limit on the size of a module's zip. The other two constants are a zip's overhead: the header
+	// bytes for each file, and the maximum size of its trailer.
 	maxModuleBytes, zipHeadersBytes, zipEndBytes = 500 << 20, 76, 98
-	// maxCommits limits the packages and submodules from git in one build. Large Rust projects have some 300.
+	// maxCommits limits the number of packages and submodules from git in one build. Large Rust projects have about 300.
 	maxCommits = 2000
-	// partsKept is how long the beginning of a file stays that nobody asked for again.
+	// partsKept is how long an unused partial download stays in the cache.
 	partsKept = 7 * 24 * time.Hour
-	// maxShownBytes limits how much of an answer is looked at to explain it.
+	// maxShownBytes limits how much of an error response is read for the error message.
 	maxShownBytes = 512
-	// maxNetrcBytes is far more than people write.
+	// maxNetrcBytes limits how much of a .netrc file is read. Real files are far smaller.
 	maxNetrcBytes = 1 << 20
 )

@@ -11,17 +11,17 @@ import (
 	"strings"
 )
 
-// Basic returns the header that sends a user's name and password.
+// Basic returns the HTTP Basic Authorization header for a user name and password.
 func Basic(user, password string) http.Header {
 	return http.Header{"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))}}
 }
 
-// Netrc returns the header with what the user's .netrc has for a URL's host, as curl, git and pip
-// read it. It returns nil if it has nothing, or if the URL itself has a password.
+// Netrc returns an Authorization header with the credentials that the user's .netrc has for a URL's host. It reads the
+// file as curl, git and pip do. It returns nil if there are no credentials, or if the URL has its own.
 func Netrc(address string) http.Header { return netrc(address, true) }
 
-// NetrcOfHost is Netrc without the default entry, which counts for every host. The go command reads
-// .netrc so. Since Go 1.24 a machine there may have a port and a path, and the longest one counts.
+// NetrcOfHost is like Netrc, but reads .netrc as the go command does: it ignores the default entry, which applies to
+// every host. As in Go 1.24 and later, a machine entry may have a port and a path, and the longest match is used.
 func NetrcOfHost(address string) http.Header { return netrc(address, false) }
 
 func netrc(address string, others bool) http.Header {
@@ -57,7 +57,8 @@ func netrc(address string, others bool) http.Header {
 	return nil
 }
 
-// login finds a host's entry. If others is set, the default one counts too, which stands last.
+// login returns the user and password that the text of a .netrc has for a host. If others is true, the default entry,
+// which comes last, also matches.
 func login(text, host string, others bool) (user, password string, ok bool) {
 	var words []string
 	macro := false

@@ -12,7 +12,8 @@ import (
 // errSilent says that a registry has sent nothing for the client's Patience.
 var errSilent = errors.New("has sent nothing")
 
-// patient ends a request if the server sends nothing for some time, before its answer or within it.
+// patient is a RoundTripper that cancels a request if the server sends nothing for too long, either before the response
+// or within its body.
 type patient struct {
 	base     http.RoundTripper
 	patience time.Duration
@@ -31,7 +32,7 @@ func (p patient) RoundTrip(request *http.Request) (*http.Response, error) {
 	return answer, nil
 }
 
-// watched is the body of an answer to patient.
+// watched is a response body that restarts the idle timer whenever data arrives.
 type watched struct {
 	body     io.ReadCloser
 	watch    *time.Timer

@@ -11,18 +11,18 @@ import (
 	"strings"
 )
 
-// gitDir is the directory of the repositories, as a Place.
+// gitDir is the directory of the build's git repositories, relative to a tool's directory (see File.Place).
 const gitDir = "../git"
 
-// Repositories are bare git repositories for a build, which have only the commits that lock files
-// name. Git's settings lead each address there, so every tool that runs git finds its commit. The
-// zero value has none.
+// Repositories are the bare git repositories that a build gets. They contain only the commits that lock files name. The
+// build's git settings redirect each address to its local repository, so every tool that runs git finds its commit. The
+// zero value is an empty set.
 type Repositories struct {
 	commits []*Commit
 	names   map[string]string // of their directories, by address
 }
 
-// Add brings commits with their submodules to this machine, and returns their files.
+// Add fetches commits and their submodules into the local cache, and returns their files.
 func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) (out []Got, err error) {
 	for queue := slices.Clone(commits); len(queue) > 0; queue = queue[1:] {
 		c := queue[0]
@@ -79,20 +79,20 @@ func (r *Repositories) registerNames(c *Commit) (names []string) {
 	return names
 }
 
-// nameOf returns an address without .git, and the name of its repository in the build.
+// nameOf returns an address without its .git suffix, and the name of the address's repository in the build.
 func nameOf(address string) (stem, name string) {
 	stem = strings.TrimSuffix(strings.TrimRight(address, "/"), ".git")
 	return stem, fmt.Sprintf("%.8x", sha256.Sum256([]byte(stem)))
 }
 
-// Place returns where the build has a repository with the commit.
+// Place returns the path of the build's local repository that contains the commit, in the form of File.Place.
 func (c *Commit) Place() string {
 	_, name := nameOf(c.URLs[0])
 	return path.Join(gitDir, name+".git")
 }
 
-// Wanted returns the small files of the repositories, and the variable by which git finds them. at is
-// the directory that Places are relative to, as the build sees it.
+// Wanted returns the refs and settings files of the repositories, and the environment variable that points git at those
+// settings. at is the directory in the build to which the files' paths are relative.
 func (r *Repositories) Wanted(at string) *Wanted {
 	if len(r.commits) == 0 {
 		return &Wanted{}

@@ -15,20 +15,21 @@ import (
 	"golang.org/x/mod/sumdb/dirhash"
 )
 
-// Kind is a way to hash a file.
+// Kind is an algorithm for hashing a file.
 type Kind string
 
-// The kinds that lock files have. Their values are used in names of files in the cache.
+// These are the kinds of hashes that lock files use. The values appear in the names of files in the cache.
 const (
 	SHA1   Kind = "sha1" // old lock files of npm
 	SHA256 Kind = "sha256"
 	SHA384 Kind = "sha384"
 	SHA512 Kind = "sha512"
-	// GoZip is the h1: hash of go.sum for a module's zip file: a hash of the files in it.
+	// GoZip is the h1: hash that go.sum has for a module's zip file. It is computed from the files inside the zip.
 	GoZip Kind = "gozip"
 	// GoMod is the h1: hash of go.sum for a go.mod file.
 	GoMod Kind = "gomod"
-	// goStored is GoZip for a zip that gavel has written again. The cache keeps both forms.
+	// goStored is the GoZip hash of a zip that gavel has rewritten in canonical form. It is a separate kind so that the
+	// cache can store both forms.
 	goStored Kind = "gostored"
 )
 
@@ -40,7 +41,7 @@ type Sum struct {
 	Hex  string // in lower case
 }
 
-// NewSum checks the length of a hash.
+// NewSum returns a Sum of the given kind. It returns an error if sum has the wrong length.
 func NewSum(kind Kind, sum []byte) (Sum, error) {
 	want := sha256.Size // of GoZip and GoMod too
 	if h := hashes[kind]; h != nil {
@@ -117,7 +118,7 @@ type mismatch struct{ has, want Sum }
 
 func (m *mismatch) Error() string { return fmt.Sprintf("it has %s, not %s", m.has, m.want) }
 
-// match returns which of the hashes a file has. The error is a *mismatch if it has none.
+// match returns the first of sums that the file at path matches. The error is a *mismatch if it matches none.
 func match(path string, sums []Sum) (Sum, error) {
 	if len(sums) == 0 {
 		return Sum{}, errors.New("the lock file has no hash for this file")

@@ -15,7 +15,7 @@ import (
 	"gavel/internal/base/webproxy"
 )
 
-// transports has one transport for each way to reach a registry.
+// transports caches one HTTP transport for each combination of proxy and TLS settings (Via).
 type transports struct {
 	mu    sync.Mutex
 	known map[Via]http.RoundTripper
@@ -65,9 +65,9 @@ func (t *transports) get(v Via) (http.RoundTripper, error) {
 	return c, nil
 }
 
-// redirected refuses to follow a registry to files of this machine. Another host or port, and whoever reads
-// a connection without TLS, gets neither credentials nor the address that led there, whose query may
-// have a token.
+// redirected implements http.Client.CheckRedirect. It refuses a redirect from a registry to files on this machine. It
+// removes the credentials if the redirect leads to another host or port, or from TLS to plain text. It always removes
+// the Referer, because the previous URL's query may contain a token.
 func redirected(next *http.Request, before []*http.Request) error {
 	from, to := before[0].URL, next.URL
 	if len(before) > maxRedirects {

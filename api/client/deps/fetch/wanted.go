@@ -2,12 +2,12 @@ package fetch
 
 import "path"
 
-// ProjectDir is the directory beside those of the tools whose files are copied into the build's own
-// directory before the command starts.
+// ProjectDir is a directory beside the tools' package directories. Its files are copied into the project's directory in
+// the build before the command starts.
 const ProjectDir = "project"
 
-// InProject returns the place for a file that a tool takes from the project's directory only. The
-// project on this machine does not change.
+// InProject returns the File.Place for a file that a tool looks for only in the project's directory. The project on
+// this machine is not changed.
 func InProject(name string) string { return path.Join("..", ProjectDir, name) }
 
 // Wanted is what the lock files of one tool ask for. The packages beside this one make it, each
@@ -22,14 +22,14 @@ func InProject(name string) string { return path.Join("..", ProjectDir, name) }
 type Wanted struct {
 	Files   []*File
 	Commits []*Commit
-	// Written are small files that the tool needs beside them, by path. Their content follows from
-	// the lock files alone, so that equal lock files give equal inputs.
+	// Written holds the small generated files that the tool needs besides the packages, by path. Their content depends only
+	// on the lock files, so that equal lock files give equal inputs.
 	Written map[string][]byte
-	// Index, if set, makes more such files when all Files are here.
+	// Index, if set, generates more files like those in Written, after all Files have been fetched.
 	Index func([]Got) (map[string][]byte, error)
-	// Env are the variables by which the tool finds everything without a network. A variable that
-	// the user sets counts instead.
+	// Env holds the environment variables that let the tool find its packages without a network. A variable that the user
+	// sets takes precedence.
 	Env map[string]string
-	// Notes are said to the user, such as that a package is left out.
+	// Notes are messages for the user, for example that a package was omitted.
 	Notes []string
 }

@@ -1,10 +1,10 @@
 package golang
 
 const (
-	// maxLockBytes limits a go.sum. The largest have some 2 MB.
+	// maxLockBytes limits the size of a go.sum. The largest have about 2 MB.
 	maxLockBytes = 64 << 20
 	// maxModBytes limits a go.mod or go.work.
 	maxModBytes = 8 << 20
-	// maxUsed limits the modules of a workspace.
+	// maxUsed limits the number of modules that a go.work may use.
 	maxUsed = 1000
 )

@@ -19,21 +19,22 @@ import (
 	"gavel/verify/typed"
 )
 
-// listed is a go.sum with the go.mod beside it.
+// listed holds the entries of a go.sum, and the requirements of the go.mod in the same directory.
 type listed struct {
 	name    string // of the lock file, in the project
 	entries []entry
-	// selected are the versions that go.mod selects. It is nil if go.mod does not list all
-	// modules, as before Go 1.17 and in workspaces.
+	// selected maps each module to the version that go.mod selects. It is nil if go.mod does not list all modules, as
+	// before Go 1.17 and in workspaces.
 	selected map[string]string
 	replaces []*modfile.Replace
 }
 
-// project reads files of a project.
+// project reads the module files of a Go project, and collects notes for the user.
 type project struct {
 	dir   string
 	notes []string
-	// release says that the user's GOWORK does not count, and that only the project's own sums do.
+	// release is true when fetching for a release. The user's GOWORK is then ignored, and only the project's own checksums
+	// are used.
 	release bool
 }
 
@@ -71,7 +72,8 @@ func (p *project) exists(name string) bool {
 	return err == nil
 }
 
-// locks reads what the lock files name. Each may be given as go.sum, go.mod, go.work or go.work.sum.
+// locks reads the checksums of the named modules or workspaces. Each name may be a go.sum, go.mod, go.work or
+// go.work.sum.
 func (p *project) locks(ctx context.Context, names []string) ([]listed, error) {
 	var out []listed
 	done := map[string]bool{}
@@ -105,7 +107,7 @@ func (p *project) vendored(dir string) bool {
 	return true
 }
 
-// module reads one module's files.
+// module reads the go.sum and go.mod of the module in dir.
 func (p *project) module(dir, given string) ([]listed, error) {
 	if p.vendored(dir) {
 		return nil, nil
@@ -150,8 +152,8 @@ func (p *project) mod(name string) (*modfile.File, error) {
 	return f, nil
 }
 
-// selected returns the versions that a go.mod selects, after its replacements. Since Go 1.17 it
-// lists every module that has a package of the build.
+// selected returns the module versions that a go.mod selects, after applying its replacements. Since Go 1.17, a go.mod
+// lists every module that provides a package of the build.
 func selected(f *modfile.File) map[string]string {
 	replaced := map[module.Version]module.Version{}
 	for _, r := range f.Replace {
@@ -172,7 +174,7 @@ func selected(f *modfile.File) map[string]string {
 	return out
 }
 
-// workspace reads the files of all modules that go.work uses.
+// workspace reads the checksum files of a go.work and of all modules that it uses.
 func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 	if p.vendored(dir) {
 		return nil, nil
@@ -216,8 +218,9 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 	return out, nil
 }
 
-// compiles reports whether the project's own packages can need an entry: a go.mod, or a module that is selected.
-// A go.sum also has the modules that tests of dependencies import, and may keep earlier versions.
+// compiles reports whether compiling the project's own packages can need a go.sum entry. That is so for every go.mod
+// file, and for each selected module. A go.sum also lists modules that only the tests of dependencies import, and may
+// still list earlier versions.
 func (l *listed) compiles(e entry) bool {
 	if e.mod || l.selected == nil {
 		return true
@@ -226,7 +229,7 @@ func (l *listed) compiles(e entry) bool {
 	return ok && semver.Compare(e.Version.Version, version) >= 0
 }
 
-// purl returns a module's package URL. Names are in lower case there.
+// purl returns a module's package URL, in which the module path is in lower case.
 func purl(v module.Version) string {
 	return "pkg:golang/" + strings.ToLower(v.Path) + "@" + strings.ReplaceAll(v.Version, "+", "%2B")
 }

@@ -13,7 +13,8 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// Read is as fetch.Wanted describes it.
+// Read returns the Go modules that the lock files list, and the settings with which the go command finds them without a
+// network. fetch.Wanted describes the parameters.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	p := &project{dir: dir, release: web != nil && web.Release != nil}
 	found, err := p.locks(ctx, locks)
@@ -52,7 +53,8 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	return out, nil
 }
 
-// addInfo adds the file by which a proxy confirms a version. It has no time, because go.sum has no hash of that.
+// addInfo adds the .info file with which a module proxy confirms that a version exists. The file has no timestamp,
+// because go.sum has no hash that would cover one.
 func addInfo(files map[string][]byte, v module.Version) {
 	escaped, badPath := module.EscapePath(v.Path)
 	version, badVersion := module.EscapeVersion(v.Version)
@@ -61,8 +63,8 @@ func addInfo(files map[string][]byte, v module.Version) {
 	}
 }
 
-// graphInfos confirms each version that a go.mod names. go list -m all asks for them, and go.sum lacks
-// those at which the module graph is pruned.
+// graphInfos returns a .info file for each module version that a go.mod names. go list -m all requests these files, and
+// go.sum lacks the versions at which the module graph is pruned.
 func graphInfos(found []listed, got []fetch.Got) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, l := range found {
@@ -87,13 +89,14 @@ func graphInfos(found []listed, got []fetch.Got) (map[string][]byte, error) {
 	return files, nil
 }
 
-// environment returns the variables by which the go command takes modules from a directory alone.
+// environment returns the environment variables that make the go command take modules only from the directory `at`.
 func environment(at string) map[string]string {
 	// Every file was checked, and another toolchain is there only if the user's GOTOOLCHAIN names it.
 	return map[string]string{"GOPROXY": "file://" + at, "GONOPROXY": "none", "GOSUMDB": "off", "GOTOOLCHAIN": "local"}
 }
 
-// locate says where a file of a module is.
+// locate returns the fetch.File for a go.sum entry, with the local cache path and the proxies from which it can be
+// fetched.
 func (s *settings) locate(e entry, from []proxy, off bool) (*fetch.File, error) {
 	escaped, err := module.EscapePath(e.Path)
 	if err != nil {

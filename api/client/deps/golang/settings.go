@@ -18,7 +18,7 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// settings are what the go command is told by variables, and by `go env -w`.
+// settings holds the go command's configuration, from environment variables and from `go env -w`.
 type settings struct{ file map[string]string }
 
 func readSettings() *settings {
@@ -36,7 +36,7 @@ func readSettings() *settings {
 	return &settings{file: readEnv(name)}
 }
 
-// readEnv reads a file of the go command's settings. If it cannot be read, it has none.
+// readEnv reads a settings file of the go command. It returns nil if the file cannot be read.
 func readEnv(name string) map[string]string {
 	f, err := os.Open(name)
 	if err != nil {
@@ -82,7 +82,7 @@ type proxy struct {
 	skip   bool // the next one is asked after any error
 }
 
-// errNoProxy is the error for a module that must be downloaded, if nothing says from where.
+// errNoProxy is the error for a module that must be downloaded when no module proxy is configured.
 var errNoProxy = errors.New("GOPROXY is not set, and this machine has no Go toolchain to supply a default: set GOPROXY to the URL of a module proxy, or install Go")
 
 // goproxy returns the user's GOPROXY, or else the default in the toolchain's go.env, or "".
@@ -105,7 +105,8 @@ func (s *settings) goproxy(ctx context.Context) string {
 	return strings.TrimSpace(string(out))
 }
 
-// proxies reads a value of GOPROXY. off says that the list ends with off, so that nothing else is asked.
+// proxies parses a value of GOPROXY. off is true if the list does not end with "direct", so that only the listed
+// proxies may be asked.
 func (s *settings) proxies(text string) (list []proxy, off bool, err error) {
 	for text != "" {
 		end := strings.IndexAny(text, ",|")
@@ -138,7 +139,7 @@ func (s *settings) proxies(text string) (list []proxy, off bool, err error) {
 	return list, true, nil
 }
 
-// private reports whether GOPRIVATE or GONOPROXY say that no proxy is asked for a module.
+// private reports whether GOPRIVATE or GONOPROXY forbids asking a proxy for a module.
 func (s *settings) private(path string) bool {
 	patterns := s.get("GONOPROXY")
 	if patterns == "" {
@@ -147,7 +148,8 @@ func (s *settings) private(path string) bool {
 	return patterns != "none" && module.MatchPrefixPatterns(patterns, path)
 }
 
-// byGo has the go command get a module from its repository, with the user's credentials for it.
+// byGo runs the go command to download a module from its repository, with the user's credentials. It returns the path
+// of the module's zip, or of its go.mod if mod is true.
 func byGo(ctx context.Context, v module.Version, mod bool) (string, error) {
 	got, err := download(ctx, v)
 	if mod {
@@ -156,7 +158,7 @@ func byGo(ctx context.Context, v module.Version, mod bool) (string, error) {
 	return got.Zip, err
 }
 
-// downloaded is what go mod download says about a module.
+// downloaded is the JSON output of go mod download for one module.
 type downloaded struct{ Zip, GoMod, Sum, Error string }
 
 func download(ctx context.Context, v module.Version) (answer downloaded, err error) {

@@ -16,7 +16,7 @@ type entry struct {
 	sum fetch.Sum
 }
 
-// parseSum reads a go.sum. name is how errors call it.
+// parseSum parses a go.sum. name is the file's name in error messages.
 func parseSum(name string, text []byte) ([]entry, error) {
 	var out []entry
 	for i, line := range strings.Split(string(text), "\n") {

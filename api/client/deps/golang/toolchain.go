@@ -18,13 +18,14 @@ var release = regexp.MustCompile(`^go1\.\d+(\.|rc|beta)\d+$`)
 // IsRelease reports whether a value of GOTOOLCHAIN names one release, such as go1.24.1.
 func IsRelease(name string) bool { return release.MatchString(name) }
 
-// Toolchain returns a release of Go for the workers, as the module that the go command switches to. No lock
-// file has its hash, so the go command of this machine downloads it and checks it in the checksum database.
+// Toolchain returns a Go release for the workers, in the form of the toolchain module to which the go command switches.
+// No lock file has its hash, so the go command on this machine downloads it and verifies it against the checksum
+// database.
 func Toolchain(ctx context.Context, name, at string) (*fetch.Wanted, error) {
 	return ToolchainFor(ctx, hostos.WorkerArch(), name, at)
 }
 
-// ToolchainFor is Toolchain for an architecture.
+// ToolchainFor is like Toolchain, but returns the Go release for the architecture arch.
 func ToolchainFor(ctx context.Context, arch, name, at string) (*fetch.Wanted, error) {
 	v := module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + arch}
 	got, err := download(ctx, v)

@@ -15,9 +15,10 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// completeSum returns the go.work.sum of a workspace with the hashes that it lacks. Together, modules can
-// select versions that none of their go.sum files has, and many projects do not commit go.work.sum. So the go
-// command writes a copy elsewhere, and checks the new hashes as the user's settings say.
+// completeSum returns a workspace's go.work.sum with the missing hashes added. Hashes can be missing because modules in
+// a workspace can together select versions that none of their go.sum files lists, and many projects do not commit
+// go.work.sum. completeSum runs the go command on a temporary copy of go.work, so the new hashes are verified according
+// to the user's settings.
 func (p *project) completeSum(ctx context.Context, dir string, work *modfile.WorkFile, sum []byte) ([]byte, error) {
 	root, err := filepath.Abs(filepath.Join(p.dir, dir))
 	if err != nil {
@@ -63,7 +64,7 @@ func (p *project) completeSum(ctx context.Context, dir string, work *modfile.Wor
 	return os.ReadFile(copied + ".sum")
 }
 
-// said returns what a failed go command printed, in one line.
+// said returns the standard error output of a failed go command as a one-line error, or else err.
 func said(err error) error {
 	if failed := new(exec.ExitError); errors.As(err, &failed) && len(failed.Stderr) > 0 {
 		return errors.New(strings.Join(strings.Fields(string(failed.Stderr)), " "))

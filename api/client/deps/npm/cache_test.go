@@ -18,7 +18,7 @@ const (
 
 func TestIndexIsThatOfNPM(t *testing.T) {
 	_, line, _ := strings.Cut(written, "\t")
-	var want, got indexed
+	var want, got indexEntry
 	if err := json.Unmarshal([]byte(line), &want); err != nil {
 		t.Fatal(err)
 	}
@@ -26,8 +26,8 @@ func TestIndexIsThatOfNPM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := cached{}
-	c.index(want.Metadata.URL, sum, want.Size, "application/octet-stream", map[string]string{})
+	c := cacheFiles{}
+	c.addIndexEntry(want.Metadata.URL, sum, want.Size, "application/octet-stream", map[string]string{})
 	if names := slices.Collect(maps.Keys(c)); !slices.Equal(names, []string{writtenAt}) {
 		t.Fatalf("the entry is in %s, want %s", names, writtenAt)
 	}

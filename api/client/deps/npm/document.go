@@ -22,23 +22,23 @@ type release struct {
 	top           bool // it is the version that the project itself sees
 }
 
-// told are the words of package.json that npm needs to install a package. Lock files since version
-// 2 have them too.
-var told = []string{
+// installFields lists the fields of package.json that npm needs to install a package. Lock files since version 2 also have these
+// fields.
+var installFields = []string{
 	"dependencies", "optionalDependencies", "peerDependencies", "peerDependenciesMeta", "bundleDependencies", "bundledDependencies",
 	"bin", "directories", "engines", "os", "cpu", "libc", "hasInstallScript", "deprecated",
 }
 
-// document is what a registry answers about a package.
+// document is the metadata that a registry returns for a package.
 type document struct {
 	Name     string                    `json:"name"`
 	Tags     map[string]string         `json:"dist-tags"`
 	Versions map[string]map[string]any `json:"versions"`
 }
 
-// documents returns what registries would answer about packages. So npm can find them by name and
-// version, as "npx" and "npm install" do.
-func documents(releases []release) cached {
+// documents returns cache files with the metadata that registries would return for these packages. The metadata lets
+// npm find the packages by name and version, as "npx" and "npm install" do.
+func documents(releases []release) cacheFiles {
 	releases = slices.DeleteFunc(slices.Clone(releases), func(r release) bool { return r.version == "" }) // it is only known by its URL
 	all := map[string]*document{}
 	for _, r := range releases {
@@ -54,32 +54,32 @@ func documents(releases []release) cached {
 			d.Versions[r.version] = r.manifest()
 		}
 	}
-	out := cached{}
+	out := cacheFiles{}
 	for _, address := range slices.Sorted(maps.Keys(all)) {
 		text, _ := json.Marshal(all[address]) // what was read as JSON can be written
-		out.answer(address, text)
+		out.addResponse(address, text)
 	}
 	for _, r := range releases {
 		if !r.asks || r.sum == (fetch.Sum{}) {
 			continue
 		}
 		dist := all[r.asked].Versions[r.version]["dist"].(map[string]string)
-		for _, address := range []string{public(r.tarball), dist["tarball"]} {
-			out.index(address, r.sum, 0, "application/octet-stream", map[string]string{})
+		for _, address := range []string{stripCredentials(r.tarball), dist["tarball"]} {
+			out.addIndexEntry(address, r.sum, 0, "application/octet-stream", map[string]string{})
 		}
 	}
 	return out
 }
 
-// manifest returns what a registry answers about one version.
+// manifest returns the metadata that a registry has for this version of the package.
 func (r *release) manifest() map[string]any {
 	out := map[string]any{"name": r.name, "version": r.version}
-	for _, word := range told {
+	for _, word := range installFields {
 		if present(r.about[word]) {
 			out[word] = r.about[word]
 		}
 	}
-	dist := map[string]string{"tarball": public(r.tarball)}
+	dist := map[string]string{"tarball": stripCredentials(r.tarball)}
 	if r.sum != (fetch.Sum{}) { // else it is in the file of another package
 		dist["integrity"] = integrityOf(r.sum)
 	}
@@ -87,9 +87,9 @@ func (r *release) manifest() map[string]any {
 	return out
 }
 
-// describe adds what npm may ask about the packages of all lock files. For old ones, that is known
-// when the files are here.
-func (w *wanted) describe() {
+// addMetadata adds the registry metadata for the packages of all lock files to the build's cache. Lock files of version 1
+// lack the data, so for those it is read from the tarballs after they have been fetched.
+func (w *wanted) addMetadata() {
 	if len(w.olds) == 0 {
 		maps.Copy(w.Written, documents(w.releases))
 		return
@@ -103,12 +103,12 @@ func (w *wanted) describe() {
 	}
 }
 
-// seen returns the registry that npm in the build asks about a package. There it has only the
-// project's settings, and npm_config_registry.
-func (s *settings) seen(name string) string {
+// registryInBuild returns the registry that npm in the build will ask about a package. In the build, npm has only the project's
+// settings and npm_config_registry.
+func (s *settings) registryInBuild(name string) string {
 	scope, _, scoped := strings.Cut(name, "/")
-	if address := s.project[scope+":registry"]; scoped && address != "" && unset(address) == "" {
-		return strings.TrimRight(public(address), "/") + "/"
+	if address := s.project[scope+":registry"]; scoped && address != "" && firstUnsetVariable(address) == "" {
+		return strings.TrimRight(stripCredentials(address), "/") + "/"
 	}
 	return publicRegistry
 }

@@ -9,11 +9,11 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// hosts are those from which the tools download a commit as an archive, by their short names.
+// hosts maps short names to the git hosts from which the package managers download a commit as an archive.
 var hosts = map[string]string{"github": "github.com", "gitlab": "gitlab.com", "bitbucket": "bitbucket.org"}
 
-// hosted match the ways to name a commit at such a host. Their groups are the host's short name, the
-// repository and the commit.
+// hosted lists the patterns of addresses that name a commit at one of `hosts`. Their groups are the host's short name,
+// the repository and the commit.
 var hosted = []*regexp.Regexp{
 	regexp.MustCompile(`^(github|gitlab|bitbucket):([\w./-]+?)(?:\.git)?#(\w+)$`),
 	regexp.MustCompile(`^(?:git\+)?(?:ssh|https|git)://(?:git@)?(github|gitlab|bitbucket)\.(?:com|org)[/:]([\w./-]+?)(?:\.git)?#(\w+)$`),
@@ -23,8 +23,9 @@ var hosted = []*regexp.Regexp{
 	regexp.MustCompile(`^https://(bitbucket)\.org/([\w./-]+)/get/([0-9a-f]{40})\.tar\.gz$`),
 }
 
-// atHost returns the host, the repository and the commit that an address names, if it is one of hosted.
-func atHost(address string) (host, repository, id string) {
+// parseHosted returns the host, the repository and the commit that an address names. It returns empty strings unless the
+// address matches a pattern in `hosted`.
+func parseHosted(address string) (host, repository, id string) {
 	for _, form := range hosted {
 		if m := form.FindStringSubmatch(address); m != nil {
 			return hosts[m[1]], m[2], m[3]
@@ -33,10 +34,10 @@ func atHost(address string) (host, repository, id string) {
 	return "", "", ""
 }
 
-// commit adds a package from git. npm writes ssh:// also for public repositories of the hosts, so
-// https:// is tried first.
-func (r *reading) commit(e *entry) (c *fetch.Commit, err error) {
-	if host, repository, id := atHost(e.resolved); host == "" {
+// addCommit adds a package that comes from git. For the well-known hosts it tries https:// first, because npm writes
+// ssh:// even for public repositories.
+func (r *lockReader) addCommit(e *entry) (c *fetch.Commit, err error) {
+	if host, repository, id := parseHosted(e.resolved); host == "" {
 		c, err = fetch.ParseCommit(e.resolved)
 	} else if c, err = fetch.NewCommit("https://"+host+"/"+repository+".git", id); err == nil {
 		c.URLs = []string{c.URLs[0], "git@" + host + ":" + repository, "ssh://git@" + host + "/" + repository}
@@ -52,11 +53,11 @@ func (r *reading) commit(e *entry) (c *fetch.Commit, err error) {
 	return c, nil
 }
 
-// fromGit adds a package that package-lock.json takes from git. npm asks the hosts for an archive and
-// runs no git, so the archive goes into its cache.
-func (r *reading) fromGit(e *entry) error {
-	c, err := r.commit(e)
-	host, repository, id := atHost(e.resolved)
+// addGitPackage adds a package that package-lock.json takes from git. For the well-known hosts, npm downloads an archive
+// instead of running git, so the archive is put into npm's cache.
+func (r *lockReader) addGitPackage(e *entry) error {
+	c, err := r.addCommit(e)
+	host, repository, id := parseHosted(e.resolved)
 	if err != nil || host == "" {
 		return err
 	}
@@ -66,7 +67,7 @@ func (r *reading) fromGit(e *entry) error {
 		"bitbucket.org": "https://bitbucket.org/%s/get/%s.tar.gz",
 	}[host]
 	c.Archive = func(sum fetch.Sum) string {
-		cached(r.Written).index(fmt.Sprintf(asked, repository, id), sum, 0, "application/octet-stream", map[string]string{})
+		cacheFiles(r.Written).addIndexEntry(fmt.Sprintf(asked, repository, id), sum, 0, "application/octet-stream", map[string]string{})
 		return contentPath(sum)
 	}
 	return nil

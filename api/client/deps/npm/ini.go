@@ -10,8 +10,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// values are settings by name. A setting with several values has an empty line between them, as in
-// variables for npm.
+// values maps the names of npm settings to their values. The values of a list setting are separated by an empty line,
+// as in npm's environment variables.
 type values map[string]string
 
 const between = "\n\n"
@@ -50,8 +50,8 @@ func parseINI(raw []byte) (values, error) {
 	return out, nil
 }
 
-// unquote returns what a name or value means: a JSON text if it is in quotes, else all before a
-// comment.
+// unquote decodes a name or a value from a .npmrc file. Quoted text is decoded as JSON. Unquoted text ends where a
+// comment begins.
 func unquote(text string) string {
 	text = strings.TrimSpace(text)
 	if n := len(text); n > 1 && (text[0] == '"' || text[0] == '\'') && text[n-1] == text[0] {
@@ -79,11 +79,11 @@ func unquote(text string) string {
 	return strings.TrimSpace(out.String())
 }
 
-// variable is ${NAME}, or ${NAME?}, which is empty if there is no such variable.
+// variable matches ${NAME} and ${NAME?}. The second form expands to "" if the variable is not set.
 var variable = regexp.MustCompile(`(\\*)\$\{([^${}?]+)(\?)?\}`)
 
-// expand puts the values of environment variables into a text. A variable that is not set stays as
-// it is written, and so does one after a backslash.
+// expand replaces environment variables in text by their values. It leaves a variable as written if the variable is not
+// set, or follows a backslash.
 func expand(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(whole string) string {
 		parts := variable.FindStringSubmatch(whole)
@@ -99,15 +99,15 @@ func expand(text string) string {
 	})
 }
 
-// unset returns the first variable in a text that expand left there, or "".
-func unset(text string) string {
+// firstUnsetVariable returns the name of the first variable that remains in text after expand, or "".
+func firstUnsetVariable(text string) string {
 	if parts := variable.FindStringSubmatch(text); parts != nil {
 		return parts[2]
 	}
 	return ""
 }
 
-// readINI reads a file of settings. It returns none if it cannot be opened, as npm does.
+// readINI reads a .npmrc file. Like npm, it treats a file that cannot be opened as empty.
 func readINI(name string) (values, error) {
 	f, err := os.Open(name)
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// kinds are the hashes that npm accepts, the strongest first.
+// kinds lists the hash algorithms that npm accepts, strongest first.
 var kinds = []fetch.Kind{fetch.SHA512, fetch.SHA384, fetch.SHA256, fetch.SHA1}
 
-// integrityOf returns a hash as npm writes it. Other tools write a SHA-256 in hex.
+// integrityOf formats a hash as npm's integrity field does, in base64. Other tools write a SHA-256 in hex.
 func integrityOf(s fetch.Sum) string {
 	raw, _ := hex.DecodeString(s.Hex) // a Sum is checked when it is made
 	return string(s.Kind) + "-" + base64.StdEncoding.EncodeToString(raw)

@@ -14,7 +14,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// entry is a package at one place in node_modules.
+// entry is one package of a lock file, at one path in node_modules.
 type entry struct {
 	where     string // such as node_modules/a/node_modules/b
 	name      string // on the registry; an alias has another one in its place
@@ -27,8 +27,8 @@ type entry struct {
 	about     object // what the lock file says about the package, in the words of package.json
 }
 
-// object is a JSON object of a lock file. Its values are read one by one, because old versions of
-// npm wrote some with other types, such as false for a URL that is not there.
+// object is a JSON object from a lock file. Its values are decoded one by one, because old versions of npm wrote some
+// with other types, such as false for a missing URL.
 type object map[string]json.RawMessage
 
 func (o object) text(key string) string {
@@ -41,7 +41,7 @@ func (o object) text(key string) string {
 
 func (o object) is(key string) bool { return string(o[key]) == "true" }
 
-// words reads a list of words, which npm also accepts as one word.
+// words returns the value of key as a list of strings. Like npm, it also accepts a single string.
 func (o object) words(key string) []string {
 	var list []string
 	if json.Unmarshal(o[key], &list) != nil {
@@ -52,7 +52,7 @@ func (o object) words(key string) []string {
 	return list
 }
 
-// lock is what a lock file says.
+// lock is a parsed npm lock file.
 type lock struct {
 	entries []entry // sorted by place
 	old     bool    // version 1, which has not all that npm needs to know
@@ -96,7 +96,7 @@ func parseLock(raw []byte) (*lock, error) {
 
 func present(value json.RawMessage) bool { return len(value) > 0 && string(value) != "null" }
 
-// readPackages reads the list of lock files since version 2.
+// readPackages parses the "packages" object, which lock files have since version 2.
 func (l *lock) readPackages(raw json.RawMessage) error {
 	var packages map[string]object
 	if err := json.Unmarshal(raw, &packages); err != nil {
@@ -121,14 +121,14 @@ func (l *lock) readPackages(raw json.RawMessage) error {
 	return nil
 }
 
-// add appends an entry. An entry with its own address or hash does not count as bundled: the lock file also
-// marks the project's own bundleDependencies that way, but npm installs them like any other package.
+// add appends an entry to the lock. It clears e.bundled if the entry has its own URL or hash. The lock file also marks
+// the project's own bundleDependencies as bundled, but npm installs those like any other package.
 func (l *lock) add(e entry) {
 	e.bundled = e.bundled && e.resolved == "" && e.integrity == ""
 	l.entries = append(l.entries, e)
 }
 
-// folderName returns the name of the package that is at a place.
+// folderName returns the package name that a path in node_modules implies.
 func folderName(where string) string {
 	if _, name, ok := cutLast(where, "node_modules/"); ok {
 		return name
@@ -143,14 +143,14 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s, "", false
 }
 
-// Lock files of version 1 have these in the place of a version.
+// These patterns match the values that lock files of version 1 may have in place of a version number.
 var (
 	alias   = regexp.MustCompile(`^npm:(.+)@([^@]+)$`)
 	source  = regexp.MustCompile(`^[a-z+]+:`) // a URL, or a repository such as github:user/name
 	tarball = regexp.MustCompile(`(?i)\.(tgz|tar\.gz|tar)$`)
 )
 
-// readDependencies reads the nested list of lock files of version 1.
+// readDependencies parses the nested "dependencies" object of a lock file of version 1.
 func (l *lock) readDependencies(raw json.RawMessage, below string, depth int) error {
 	var dependencies map[string]object
 	if err := json.Unmarshal(raw, &dependencies); err != nil {

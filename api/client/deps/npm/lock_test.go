@@ -41,7 +41,7 @@ func shown(l *lock) string {
 		for _, word := range []struct {
 			is   bool
 			text string
-		}{{e.link, "link"}, {e.bundled, "bundled"}, {e.optional, "optional"}, {!e.suits("x64"), "not x64"}, {!e.suits("arm64"), "not arm64"}, {e.integrity == "" && !e.link && !e.bundled, "no hash"}} {
+		}{{e.link, "link"}, {e.bundled, "bundled"}, {e.optional, "optional"}, {!e.installsOn("x64"), "not x64"}, {!e.installsOn("arm64"), "not arm64"}, {e.integrity == "" && !e.link && !e.bundled, "no hash"}} {
 			if word.is {
 				out.WriteString(", " + word.text)
 			}
@@ -138,7 +138,7 @@ func TestPlatforms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := l.entries[0].suits("x64"); got != c.suits {
+		if got := l.entries[0].installsOn("x64"); got != c.suits {
 			t.Errorf("%s: suits is %v", c.about, got)
 		}
 	}
@@ -163,7 +163,7 @@ func FuzzLock(f *testing.F) {
 			if e.where == "" {
 				t.Errorf("%+v has no place", e)
 			}
-			e.suits("x64")
+			e.installsOn("x64")
 			sum, err := parseIntegrity(e.integrity)
 			if err == nil && !strings.Contains(e.integrity, strings.TrimRight(sum.String(), "=")) {
 				t.Errorf("%q is read as %s", e.integrity, sum)

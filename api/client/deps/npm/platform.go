@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// processors are Node's names for processors, where they differ from Go's.
+// processors maps GOARCH values to Node's names for the same architectures, where the names differ.
 var processors = map[string]string{
 	"amd64": "x64", "386": "ia32", "ppc64le": "ppc64", "mips64le": "mips64el", "mipsle": "mipsel",
 }
@@ -13,15 +13,15 @@ var processors = map[string]string{
 // processor returns Node's name for the workers' processor.
 func (w *wanted) processor() string { return cmp.Or(processors[w.web.Arch()], w.web.Arch()) }
 
-// suits reports whether npm installs an optional package on Linux with a processor. Which C library
-// the build has follows from its image, so that packages for both count.
-func (e *entry) suits(cpu string) bool {
+// installsOn reports whether npm installs this optional package on Linux with the given architecture. Packages for both
+// glibc and musl count, because the build's C library depends on its image.
+func (e *entry) installsOn(cpu string) bool {
 	libc := e.about.words("libc")
 	return admits(e.about.words("os"), "linux") && admits(e.about.words("cpu"), cpu) &&
 		(admits(libc, "glibc") || admits(libc, "musl"))
 }
 
-// admits reads a list such as "linux, darwin" or "!win32".
+// admits reports whether a list such as "linux, darwin" or "!win32" allows value.
 func admits(list []string, value string) bool {
 	if len(list) == 0 || len(list) == 1 && list[0] == "any" {
 		return true

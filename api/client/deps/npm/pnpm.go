@@ -20,12 +20,13 @@ import (
 	"gavel/api/client/deps/internal/locktext"
 )
 
-// pnpmSettings keep pnpm from asking a registry: for another pnpm, or for the age of packages.
+// pnpmSettings are the settings that stop pnpm from contacting a registry, for example to download another version of
+// pnpm or to check the age of packages.
 var pnpmSettings = map[string]string{
 	"offline": "true", "update_notifier": "false", "manage_package_manager_versions": "false", "pm_on_fail": "ignore", "trust_lockfile": "true",
 }
 
-// pairs returns the keys and values of a mapping. Other nodes have none.
+// pairs iterates over the keys and values of a YAML mapping. For other nodes it yields nothing.
 func pairs(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
 	return func(yield func(string, *yaml.Node) bool) {
 		for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content) && yield(n.Content[i].Value, n.Content[i+1]); i += 2 {
@@ -33,7 +34,7 @@ func pairs(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
 	}
 }
 
-// field returns a value of a mapping, or an empty node.
+// field returns the value of key in a YAML mapping, or an empty node.
 func field(n *yaml.Node, key string) *yaml.Node {
 	for name, value := range pairs(n) {
 		if name == key {
@@ -43,16 +44,16 @@ func field(n *yaml.Node, key string) *yaml.Node {
 	return &yaml.Node{}
 }
 
-// replace gives a mapping other keys and values, which alternate.
-func replace(n *yaml.Node, texts ...string) {
+// setMapping replaces the content of a YAML mapping. texts alternates keys and values.
+func setMapping(n *yaml.Node, texts ...string) {
 	n.Content = nil
 	for _, text := range texts {
 		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Style: yaml.SingleQuotedStyle, Value: text})
 	}
 }
 
-// parsePnpm returns the documents of a pnpm-lock.yaml. The last one is about the project: pnpm 11 writes
-// one about itself before it.
+// parsePnpm returns the YAML documents of a pnpm-lock.yaml. The last document describes the project; pnpm 11 writes a
+// document about its own installation before it.
 func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 	if err := locktext.CheckItems(text, locktext.MaxYAMLItems); err != nil {
 		return nil, err
@@ -88,9 +89,10 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 // pnpmKey matches name@1.0.0, /name@1.0.0(peer@2.0.0) and /name/1.0.0_peer@2.0.0.
 var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 
-// pnpm adds the packages of a pnpm-lock.yaml. pnpm's store differs from version to version, but all
-// versions install from a registry in files. The build gets a changed lock file only if that names a URL.
-func (r *reading) pnpm(text []byte) error {
+// addPnpmLock adds the packages of a pnpm-lock.yaml. It provides them as a file-based registry, which all versions of pnpm
+// support, whereas the format of pnpm's store differs between versions. The build gets an edited lock file only if the
+// original names a URL.
+func (r *lockReader) addPnpmLock(text []byte) error {
 	documents, err := parsePnpm(text)
 	if err != nil {
 		return err
@@ -116,9 +118,9 @@ func (r *reading) pnpm(text []byte) error {
 				e.about[word], _ = json.Marshal(list) // strings can always be written
 			}
 		}
-		if (optional[key] || field(p, "optional").Value == "true") && !e.suits(r.processor()) {
+		if (optional[key] || field(p, "optional").Value == "true") && !e.installsOn(r.processor()) {
 			r.others++
-		} else if err := r.resolution(e, field(p, "resolution"), mirrored); err != nil {
+		} else if err := r.addResolution(e, field(p, "resolution"), mirrored); err != nil {
 			return fmt.Errorf("line %d: %s: %w", p.Line, e.label(), err)
 		}
 	}
@@ -134,7 +136,7 @@ func (r *reading) pnpm(text []byte) error {
 	return nil
 }
 
-// writeYAML gives the build another file in place of one of the project.
+// writeYAML encodes the documents as a file that replaces the project's file `name` in the build.
 func (w *wanted) writeYAML(name string, documents ...*yaml.Node) error {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
@@ -152,15 +154,15 @@ func (w *wanted) writeYAML(name string, documents ...*yaml.Node) error {
 	return err
 }
 
-// staysBelow reports whether a relative URL leads to something below its base.
+// staysBelow reports whether a relative URL stays below its base, that is, has no ".." element.
 func staysBelow(address string) bool {
 	u, err := url.Parse("./" + address)
 	return err == nil && !slices.Contains(strings.Split(u.Path, "/"), "..")
 }
 
-// clone adds a package from git, and changes n to an address under which the build has it.
-func (r *reading) clone(e *entry, n *yaml.Node) error {
-	c, err := r.commit(e)
+// addGitResolution adds a package from git, and rewrites its resolution node n to an address that works in the build.
+func (r *lockReader) addGitResolution(e *entry, n *yaml.Node) error {
+	c, err := r.addCommit(e)
 	if err != nil {
 		return err
 	}
@@ -168,29 +170,30 @@ func (r *reading) clone(e *entry, n *yaml.Node) error {
 	if below := field(n, "path").Value; below != "" {
 		to = append(to, "path", below)
 	}
-	replace(n, to...)
+	setMapping(n, to...)
 	r.edited = true
 	return nil
 }
 
-// resolution adds one package, and changes n if it names another place than the build's. mirrored says that the
-// package's key is NAME@VERSION. pnpm refuses a file: URL under such a key since 10.34.2.
-func (r *reading) resolution(e *entry, n *yaml.Node, mirrored bool) error {
+// addResolution adds the package that the resolution node n describes. It rewrites n if n names another location than the
+// build has. mirrored says that the package's key is NAME@VERSION. Since version 10.34.2, pnpm refuses a file: URL
+// under such a key.
+func (r *lockReader) addResolution(e *entry, n *yaml.Node, mirrored bool) error {
 	kind, integrity := field(n, "type").Value, field(n, "integrity").Value
 	e.resolved = field(n, "tarball").Value
-	host, _, _ := atHost(e.resolved)
+	host, _, _ := parseHosted(e.resolved)
 	switch {
 	case kind == "directory" || strings.HasPrefix(e.resolved, "file:"):
 		e.resolved = cmp.Or(e.resolved, field(n, "directory").Value)
-		r.link(e)
+		r.checkLink(e)
 		return nil
 	case kind == "git":
 		e.resolved = field(n, "repo").Value + "#" + field(n, "commit").Value
-		return r.clone(e, n)
+		return r.addGitResolution(e, n)
 	case kind != "":
 		return fmt.Errorf("gavel cannot fetch a package of type %.30q: install the package in the build's image instead", kind)
 	case host != "": // pnpm prepares such an archive as it does a clone
-		return r.clone(e, n)
+		return r.addGitResolution(e, n)
 	case integrity == "":
 		return errors.New("its resolution has no integrity hash, which gavel needs to check the file: run `pnpm install --fix-lockfile` to add the field")
 	case !source.MatchString(e.resolved) && !staysBelow(cmp.Or(e.resolved, tarballOf("", e.name, e.version))):
@@ -204,16 +207,16 @@ func (r *reading) resolution(e *entry, n *yaml.Node, mirrored bool) error {
 	}
 	if mirrored {
 		if e.resolved != "" || field(n, "registry").Value != "" {
-			replace(n, "integrity", integrity)
+			setMapping(n, "integrity", integrity)
 			r.edited = true
 		}
-		return r.inMirror(e, sum)
+		return r.addToMirror(e, sum)
 	}
 	r.edited = true
 	place := path.Join(pnpmDir, sum.Hex[:40]+".tgz")
-	if err := r.file(e, sum, place); err != nil {
+	if err := r.addTarball(e, sum, place); err != nil {
 		return err
 	}
-	replace(n, "integrity", integrity, "tarball", "file:"+path.Join(r.at, place))
+	setMapping(n, "integrity", integrity, "tarball", "file:"+path.Join(r.at, place))
 	return nil
 }

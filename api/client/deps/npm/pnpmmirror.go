@@ -17,18 +17,19 @@ import (
 	"gavel/api/client/deps/internal/locktext"
 )
 
-// pnpmDir is a registry in files. pnpm makes a package's URL from its registry, name and version, and reads a
-// file: URL from the disk.
+// pnpmDir is the directory of the file-based registry (the mirror) from which pnpm installs in the build. This works
+// because pnpm derives a package's URL from its registry, name and version, and reads file: URLs from the disk.
 const pnpmDir = "pnpm"
 
 var (
 	pnpmVersion = regexp.MustCompile(`^\d+\.\d+\.\d+[\w.+-]*$`)
-	// connection matches the settings that say where a registry is and how to log in. They may have secrets.
+	// connection matches the names of settings that give a registry's address or credentials. Their values may contain
+	// secrets.
 	connection = regexp.MustCompile(`(?i)^(//|_|key$|cert$)|auth|token|password|secret|username|(registry|proxy)$`)
 )
 
-// inMirror adds a package at the place where pnpm looks for it.
-func (r *reading) inMirror(e *entry, sum fetch.Sum) error {
+// addToMirror adds a package to the file-based registry, at the path where pnpm looks for it.
+func (r *lockReader) addToMirror(e *entry, sum fetch.Sum) error {
 	version, _, _ := strings.Cut(e.version, "+") // pnpm leaves it out of the URL
 	place := tarballOf(pnpmDir+"/", e.name, version)
 	if !fs.ValidPath(place) {
@@ -42,18 +43,19 @@ func (r *reading) inMirror(e *entry, sum fetch.Sum) error {
 	if was := r.places[place]; was != nil && was.Sums[0].Kind != sum.Kind {
 		return nil // another lock file has the package with another kind of hash, and pnpm checks both
 	}
-	return r.file(e, sum, place)
+	return r.addTarball(e, sum, place)
 }
 
-// useMirror makes the mirror pnpm's registry. Variables are enough for most projects. But pnpm before 11 reads npm's
-// variable, and shells drop the variable of a scope, so other projects get an .npmrc.
+// useMirror configures pnpm to use the file-based registry. Environment variables are enough for most projects. A
+// project that also uses npm or has scoped registries gets a generated .npmrc, because pnpm before 11 reads npm's
+// variable, and shells drop the variable for a scope.
 func (w *wanted) useMirror() error {
-	if !slices.ContainsFunc(w.readings, func(r *reading) bool { return r.scopes != nil }) {
+	if !slices.ContainsFunc(w.readings, func(r *lockReader) bool { return r.scopes != nil }) {
 		return nil
 	}
 	mirror := "file://" + path.Join(w.at, pnpmDir) + "/"
 	w.Env["pnpm_config_registry"], w.Env["npm_config_registry"] = mirror, mirror
-	mixed := slices.ContainsFunc(w.readings, func(r *reading) bool { return r.lock != nil })
+	mixed := slices.ContainsFunc(w.readings, func(r *lockReader) bool { return r.lock != nil })
 	if mixed {
 		delete(w.Env, "npm_config_registry")
 	}
@@ -81,9 +83,9 @@ func (w *wanted) useMirror() error {
 	return nil
 }
 
-// writeNpmrc gives the build the project's .npmrc with other registries. The copy has no credentials, because the
-// user may have kept the original from the upload.
-func (r *reading) writeNpmrc(set values) {
+// writeNpmrc gives the build a copy of the project's .npmrc, with the registries in `set`. The copy has no credentials,
+// because the user may have excluded the original from the upload.
+func (r *lockReader) writeNpmrc(set values) {
 	for name, value := range r.project {
 		if set[name] == "" && !connection.MatchString(name) && !strings.Contains(value, "://") { // a URL can have a secret anywhere, and a build reaches none
 			set[name] = value
@@ -102,8 +104,9 @@ func (r *reading) writeNpmrc(set values) {
 	r.Written[fetch.InProject(path.Join(path.Dir(r.name), ".npmrc"))] = text
 }
 
-// dropWorkspaceRegistries gives the build a pnpm-workspace.yaml without registries, which would count before the mirror.
-func (r *reading) dropWorkspaceRegistries() error {
+// dropWorkspaceRegistries gives the build a copy of pnpm-workspace.yaml without its registries, which would otherwise
+// take precedence over the file-based registry.
+func (r *lockReader) dropWorkspaceRegistries() error {
 	top := r.workspace()
 	before := len(top.Content)
 	for i := before - 2; i >= 0 && top.Kind == yaml.MappingNode; i -= 2 {
@@ -119,7 +122,8 @@ func (r *reading) dropWorkspaceRegistries() error {
 
 const pnpmWorkspace = "pnpm-workspace.yaml"
 
-// workspace returns the project's pnpm-workspace.yaml. The node is empty if the file cannot be read, which pnpm reports.
+// workspace returns the project's parsed pnpm-workspace.yaml. If the file cannot be read, it returns an empty node, and
+// leaves the error for pnpm to report.
 func (s *settings) workspace() *yaml.Node {
 	var n yaml.Node
 	text, _, err := locktext.Read(filepath.Join(s.dir, pnpmWorkspace))
@@ -129,7 +133,8 @@ func (s *settings) workspace() *yaml.Node {
 	return n.Content[0]
 }
 
-// addWorkspaceRegistries makes the registries in pnpm-workspace.yaml count before those in .npmrc, as pnpm does.
+// addWorkspaceRegistries adds the registries from pnpm-workspace.yaml to the settings. As in pnpm, they take precedence
+// over those in .npmrc.
 func (s *settings) addWorkspaceRegistries() {
 	top, found := s.workspace(), values{}
 	for scope, address := range pairs(field(top, "registries")) {

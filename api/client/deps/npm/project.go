@@ -11,9 +11,9 @@ import (
 	"gavel/internal/base/plural"
 )
 
-// inside returns the path of something that the lock file names by its own directory, and whether
-// it is in the project.
-func (r *reading) inside(name string) (string, bool) {
+// resolveLocal resolves a path that is relative to the lock file's directory, and reports whether the result is inside the
+// project.
+func (r *lockReader) resolveLocal(name string) (string, bool) {
 	name = strings.TrimPrefix(name, "file:")
 	if plain, err := url.PathUnescape(name); err == nil {
 		name = plain
@@ -26,24 +26,24 @@ func (r *reading) inside(name string) (string, bool) {
 	return at, err == nil && filepath.IsLocal(rel)
 }
 
-// link looks at a directory that npm only links to.
-func (r *reading) link(e *entry) {
+// checkLink warns the user if a linked package's directory is outside the project, where the build cannot see it.
+func (r *lockReader) checkLink(e *entry) {
 	if e.resolved == "" {
 		return
 	}
-	if _, in := r.inside(e.resolved); !in {
+	if _, in := r.resolveLocal(e.resolved); !in {
 		r.note("%s: %s is linked to %s, which is outside the project, so that the build does not see it", r.name, e.label(), strings.TrimPrefix(e.resolved, "file:"))
 	}
 }
 
-// local adds a tarball of this machine. One in the project is among the inputs anyway, and npm
-// reads it there.
-func (r *reading) local(e *entry) error {
+// addLocalTarball adds a package whose tarball is a file on this machine. It skips a tarball inside the project, because that is
+// uploaded anyway and npm reads it there.
+func (r *lockReader) addLocalTarball(e *entry) error {
 	if !tarball.MatchString(e.resolved) { // npm before 9.4 copied directories
-		r.link(e)
+		r.checkLink(e)
 		return nil
 	}
-	at, in := r.inside(e.resolved)
+	at, in := r.resolveLocal(e.resolved)
 	if in {
 		return nil
 	}
@@ -67,18 +67,19 @@ func (r *reading) local(e *entry) error {
 	return nil
 }
 
-// mistakes returns an error if there are packages whose files cannot be checked. No advice names
-// npm install: it can choose other versions, and it rewrites a yarn.lock in the same directory.
-func (r *reading) mistakes() error {
+// checkAllHashed returns an error if any package has no hash, so that its file cannot be verified. The error does not suggest
+// npm install, which can choose other versions and rewrites a yarn.lock in the same directory.
+func (r *lockReader) checkAllHashed() error {
 	if len(r.bare) > 0 {
 		return fmt.Errorf("%s no integrity hash, which gavel needs to check the file: \"npm view %s dist.integrity\" prints the hash. Add the hash as \"integrity\" to the entry %q, and do the same for similar entries",
-			several(r.bare, "has", "have"), strings.Replace(r.bare[0].label(), " ", "@", 1), r.bare[0].where)
+			listWithVerb(r.bare, "has", "have"), strings.Replace(r.bare[0].label(), " ", "@", 1), r.bare[0].where)
 	}
 	return nil
 }
 
-// several names the first packages of a list, with the verb that fits.
-func several(list []*entry, one, more string) string {
+// listWithVerb returns the names of the first few packages in list, followed by the singular verb `one` or the plural verb
+// `more`.
+func listWithVerb(list []*entry, one, more string) string {
 	var names []string
 	for _, e := range list {
 		if label := e.label(); !slices.Contains(names, label) {

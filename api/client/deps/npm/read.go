@@ -17,12 +17,14 @@ import (
 	"gavel/internal/base/plural"
 )
 
-// headers is a script that every node of the build loads. Where node is installed is known only there.
+// headers is a script that every node process in the build preloads, to locate Node's header files for native addons.
+// The path of Node's installation is known only inside the build.
 //
 //go:embed headers.cjs
 var headers []byte
 
-// Read reads lock files of npm, pnpm and Yarn 1. See fetch.Wanted for what it is given and returns.
+// Read returns the packages that lock files of npm, pnpm and Yarn 1 list. fetch.Wanted describes the parameters and the
+// result.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -48,21 +50,21 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if err := w.read(name); err != nil {
+		if err := w.addLockFile(name); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	if err := w.useMirror(); err != nil {
 		return nil, err
 	}
-	w.describe()
+	w.addMetadata()
 	if w.compiles || len(w.Files)+len(w.Commits) > 0 { // a lock file need not say which packages compile something
 		w.Written["headers.cjs"], w.Env["NODE_OPTIONS"] = headers, "--require "+path.Join(at, "headers.cjs")
 	}
 	return &w.Wanted, nil
 }
 
-// wanted collects what several lock files want.
+// wanted collects the files and settings that all lock files of a project need.
 type wanted struct {
 	fetch.Wanted
 	web      *fetch.Client
@@ -71,13 +73,13 @@ type wanted struct {
 	compiles bool                   // a project has a native addon itself
 	places   map[string]*fetch.File // by their path in the cache
 
-	readings []*reading
-	releases []release // of lock files that say all about them
-	olds     []old     // of the others
+	readings []*lockReader
+	releases []release   // of lock files that say all about them
+	olds     []v1Package // of the others
 }
 
-// read adds what one lock file wants.
-func (w *wanted) read(name string) error {
+// addLockFile adds the files and settings that one lock file needs.
+func (w *wanted) addLockFile(name string) error {
 	at := filepath.Join(w.dir, filepath.FromSlash(name))
 	s, err := readSettings(filepath.Dir(at), w.note)
 	if err != nil {
@@ -90,18 +92,18 @@ func (w *wanted) read(name string) error {
 			}
 		}
 	}
-	r := &reading{wanted: w, name: name, settings: s}
+	r := &lockReader{wanted: w, name: name, settings: s}
 	w.readings = append(w.readings, r)
 	if _, err := os.Stat(filepath.Join(s.dir, "binding.gyp")); err == nil {
 		w.compiles = true
 	}
 	switch path.Base(name) {
 	case "yarn.lock":
-		err = r.other(at, r.yarn)
+		err = r.addOtherLock(at, r.addYarnLock)
 	case "pnpm-lock.yaml":
-		err = r.other(at, r.pnpm)
+		err = r.addOtherLock(at, r.addPnpmLock)
 	default:
-		err = r.npm(at)
+		err = r.addNpmLock(at)
 	}
 	if err != nil {
 		return err
@@ -109,12 +111,12 @@ func (w *wanted) read(name string) error {
 	if r.others > 0 {
 		r.note("%s: %s not for linux on %s, and so left out", r.name, plural.Of(r.others, "optional package is", "optional packages are"), r.processor())
 	}
-	r.unused()
+	r.warnUnsupported()
 	return nil
 }
 
-// other adds the packages of a lock file of pnpm or Yarn.
-func (r *reading) other(at string, add func(text []byte) error) error {
+// addOtherLock reads the text of a pnpm or Yarn lock file, and passes it to add.
+func (r *lockReader) addOtherLock(at string, add func(text []byte) error) error {
 	text, recoded, err := locktext.Read(at)
 	if err != nil {
 		return err
@@ -125,8 +127,8 @@ func (r *reading) other(at string, add func(text []byte) error) error {
 	return add(text)
 }
 
-// npm adds the packages of a lock file of npm.
-func (r *reading) npm(at string) error {
+// addNpmLock adds the packages of a package-lock.json or npm-shrinkwrap.json.
+func (r *lockReader) addNpmLock(at string) error {
 	f, err := os.Open(at)
 	if at := new(fs.PathError); errors.As(err, &at) {
 		return at.Err // the name is said already
@@ -148,5 +150,5 @@ func (r *reading) npm(at string) error {
 	if !r.web.Recipe1() { // npm 12 refuses URLs outside its registry, and the build does not have the user's
 		r.Env["npm_config_allow_remote"] = "all"
 	}
-	return r.all()
+	return r.addAllEntries()
 }

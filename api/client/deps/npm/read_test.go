@@ -137,14 +137,14 @@ func TestRead(t *testing.T) {
 // answers returns what a cache answers about a package.
 func answers(t *testing.T, written map[string][]byte, address string) document {
 	t.Helper()
-	c := cached{}
-	c.answer(address, nil)
+	c := cacheFiles{}
+	c.addResponse(address, nil)
 	for name := range c {
 		if !strings.HasPrefix(name, indexDir) || written[name] == nil {
 			continue
 		}
 		for line := range strings.Lines(string(written[name])) {
-			var e indexed
+			var e indexEntry
 			_, text, _ := strings.Cut(line, "\t")
 			if json.Unmarshal([]byte(text), &e) != nil {
 				continue
@@ -227,8 +227,8 @@ func TestFilesWhoseURLsAreNotKnown(t *testing.T) {
 }
 
 func answersIndex(written map[string][]byte, address string) string {
-	c := cached{}
-	c.index(address, fetch.Sum{Kind: fetch.SHA1}, 0, "", nil)
+	c := cacheFiles{}
+	c.addIndexEntry(address, fetch.Sum{Kind: fetch.SHA1}, 0, "", nil)
 	for name := range c {
 		return string(written[name])
 	}

@@ -13,8 +13,8 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// reading is one lock file, together with the settings that count beside it.
-type reading struct {
+// lockReader holds the state for reading one lock file, including the npm settings that apply in its directory.
+type lockReader struct {
 	*wanted
 	*lock
 	*settings
@@ -31,8 +31,8 @@ type reading struct {
 
 func (e *entry) label() string { return strings.TrimSpace(e.name + " " + e.version) }
 
-// all adds every package of the lock file.
-func (r *reading) all() error {
+// addAllEntries adds every package of the lock file.
+func (r *lockReader) addAllEntries() error {
 	r.hashes = map[string]string{}
 	for _, e := range r.entries {
 		if e.integrity != "" && e.version != "" && !strings.HasPrefix(e.resolved, "file:") {
@@ -41,16 +41,16 @@ func (r *reading) all() error {
 	}
 	for i := range r.entries {
 		if e := &r.entries[i]; !e.bundled {
-			if err := r.add(e); err != nil {
+			if err := r.addEntry(e); err != nil {
 				return fmt.Errorf("%s: %w", e.label(), err)
 			}
 		}
 	}
-	if err := r.mistakes(); err != nil {
+	if err := r.checkAllHashed(); err != nil {
 		return err
 	}
 	if r.old {
-		r.keep()
+		r.recordV1Packages()
 	} else {
 		r.releases = append(r.releases, r.found...)
 	}
@@ -63,21 +63,21 @@ func (w *wanted) note(format string, args ...any) {
 	}
 }
 
-// add adds the package at one place.
-func (r *reading) add(e *entry) error {
-	suits := !e.optional || e.suits(r.processor())
+// addEntry adds the package of one lock file entry.
+func (r *lockReader) addEntry(e *entry) error {
+	suits := !e.optional || e.installsOn(r.processor())
 	web := e.resolved == "" || strings.HasPrefix(e.resolved, "https:") || strings.HasPrefix(e.resolved, "http:")
 	switch {
 	case e.link:
-		r.link(e)
+		r.checkLink(e)
 		return nil
 	case !suits && (!web || e.integrity == ""):
 		r.others++
 		return nil
 	case strings.HasPrefix(e.resolved, "file:"):
-		return r.local(e)
+		return r.addLocalTarball(e)
 	case !web:
-		return r.fromGit(e)
+		return r.addGitPackage(e)
 	}
 	// npm sometimes forgets the hash at one place, and has it at another.
 	asks := e.integrity == "" || e.resolved == ""
@@ -96,35 +96,35 @@ func (r *reading) add(e *entry) error {
 	if e.resolved == "" && e.version == "" {
 		return fmt.Errorf("the package has neither a version nor a URL: restore the entry %q of %s from version control", e.where, r.name)
 	}
-	r.release(e, sum, asks)
+	r.recordRelease(e, sum, asks)
 	if !suits {
 		r.others++
 		return nil
 	}
-	return r.file(e, sum, contentPath(sum))
+	return r.addTarball(e, sum, contentPath(sum))
 }
 
-// release notes what npm may ask about the package.
-func (r *reading) release(e *entry, sum fetch.Sum, asks bool) {
+// recordRelease records the package's metadata, which npm may request from the registry.
+func (r *lockReader) recordRelease(e *entry, sum fetch.Sum, asks bool) {
 	v := release{
-		where: e.where, name: e.name, version: e.version, asked: documentOf(r.seen(e.name), e.name), tarball: e.resolved,
+		where: e.where, name: e.name, version: e.version, asked: metadataURL(r.registryInBuild(e.name), e.name), tarball: e.resolved,
 		sum: sum, asks: asks, about: e.about, top: e.where == "node_modules/"+e.name,
 	}
 	if v.tarball == "" {
-		v.tarball = tarballOf(r.seen(e.name), e.name, e.version)
+		v.tarball = tarballOf(r.registryInBuild(e.name), e.name, e.version)
 	}
 	r.found = append(r.found, v)
 	if folder := folderName(e.where); r.old && folder != e.name { // npm asks by this name
-		v.asked, v.top = documentOf(r.seen(folder), folder), true
+		v.asked, v.top = metadataURL(r.registryInBuild(folder), folder), true
 		r.found = append(r.found, v)
 	}
 }
 
-// file adds the package's file at a place.
-func (r *reading) file(e *entry, sum fetch.Sum, at string) error {
+// addTarball adds the package's tarball to the wanted files, at the path `at` in the build.
+func (r *lockReader) addTarball(e *entry, sum fetch.Sum, at string) error {
 	address, err := tarballOf(r.registry(e.name), e.name, e.version), error(nil)
 	if e.resolved != "" {
-		if address, err = r.replaced(e.resolved); err != nil {
+		if address, err = r.replaceRegistryHost(e.resolved); err != nil {
 			return err
 		}
 	}
@@ -144,17 +144,17 @@ func (r *reading) file(e *entry, sum fetch.Sum, at string) error {
 		Local: []string{filepath.Join(r.cache(), filepath.FromSlash(contentPath(sum)))},
 	}
 	if e.resolved == "" {
-		f.Otherwise = func(ctx context.Context) (string, error) { return r.ask(ctx, f, e) }
+		f.Otherwise = func(ctx context.Context) (string, error) { return r.fetchViaMetadata(ctx, f, e) }
 	}
 	r.places[at] = f
 	r.Files = append(r.Files, f)
 	return nil
 }
 
-// ask asks the registry where a file is, and gets it. Most registries have files where one expects
-// them, but some do not.
-func (r *reading) ask(ctx context.Context, f *fetch.File, e *entry) (string, error) {
-	from, err := r.source(e.name, documentOf(r.registry(e.name), e.name))
+// fetchViaMetadata asks the registry's metadata for the URL of a package's tarball, and downloads the tarball. It is a fallback for
+// registries that do not serve tarballs at the usual path.
+func (r *lockReader) fetchViaMetadata(ctx context.Context, f *fetch.File, e *entry) (string, error) {
+	from, err := r.source(e.name, metadataURL(r.registry(e.name), e.name))
 	if err != nil {
 		return "", err
 	}
@@ -180,7 +180,7 @@ func (r *reading) ask(ctx context.Context, f *fetch.File, e *entry) (string, err
 	if address == "" {
 		return "", fmt.Errorf("%s has no version %s", fetch.Shown(from.URL), e.version)
 	}
-	if address, err = r.replaced(address); err != nil {
+	if address, err = r.replaceRegistryHost(address); err != nil {
 		return "", err
 	}
 	if from, err = r.source(e.name, address); err != nil {
@@ -195,7 +195,7 @@ func (r *reading) ask(ctx context.Context, f *fetch.File, e *entry) (string, err
 	return got[0].Path, nil
 }
 
-// packageURL returns the URL that stands for a package everywhere.
+// packageURL returns the package URL (purl) of an npm package.
 func packageURL(name, version string) string {
 	parts := strings.Split(name, "/")
 	for i, part := range parts {

@@ -33,25 +33,25 @@ func readSettings(dir string, say func(format string, args ...any)) (*settings, 
 	if err != nil {
 		return nil, err
 	}
-	s := &settings{dir: dir, project: project, ways: map[string]fetch.Via{}, say: say, layers: []values{fromEnvironment(os.Environ()), named(project)}}
+	s := &settings{dir: dir, project: project, ways: map[string]fetch.Via{}, say: say, layers: []values{fromEnvironment(os.Environ()), expandNames(project)}}
 	builtin, err := readINI(builtinFile())
 	if err != nil {
 		return nil, err
 	}
-	s.layers = append(s.layers, named(builtin))
+	s.layers = append(s.layers, expandNames(builtin))
 	// Each file may say where the next one is.
 	for _, find := range []func() string{s.userFile, s.globalFile} {
 		next, err := readINI(find())
 		if err != nil {
 			return nil, err
 		}
-		s.layers = slices.Insert(s.layers, len(s.layers)-1, named(next))
+		s.layers = slices.Insert(s.layers, len(s.layers)-1, expandNames(next))
 	}
 	return s, nil
 }
 
-// named returns settings whose names have the values of environment variables.
-func named(v values) values {
+// expandNames returns a copy of v in which environment variables in the settings' names are expanded.
+func expandNames(v values) values {
 	out := make(values, len(v))
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		out[expand(name)] = v[name]
@@ -128,7 +128,7 @@ func (s *settings) globalFile() string {
 	if prefix == "" {
 		prefix = os.Getenv("PREFIX")
 	}
-	if node := program("node"); prefix == "" && node != "" {
+	if node := resolveProgram("node"); prefix == "" && node != "" {
 		prefix = filepath.Dir(node)
 		if runtime.GOOS != "windows" {
 			prefix = filepath.Dir(prefix)
@@ -140,8 +140,8 @@ func (s *settings) globalFile() string {
 	return filepath.Join(prefix, "etc", "npmrc")
 }
 
-// program returns where a program really is, or "".
-func program(name string) string {
+// resolveProgram returns the path of a program in PATH with symlinks resolved, or "" if it is not found.
+func resolveProgram(name string) string {
 	at, err := exec.LookPath(name)
 	if err != nil {
 		return ""
@@ -152,9 +152,9 @@ func program(name string) string {
 	return at
 }
 
-// builtinFile returns the name of the settings that came with npm, or "".
+// builtinFile returns the path of the npmrc file in npm's own installation, or "".
 func builtinFile() string {
-	npm := program("npm")
+	npm := resolveProgram("npm")
 	if filepath.Base(npm) != "npm-cli.js" { // it is in bin; others start npm by a program of their own
 		return ""
 	}
@@ -172,7 +172,7 @@ func (s *settings) cache() string {
 	return filepath.Join(home(), ".npm")
 }
 
-// readSmall reads a file that has no more than limit bytes.
+// readSmall reads all of f. It returns an error if the file has more than limit bytes.
 func readSmall(f *os.File, limit int64) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(raw)) > limit {

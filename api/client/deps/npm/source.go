@@ -31,7 +31,7 @@ func (s *settings) registry(name string) string {
 	return strings.TrimRight(address, "/") + "/"
 }
 
-// tarballOf returns where registries have the file of a package.
+// tarballOf returns the usual URL of a package's tarball on a registry.
 func tarballOf(registry, name, version string) string {
 	return registry + name + "/-/" + fileName(name, version)
 }
@@ -43,9 +43,9 @@ func fileName(name, version string) string {
 	return path.Base(name) + "-" + version + ".tgz"
 }
 
-// replaced returns the URL that npm asks instead of one in a lock file. By default the user's
-// registry stands in for the public one, with which most lock files are written.
-func (s *settings) replaced(address string) (string, error) {
+// replaceRegistryHost returns the URL that npm requests in place of a URL from a lock file. By default, the user's registry
+// replaces the public registry, which most lock files name.
+func (s *settings) replaceRegistryHost(address string) (string, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
 		return "", fmt.Errorf("%q is not a URL", fetch.Shown(address))
@@ -76,8 +76,8 @@ func (s *settings) replaced(address string) (string, error) {
 	return u.String(), nil
 }
 
-// source returns a package's URL with the credentials and the way that the settings have for it. As in npm, a URL
-// without credentials gets those of the package's registry, if that has the same host and port. GitLab needs this.
+// source returns a fetch.Source for a package's URL, with the credentials and the proxy from the settings. As in npm, a
+// URL without credentials gets those of the package's registry, if both have the same host and port. GitLab needs this.
 func (s *settings) source(name, address string) (fetch.Source, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -90,8 +90,8 @@ func (s *settings) source(name, address string) (fetch.Source, error) {
 	return fetch.Source{URL: address, Header: header, Via: s.via(u.Hostname())}, err
 }
 
-// credentials returns the header with the credentials for a URL. They are those of the longest
-// prefix, such as //host/path/, that the settings have some for.
+// credentials returns the Authorization header for a URL. It uses the longest prefix of the URL, such as //host/path/,
+// for which the settings have credentials.
 func (s *settings) credentials(u *url.URL) (http.Header, error) {
 	for prefix := prefixOf(u); len(prefix) > len("//"); {
 		header, err := s.credentialsAt(prefix + ":")
@@ -107,16 +107,16 @@ func (s *settings) credentials(u *url.URL) (http.Header, error) {
 	return nil, nil
 }
 
-// hostOf returns a URL's host as names of settings have it, without the port that is usual.
+// hostOf returns a URL's host in the form that the names of settings use, without the scheme's default port.
 func hostOf(u *url.URL) string {
 	return strings.TrimSuffix(strings.ToLower(u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 }
 
-// prefixOf returns a URL as names of settings have it.
+// prefixOf returns a URL in the form that the names of settings use: //host/path.
 func prefixOf(u *url.URL) string { return "//" + hostOf(u) + cmp.Or(u.EscapedPath(), "/") }
 
-// credentialsAt returns the credentials in the settings that begin with at. Those that have no
-// prefix, as old versions of npm wrote them, are for the user's registry.
+// credentialsAt returns the credentials from the settings whose names begin with `at`. Credentials without a prefix, as
+// old versions of npm wrote them, apply to the user's registry.
 func (s *settings) credentialsAt(at string) (http.Header, error) {
 	header, err := s.login(at)
 	if header != nil || err != nil {
@@ -146,19 +146,19 @@ func (s *settings) login(at string) (http.Header, error) {
 	return fetch.Basic(user, string(plain)), nil
 }
 
-// secret returns a setting, or "" if it needs an environment variable that is not set. Registries
-// refuse a token that they do not know, even where they want none.
+// secret returns the value of a credential setting, or "" if it refers to an environment variable that is not set.
+// Sending the unexpanded text would fail, because registries refuse an unknown token even if they require none.
 func (s *settings) secret(name string) string {
 	value := s.get(name)
-	if variable := unset(value); variable != "" {
+	if variable := firstUnsetVariable(value); variable != "" {
 		s.say("npm's setting %s needs the environment variable %s, which is not set: the registry is asked without it", name, variable)
 		return ""
 	}
 	return value
 }
 
-// unused says which settings do not count here.
-func (s *settings) unused() {
+// warnUnsupported warns the user about npm settings that gavel ignores.
+func (s *settings) warnUnsupported() {
 	if s.get("ca") != "" {
 		s.say("npm's setting ca does not count here: write the certificates into a file, and name it by cafile")
 	}
@@ -171,7 +171,7 @@ func (s *settings) unused() {
 	}
 }
 
-// via returns how the settings say that a host is reached.
+// via returns the proxy and TLS settings for a host.
 func (s *settings) via(host string) fetch.Via {
 	if v, known := s.ways[host]; known {
 		return v
@@ -186,7 +186,7 @@ func (s *settings) via(host string) fetch.Via {
 	if proxy == "" || proxy == "false" {
 		proxy = s.get("proxy")
 	}
-	if proxy != "" && proxy != "false" && !s.direct(host) {
+	if proxy != "" && proxy != "false" && !s.bypassesProxy(host) {
 		v.Proxy = proxy
 	}
 	s.ways[host] = v
@@ -195,8 +195,8 @@ func (s *settings) via(host string) fetch.Via {
 
 var commas = regexp.MustCompile(`[,\s]+`)
 
-// direct reports whether a host is one that is reached without a proxy.
-func (s *settings) direct(host string) bool {
+// bypassesProxy reports whether the noproxy setting or NO_PROXY lists a host.
+func (s *settings) bypassesProxy(host string) bool {
 	list := s.get("noproxy")
 	for _, name := range []string{"NO_PROXY", "no_proxy"} {
 		if list == "" {

@@ -29,7 +29,7 @@ func TestReplacedHosts(t *testing.T) {
 		_, project := alone(t, nil)
 		t.Setenv("npm_config_registry", c.registry)
 		t.Setenv("npm_config_replace_registry_host", c.rule)
-		if got, err := settingsOf(t, project).replaced(c.in); err != nil || got != c.want {
+		if got, err := settingsOf(t, project).replaceRegistryHost(c.in); err != nil || got != c.want {
 			t.Errorf("registry %q, rule %q: %s is asked as %s, %v; want %s", c.registry, c.rule, c.in, got, err, c.want)
 		}
 	}
@@ -118,7 +118,7 @@ ca="PEM"
 	if _, err := s.credentials(&url.URL{Scheme: "https", Host: "corp.example", Path: "/"}); err != nil {
 		t.Fatal(err)
 	}
-	s.unused()
+	s.warnUnsupported()
 	for _, want := range []string{"MY_TOKEN", "//mutual.example/:certfile", "setting ca"} {
 		if !slices.ContainsFunc(notes, func(n string) bool { return strings.Contains(n, want) }) {
 			t.Errorf("no note names %s: %q", want, notes)
@@ -141,7 +141,7 @@ func TestAWorkspacesRegistryGetsNoCredentialsWithoutAPrefix(t *testing.T) {
 }
 
 func TestTheBuildsNpmrcHasNoSecrets(t *testing.T) {
-	r := &reading{settings: &settings{project: values{
+	r := &lockReader{settings: &settings{project: values{
 		"@a:registry": "https://host.example/secret/", "@b:_authToken": "secret", "site": "https://me:secret@host.example", "node-linker": "hoisted",
 	}}, wanted: &wanted{}}
 	r.Written = map[string][]byte{}

@@ -17,20 +17,20 @@ import (
 	"gavel/cas"
 )
 
-// old is a package of a lock file of version 1. What npm needs to know about it is only in its
-// file, and so is what it needs to know about the packages that this one bundles.
-type old struct {
+// v1Package is a package from a lock file of version 1. Such a lock file lacks the metadata that npm needs, so the metadata
+// must be read from the package's tarball. The tarball also has the metadata of the packages that it bundles.
+type v1Package struct {
 	release
 	place string // of the file in the cache
 	dir   string // in the file
 }
 
-// keep notes the packages of a lock file of version 1, with the files that tell about them.
-func (r *reading) keep() {
+// recordV1Packages records the packages of a lock file of version 1, each with the tarball that contains its package.json.
+func (r *lockReader) recordV1Packages() {
 	places := map[string]string{}
 	for _, v := range r.found {
 		places[v.where] = contentPath(v.sum)
-		r.olds = append(r.olds, old{v, contentPath(v.sum), "."})
+		r.olds = append(r.olds, v1Package{v, contentPath(v.sum), "."})
 	}
 	for i := range r.entries {
 		e := &r.entries[i]
@@ -39,16 +39,16 @@ func (r *reading) keep() {
 		}
 		for above, _, inside := cutLast(e.where, "/node_modules/"); inside; above, _, inside = cutLast(above, "/node_modules/") {
 			if place := places[above]; place != "" {
-				v := release{name: e.name, version: e.version, asked: documentOf(r.seen(e.name), e.name), tarball: tarballOf(r.seen(e.name), e.name, e.version), asks: true}
-				r.olds = append(r.olds, old{v, place, strings.TrimPrefix(e.where, above+"/")})
+				v := release{name: e.name, version: e.version, asked: metadataURL(r.registryInBuild(e.name), e.name), tarball: tarballOf(r.registryInBuild(e.name), e.name, e.version), asks: true}
+				r.olds = append(r.olds, v1Package{v, place, strings.TrimPrefix(e.where, above+"/")})
 				break
 			}
 		}
 	}
 }
 
-// readManifests reads each package's name and version from its archive.
-func readManifests(ctx context.Context, olds []old, got []fetch.Got) ([]release, error) {
+// readManifests reads the metadata of each package from the package.json in its fetched tarball.
+func readManifests(ctx context.Context, olds []v1Package, got []fetch.Got) ([]release, error) {
 	dirs := map[string][]string{} // by place
 	for _, o := range olds {
 		dirs[o.place] = append(dirs[o.place], o.dir)
@@ -85,7 +85,7 @@ func readManifests(ctx context.Context, olds []old, got []fetch.Got) ([]release,
 	return out, nil
 }
 
-// manifests returns what package.json says in some directories of a tarball.
+// manifests returns the parsed package.json of each of the given directories in a tarball.
 func manifests(name string, dirs []string) (map[string]object, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -123,7 +123,7 @@ func manifests(name string, dirs []string) (map[string]object, error) {
 	return out, nil
 }
 
-// manifest reads a package.json, and adds what registries find out about it.
+// manifest parses a package.json, and adds the field hasInstallScript, as registries do.
 func manifest(from io.Reader) (object, error) {
 	text, err := io.ReadAll(io.LimitReader(from, maxManifestBytes))
 	if err != nil {

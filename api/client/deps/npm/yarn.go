@@ -21,11 +21,11 @@ var (
 	yarnHead  = regexp.MustCompile(`^"?(@?[^@"\s,]+)(?:@([^",]*))?.*:$`)
 	yarnField = regexp.MustCompile(`^  "?(\w+)"?(?::| +"([^"]*)"| +([\w./-][\w.+/=#?@-]*))$`)
 	yarnAlias = regexp.MustCompile(`^npm:(@?[^@]+)`)
-	// In a registry's URL the package's name stands before /-/.
+	// yarnScope extracts the scope from a tarball's URL. In a registry's URL, the package's name comes before /-/.
 	yarnScope = regexp.MustCompile(`/(@[^/]+)(?:/|%2f)[^/]+/(?:-|_attachments)/(?:@[^/]+/)?[^/]+$`)
 )
 
-// parseYarn reads a yarn.lock of Yarn 1. An entry's place is its line.
+// parseYarn parses a yarn.lock of Yarn 1. Each entry's field `where` names its line.
 func parseYarn(text string) (entries []entry, err error) {
 	if strings.Contains("\n"+text, "\n__metadata:") {
 		return nil, errYarn2
@@ -60,9 +60,9 @@ func parseYarn(text string) (entries []entry, err error) {
 	return entries, nil
 }
 
-// yarn adds the packages of a yarn.lock. The file does not say for which platform they are, and Yarn
-// wants them all.
-func (r *reading) yarn(text []byte) error {
+// addYarnLock adds all packages of a yarn.lock. None is omitted for its platform, because the file does not record platforms
+// and Yarn needs every package.
+func (r *lockReader) addYarnLock(text []byte) error {
 	entries, err := parseYarn(string(text))
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (r *reading) yarn(text []byte) error {
 	var moved []string
 	for i := range entries {
 		if e := &entries[i]; e.resolved != "" || !e.link { // else it is a directory
-			if err := r.mirror(e); err != nil {
+			if err := r.addToYarnMirror(e); err != nil {
 				return fmt.Errorf("%s: %s: %w", e.where, e.label(), err)
 			}
 			if strings.HasPrefix(e.resolved, "git+file:") { // Yarn enters such a directory itself, so git's settings do not help
@@ -88,10 +88,10 @@ func (r *reading) yarn(text []byte) error {
 
 var yarnGit = regexp.MustCompile(`^(git[+:@]|ssh:)|\.git#\w+$`)
 
-// mirror adds one package, under the name that Yarn looks for.
-func (r *reading) mirror(e *entry) error {
+// addToYarnMirror adds one package to Yarn's offline mirror, under the file name that Yarn looks for.
+func (r *lockReader) addToYarnMirror(e *entry) error {
 	if yarnGit.MatchString(e.resolved) {
-		_, err := r.commit(e)
+		_, err := r.addCommit(e)
 		return err
 	}
 	u, err := url.Parse(e.resolved)
@@ -99,7 +99,7 @@ func (r *reading) mirror(e *entry) error {
 	case err != nil || e.resolved == "":
 		return errors.New("its resolved field has no URL: run `yarn install` to add one")
 	case u.Scheme != "https" && u.Scheme != "http":
-		r.link(e) // a tarball among the project's files, or in its own mirror
+		r.checkLink(e) // a tarball among the project's files, or in its own mirror
 		return nil
 	}
 	name := path.Base(u.EscapedPath())
@@ -112,11 +112,11 @@ func (r *reading) mirror(e *entry) error {
 	place := path.Join(mirrorDir, name)
 	r.Env["YARN_YARN_OFFLINE_MIRROR"] = path.Join(r.at, mirrorDir)
 	var sum fetch.Sum
-	switch host, _, _ := atHost(e.resolved); {
+	switch host, _, _ := parseHosted(e.resolved); {
 	case e.integrity != "":
 		sum, err = parseIntegrity(e.integrity)
 	case host != "":
-		c, err := r.commit(e)
+		c, err := r.addCommit(e)
 		if err == nil {
 			c.Archive = func(fetch.Sum) string { return place }
 		}
@@ -137,5 +137,5 @@ func (r *reading) mirror(e *entry) error {
 	if was := r.places[place]; was != nil && was.Label == e.label() && was.Sums[0].Kind != sum.Kind {
 		return nil // an alias or another lock file has the package with another kind of hash, and Yarn checks both
 	}
-	return r.file(e, sum, place)
+	return r.addTarball(e, sum, place)
 }

@@ -14,7 +14,7 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// access is how the user reaches indexes: credentials, certificates and proxy.
+// access holds the credentials, certificates and proxy with which the user reaches package indexes.
 type access struct {
 	proxy, certificates string
 	trusted             []string // by --trusted-host: HOST or HOST:PORT
@@ -29,7 +29,7 @@ func newAccess(s settings) *access {
 	a := &access{proxy: s["proxy"], certificates: s["cert"], logins: map[string][]*url.URL{}, asked: map[string]http.Header{}}
 	for _, name := range []string{"index-url", "extra-index-url", "find-links"} {
 		for _, at := range s.list(name) {
-			a.learn(at) // also if a requirements file names the same host without them
+			a.rememberLogin(at) // also if a requirements file names the same host without them
 		}
 	}
 	if a.proxy != "" && !strings.Contains(a.proxy, "://") {
@@ -46,11 +46,11 @@ func newAccess(s settings) *access {
 	return a
 }
 
-// use adds what a requirements file says about indexes.
-func (a *access) use(c *scope) {
+// addScope adds the trusted hosts and the index credentials that a requirements file gives.
+func (a *access) addScope(c *scope) {
 	a.trusted = append(a.trusted, c.trusted...)
 	for _, at := range append(slices.Clone(c.indexes), c.findLinks...) {
-		a.learn(at)
+		a.rememberLogin(at)
 	}
 }
 
@@ -58,8 +58,8 @@ func origin(u *url.URL) string {
 	return strings.TrimSuffix(strings.ToLower(u.Scheme+"://"+u.Host), map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 }
 
-// learn remembers the credentials in an address, for files of the same host.
-func (a *access) learn(address string) {
+// rememberLogin stores the credentials in an address, for later use with files on the same host.
+func (a *access) rememberLogin(address string) {
 	u, err := url.Parse(address)
 	if err != nil || u.User == nil {
 		return
@@ -69,8 +69,9 @@ func (a *access) learn(address string) {
 	}
 }
 
-// nearest returns the credentials of the index whose path shares the most with a URL's, or nil. One host may have
-// several indexes, each with its own token. Of equally near ones, the first with a password counts.
+// nearest returns the credentials of the index whose path has the longest common prefix with u's path, or nil. One host
+// may have several indexes, each with its own token. If several indexes are equally near, the first with a password is
+// used.
 func (a *access) nearest(u *url.URL) (user *url.Userinfo) {
 	most, parts := -1, strings.Split(u.Path, "/")
 	for _, index := range a.logins[origin(u)] {
@@ -88,8 +89,9 @@ func (a *access) nearest(u *url.URL) (user *url.Userinfo) {
 	return user
 }
 
-// withLogin returns an index's address with the credentials in the variables PREFIX_USERNAME and PREFIX_PASSWORD.
-// One of them is enough. uv and Poetry write the index's name in upper case, with _ for each other sign.
+// withLogin returns an index's address with the credentials from the variables PREFIX+NAME_USERNAME and
+// PREFIX+NAME_PASSWORD. Only one of the two needs to be set. As in uv and Poetry, NAME is the index's name in upper
+// case, with _ for each character that is not a letter or a digit.
 func withLogin(address, prefix, name string) string {
 	prefix += strings.ToUpper(notAlphanumeric.ReplaceAllString(name, "_"))
 	user, password := os.Getenv(prefix+"_USERNAME"), os.Getenv(prefix+"_PASSWORD")
@@ -108,8 +110,8 @@ func secret(u *url.Userinfo) string {
 	return password
 }
 
-// source returns an address as a place to download from. Its credentials are sent as a header, so
-// that they also survive a redirection on the same host.
+// source returns a fetch.Source for an address. The credentials are moved into a header, so that they survive a
+// redirect on the same host.
 func (a *access) source(ctx context.Context, address string) fetch.Source {
 	out := fetch.Source{URL: address, Via: fetch.Via{Proxy: a.proxy, CAFile: a.certificates}}
 	u, err := url.Parse(address)
@@ -126,8 +128,8 @@ func (a *access) source(ctx context.Context, address string) fetch.Source {
 	return out
 }
 
-// header returns what proves to a host who asks. A password in an address counts most, then one in
-// the address of an index of the same host, .netrc, and the keyring.
+// header returns the Authorization header for a URL. It uses the first credentials that it finds in: the URL itself,
+// the address of an index on the same host, .netrc, and the keyring.
 func (a *access) header(ctx context.Context, u *url.URL, user *url.Userinfo) http.Header {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -154,7 +156,7 @@ func (a *access) header(ctx context.Context, u *url.URL, user *url.Userinfo) htt
 	return header
 }
 
-// keyring asks the program keyring for a password, as pip does if an address has a user alone.
+// keyring asks the program keyring for a password, as pip does if an address has a user name but no password.
 func keyring(ctx context.Context, u *url.URL, user string) string {
 	program, err := exec.LookPath("keyring")
 	if err != nil {

@@ -22,16 +22,16 @@ import (
 	"gavel/api/words"
 )
 
-// usual is what pip builds an archive with that does not say so itself.
-var usual = []string{"setuptools>=40.8.0", wheelPackage}
+// defaultBuildNeeds lists the packages with which pip builds a source archive that declares no build requirements.
+var defaultBuildNeeds = []string{"setuptools>=40.8.0", wheelPackage}
 
-// wheelPackage is the package by which setuptools made wheels before it could do so itself.
+// wheelPackage is the package that older versions of setuptools need in order to build wheels.
 const wheelPackage = "wheel"
 
-// isolation decides whether pip builds source archives in an environment of their own. It then
-// installs the tools for it anew, so that the lock files must have them. Otherwise it takes those of
-// the build's image. The note says what the image must have.
-func (f *finder) isolation(ctx context.Context, dir string, locks []string, files []*fetch.File, chosen []*choice) (isolated bool, note string, err error) {
+// decideIsolation decides whether pip builds source archives in an isolated environment. With isolation, pip installs the
+// build tools again, so the lock files must list them. Without it, pip uses the tools in the build's image. The note
+// tells the user which tools the image must then have.
+func (f *finder) decideIsolation(ctx context.Context, dir string, locks []string, files []*fetch.File, chosen []*choice) (isolated bool, note string, err error) {
 	var archives []*fetch.File
 	for _, file := range files {
 		if !strings.HasSuffix(file.Name, ".whl") {
@@ -49,7 +49,7 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 			return false, "", fmt.Errorf("%s names %s, whose source archive %s cannot be read: %w", g.Lock, g.Label, g.Name, err)
 		}
 		needs, _ := buildNeeds(text)
-		lacks := lacking(needs, chosen, f.on)
+		lacks := unmetNeeds(needs, chosen, f.on)
 		if len(lacks) > 0 {
 			labels = append(labels, g.Label)
 			missing = append(missing, lacks...)
@@ -57,10 +57,10 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 		isolated = isolated || len(lacks) == 0 && len(needs) > 0
 	}
 	if len(labels) == 0 {
-		return isolated || len(lacking(ownNeeds(dir, locks), chosen, f.on)) == 0, "", nil
+		return isolated || len(unmetNeeds(ownNeeds(dir, locks), chosen, f.on)) == 0, "", nil
 	}
 	slices.Sort(missing)
-	if slices.ContainsFunc(locks, ofProject) {
+	if slices.ContainsFunc(locks, isProjectLock) {
 		return false, fmt.Sprintf("%s: there are only source archives, and the lock file lacks %s to build them. If the build installs them, add these with `uv add --dev` or `poetry add --group dev`",
 			words.Paths(labels), words.Paths(slices.Compact(missing))), nil
 	}
@@ -68,8 +68,8 @@ func (f *finder) isolation(ctx context.Context, dir string, locks []string, file
 		words.Paths(labels), words.Paths(slices.Compact(missing))), nil
 }
 
-// buildNeeds returns the requirements for building what a pyproject.toml describes. It reports
-// false if the file does not say how to build anything.
+// buildNeeds returns the build requirements from a pyproject.toml. If the file has no [build-system] table, it returns
+// pip's defaults and false.
 func buildNeeds(text []byte) (needs []string, told bool) {
 	var project struct {
 		Build *struct {
@@ -77,12 +77,13 @@ func buildNeeds(text []byte) (needs []string, told bool) {
 		} `toml:"build-system"`
 	}
 	if err := toml.Unmarshal(text, &project); err != nil || project.Build == nil {
-		return usual, false // pip itself says what is wrong
+		return defaultBuildNeeds, false // pip itself says what is wrong
 	}
 	return project.Build.Requires, true
 }
 
-// ownNeeds returns what builds the project itself, as pip install . does, if it is a package.
+// ownNeeds returns the requirements for building the project itself, as pip install . does. It returns none if the
+// project is not a package.
 func ownNeeds(dir string, locks []string) (needs []string) {
 	for _, lock := range append([]string{"."}, locks...) {
 		at := filepath.Join(dir, filepath.Dir(lock))
@@ -95,7 +96,7 @@ func ownNeeds(dir string, locks []string) (needs []string) {
 	return needs
 }
 
-// projectFile returns pyproject.toml of an archive, or nothing if it has none.
+// projectFile returns the content of the pyproject.toml in a source archive, or nil if there is none.
 func projectFile(at, name string) ([]byte, error) {
 	f, err := os.Open(at)
 	if err != nil {
@@ -127,7 +128,7 @@ func projectFile(at, name string) ([]byte, error) {
 		}
 		return nil, nil
 	}
-	unpacked, err := unpack(f)
+	unpacked, err := decompress(f)
 	if err != nil {
 		return nil, err
 	}
@@ -145,8 +146,9 @@ func projectFile(at, name string) ([]byte, error) {
 	}
 }
 
-// unpack returns the content of a packed file by its first bytes, because names can be wrong.
-func unpack(f io.ReadSeeker) (io.Reader, error) {
+// decompress returns a reader of a file's decompressed content. It detects the format by the first bytes, because file
+// names can be wrong.
+func decompress(f io.ReadSeeker) (io.Reader, error) {
 	magic := make([]byte, 3)
 	if _, err := io.ReadFull(f, magic); err != nil {
 		return nil, err
@@ -163,8 +165,8 @@ func unpack(f io.ReadSeeker) (io.Reader, error) {
 	return f, nil
 }
 
-// lacking returns the names of what a build needs and no chosen package is.
-func lacking(needs []string, chosen []*choice, on machine) (out []string) {
+// unmetNeeds returns the names of the build requirements that none of the chosen packages satisfies.
+func unmetNeeds(needs []string, chosen []*choice, on machine) (out []string) {
 	for _, text := range needs {
 		need, err := pypi.ParseDependency(text)
 		if err != nil {
@@ -180,8 +182,8 @@ func lacking(needs []string, chosen []*choice, on machine) (out []string) {
 	return out
 }
 
-// meets reports whether a package is what a build needs. Since version 70.1, setuptools does what
-// wheel did.
+// meets reports whether the chosen package satisfies a build requirement. Since version 70.1, setuptools also satisfies
+// a requirement for wheel.
 func (c *choice) meets(need pypi.Dependency) bool {
 	within := func(constraint string) bool {
 		limit, err := semver.PyPI.ParseConstraint(constraint)

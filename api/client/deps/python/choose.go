@@ -10,7 +10,7 @@ import (
 	"gavel/api/words"
 )
 
-// choice is what a build gets for one requirement.
+// choice holds the files that a build gets for one requirement.
 type choice struct {
 	*requirement
 	files []*offer
@@ -31,16 +31,16 @@ func (f *finder) choose(ctx context.Context, q *requirement, c *scope) (*choice,
 				continue
 			}
 			if o.can&q.needed == 0 {
-				out.narrowed = out.narrowed || o.can != 0 && o.can&q.made == 0 && o.hasOne(q.sums) != no
+				out.narrowed = out.narrowed || o.can != 0 && o.can&q.made == 0 && o.matchesHash(q.sums) != no
 				continue
 			}
-			switch known, err := f.identify(ctx, q, o); {
+			switch known, err := f.hasRequiredHash(ctx, q, o); {
 			case ctx.Err() != nil:
 				return nil, ctx.Err()
 			case err != nil && failed == nil:
 				failed = fmt.Errorf("the package's file %s cannot be fetched: %w", o.file.name, err)
 			case known:
-				out.take(o)
+				out.addOffer(o)
 			}
 		}
 		if len(out.files) > 0 {
@@ -48,7 +48,7 @@ func (f *finder) choose(ctx context.Context, q *requirement, c *scope) (*choice,
 		}
 	}
 	if failed == nil {
-		failed = q.missing(there, wanted, f.on)
+		failed = q.explainNoFile(there, wanted, f.on)
 	}
 	return nil, fmt.Errorf("%s names %s, but %w", q.place(), q.label(), failed)
 }
@@ -60,9 +60,9 @@ func (o *offer) format() format {
 	return source
 }
 
-// hasOne reports whether a file has one of some hashes. That is not certain if the place says none
+// matchesHash reports whether the offered file has one of the given hashes. The result is maybe if the index gives no hash
 // of the same kind.
-func (o *offer) hasOne(sums []fetch.Sum) verdict {
+func (o *offer) matchesHash(sums []fetch.Sum) verdict {
 	answer := maybe
 	for _, has := range o.sums {
 		if slices.Contains(sums, has) {
@@ -76,9 +76,9 @@ func (o *offer) hasOne(sums []fetch.Sum) verdict {
 	return answer
 }
 
-// take adds a file. If another place has the same one, it is a further source. A file with the same
-// name and another hash is not needed, because pip is content with either.
-func (c *choice) take(o *offer) {
+// addOffer adds a file to the choice. If the choice already has the same file, the offer only adds download sources. A file
+// with the same name but another hash is dropped, because pip accepts either.
+func (c *choice) addOffer(o *offer) {
 	for _, known := range c.files {
 		if known.file.name == o.file.name {
 			if known.sum == o.sum {
@@ -90,13 +90,13 @@ func (c *choice) take(o *offer) {
 	c.files = append(c.files, o)
 }
 
-// missing says why there is no file for a requirement.
-func (q *requirement) missing(there *found, wanted format, on machine) error {
+// explainNoFile returns an error that explains why no file was found for a requirement.
+func (q *requirement) explainNoFile(there *searchResult, wanted format, on machine) error {
 	where := words.Paths(there.looked)
 	var named, hashed []string
 	for _, o := range there.offers {
 		named = append(named, o.file.name)
-		if o.hasOne(q.sums) == yes {
+		if o.matchesHash(q.sums) == yes {
 			hashed = append(hashed, o.file.name)
 		}
 	}
@@ -117,7 +117,7 @@ func (q *requirement) missing(there *found, wanted format, on machine) error {
 	return fmt.Errorf("%s has no file of this version: the version was removed after the lock file was written, or comes from another index", where)
 }
 
-// replaced is the error for files that an index has no longer. It counts as fetch.ErrReplaced.
+// replaced is the error for locked files that an index has stopped serving. It matches fetch.ErrReplaced.
 type replaced struct{ error }
 
 func (replaced) Is(target error) bool { return target == fetch.ErrReplaced }

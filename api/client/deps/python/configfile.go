@@ -11,7 +11,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// configFiles returns the files from which pip takes its settings. Those of a later one count.
+// configFiles returns the files from which pip reads its settings. Later files take precedence.
 func configFiles() (out []string) {
 	own := os.Getenv("PIP_CONFIG_FILE")
 	if own == os.DevNull {
@@ -50,8 +50,8 @@ func configFiles() (out []string) {
 
 var section = regexp.MustCompile(`^\[(.+)\]`)
 
-// parseConfig reads a file as Python's configparser does. The keys of the result are
-// SECTION.OPTION. Lines of a value that goes on are joined with line feeds.
+// parseConfig parses a file as Python's configparser does. The keys of the result are SECTION.OPTION. The lines of a
+// multi-line value are joined with line feeds.
 func parseConfig(raw []byte) (map[string]string, error) {
 	text, err := typed.Text(raw)
 	if err != nil {
@@ -84,7 +84,7 @@ func parseConfig(raw []byte) (map[string]string, error) {
 	return out, nil
 }
 
-// optionName writes the name of a setting as pip's command line has it.
+// optionName converts the name of a setting to the form of pip's command-line option, without the leading dashes.
 func optionName(name string) string {
 	return strings.TrimPrefix(strings.ReplaceAll(strings.ToLower(strings.TrimSpace(name)), "_", "-"), "--")
 }

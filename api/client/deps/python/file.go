@@ -11,17 +11,18 @@ import (
 	"deps.dev/util/semver"
 )
 
-// packageFile is what the name of a package's file says.
+// packageFile is the parsed file name of a wheel or a source archive.
 type packageFile struct {
 	name    string
 	version string
 	tags    []pypi.PEP425Tag // of a wheel; a source archive has none
 }
 
-// safeName is what the name of a file can have that pip installs. It becomes a path in the build.
+// safeName matches the valid names of files that pip installs. Names must be checked because they become paths in the
+// build.
 var safeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+!-]*$`)
 
-// archives are the endings of source archives that pip can unpack.
+// archives lists the file extensions of the source archives that pip can unpack.
 var archives = []string{".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tbz", ".tar.xz", ".txz", ".tar"}
 
 func isArchive(name string) bool {
@@ -37,7 +38,7 @@ func fileName(target string) string {
 	return path.Base(target)
 }
 
-// parseFile reads the name of a file of a project. It reports false for a file of another project,
+// parseFile parses the name of a wheel or source archive of a project. It returns false for a file of another project,
 // and for files that pip does not install, such as installers for Windows.
 func parseFile(project, name string) (f packageFile, ok bool) {
 	f.name = name
@@ -68,8 +69,8 @@ func parseFile(project, name string) (f packageFile, ok bool) {
 	return f, false
 }
 
-// isVersion reports whether what stands behind a name is a version, and not the rest of a longer
-// name. Old projects have versions of their own kind, such as 2004d.
+// isVersion reports whether the text after a project's name in a file name is a version, and not the rest of a longer
+// name. It also accepts the non-standard versions of old projects, such as 2004d.
 func isVersion(text string) bool {
 	if _, err := semver.PyPI.Parse(text); err == nil {
 		return true
@@ -77,9 +78,9 @@ func isVersion(text string) bool {
 	return text != "" && text[0] >= '0' && text[0] <= '9' && !strings.Contains(text, "-")
 }
 
-// serves returns the versions of CPython 3 for which a wheel can be installed on Linux with an
-// architecture. The C library of the build's image is not known.
-func (f *packageFile) serves(on machine) (out pythons) {
+// supportedPythons returns the versions of CPython 3 with which a wheel can be installed on Linux with the given architecture. It
+// accepts wheels for any C library, because the library in the build's image is not known.
+func (f *packageFile) supportedPythons(on machine) (out pythons) {
 	for _, t := range f.tags {
 		if onLinux(t.Platform, on) {
 			out |= interpreters(t)
@@ -100,9 +101,8 @@ func onLinux(platform string, on machine) bool {
 	return false
 }
 
-// interpreters returns the versions of CPython 3 that a tag is for, as PEP 425 defines it. Those
-// without a global lock, whose ABI ends with t, count as other interpreters: few builds have them,
-// and their wheels would double what others download.
+// interpreters returns the versions of CPython 3 that a PEP 425 tag supports. It returns none for free-threaded
+// CPython, whose ABI tag ends in t: few builds use it, and its wheels would double the downloads of all other builds.
 func interpreters(t pypi.PEP425Tag) pythons {
 	if strings.HasSuffix(t.ABI, "t") {
 		return 0

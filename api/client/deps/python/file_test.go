@@ -26,7 +26,7 @@ func TestWhichPythonsUseAWheel(t *testing.T) {
 		if !ok || f.version != "1.0" {
 			t.Errorf("%s: %+v, %v", tag, f, ok)
 		}
-		if got := shown(f.serves(thisMachine)); got != want {
+		if got := shown(f.supportedPythons(thisMachine)); got != want {
 			t.Errorf("%s: %s, want %s", tag, got, want)
 		}
 	}

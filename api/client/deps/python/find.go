@@ -15,7 +15,7 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// finder looks for packages where the user's settings and the requirements files say.
+// finder looks for packages in the indexes and directories that the user's settings and the requirements files name.
 type finder struct {
 	web    *fetch.Client
 	access *access
@@ -30,14 +30,14 @@ func newFinder(web *fetch.Client, s settings) *finder {
 	return &finder{web: web, access: newAccess(s), on: machineOf(web.Arch()), pages: map[string]*page{}, limit: map[string]pythons{}}
 }
 
-// page is what one place offers. It is read once for all packages.
+// page caches the links on one index page, so that the page is read only once for all packages.
 type page struct {
 	once  sync.Once
 	links []link
 	err   error
 }
 
-// offer is a file that a place has.
+// offer is a package file that an index or a --find-links location provides.
 type offer struct {
 	link
 	file   packageFile
@@ -47,17 +47,17 @@ type offer struct {
 	place  string    // in the layout
 }
 
-// found is what all places have of one version of a package.
-type found struct {
+// searchResult holds the files that all searched locations have for one version of a package.
+type searchResult struct {
 	offers []*offer
 	looked []string // where, for messages
 	absent int      // the places that do not know the package
 	err    error    // of the first place that could not be read
 }
 
-// find looks in all places of a scope for the files of a version.
-func (f *finder) find(ctx context.Context, q *requirement, c *scope) *found {
-	out := &found{offers: q.offers}
+// find searches all indexes and --find-links locations of a scope for the files of a requirement's version.
+func (f *finder) find(ctx context.Context, q *requirement, c *scope) *searchResult {
+	out := &searchResult{offers: q.offers}
 	if len(q.offers) > 0 {
 		c = &scope{}
 	} else if q.scope != nil {
@@ -69,8 +69,8 @@ func (f *finder) find(ctx context.Context, q *requirement, c *scope) *found {
 	}
 	if !c.noIndex {
 		for _, index := range c.indexes {
-			at := strings.TrimRight(located(index), "/") + "/" + q.name + "/"
-			links, err := f.read(ctx, at)
+			at := strings.TrimRight(toURL(index), "/") + "/" + q.name + "/"
+			links, err := f.readPage(ctx, at)
 			out.add(q, index, links, err)
 		}
 	}
@@ -80,13 +80,13 @@ func (f *finder) find(ctx context.Context, q *requirement, c *scope) *found {
 			o.can = f.allowed(o.requires)
 		}
 		if o.format() == wheel {
-			o.can &= o.file.serves(f.on)
+			o.can &= o.file.supportedPythons(f.on)
 		}
 	}
 	return out
 }
 
-// allowed returns the versions of Python that a file's Requires-Python allows, such as >=3.8.
+// allowed returns the versions of Python that a Requires-Python value, such as >=3.8, allows.
 func (f *finder) allowed(requires string) pythons {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,8 +108,9 @@ func (f *finder) allowed(requires string) pythons {
 	return found
 }
 
-// add takes the files of one version of a package from those that a place has.
-func (o *found) add(q *requirement, at string, links []link, err error) {
+// add adds those links from the location `at` that are files of the required package version. err is the error from
+// reading that location.
+func (o *searchResult) add(q *requirement, at string, links []link, err error) {
 	o.looked = append(o.looked, host(at))
 	if errors.Is(err, fetch.ErrAbsent) {
 		o.absent++
@@ -125,7 +126,7 @@ func (o *found) add(q *requirement, at string, links []link, err error) {
 	}
 }
 
-// host returns how messages name a place.
+// host returns a short name for an index or a directory, for messages.
 func host(at string) string {
 	if u, err := url.Parse(at); err == nil && u.Host != "" {
 		return u.Host
@@ -133,8 +134,8 @@ func host(at string) string {
 	return fetch.Shown(at)
 }
 
-// located returns an address for what may also be a path.
-func located(at string) string {
+// toURL converts a local path to a file: URL, and returns a URL unchanged.
+func toURL(at string) string {
 	if address.MatchString(at) {
 		return at
 	}
@@ -147,10 +148,10 @@ func located(at string) string {
 	return (&url.URL{Scheme: "file", Path: at}).String()
 }
 
-// links returns what a place of --find-links has: a directory with files, a page with links, or one
+// links returns the package files at a --find-links location, which may be a directory, a page with links, or a single
 // file.
 func (f *finder) links(ctx context.Context, at string) ([]link, error) {
-	at = located(at)
+	at = toURL(at)
 	u, err := url.Parse(at)
 	if err != nil {
 		return nil, errors.New("the index address is not a URL")
@@ -159,7 +160,7 @@ func (f *finder) links(ctx context.Context, at string) ([]link, error) {
 		if l, ok := newLink(at, u); ok {
 			return []link{l}, nil
 		}
-		return f.read(ctx, at)
+		return f.readPage(ctx, at)
 	}
 	info, err := os.Stat(u.Path)
 	if err != nil {
@@ -169,7 +170,7 @@ func (f *finder) links(ctx context.Context, at string) ([]link, error) {
 		if l, ok := newLink(at, u); ok {
 			return []link{l}, nil
 		}
-		return f.read(ctx, at)
+		return f.readPage(ctx, at)
 	}
 	entries, err := os.ReadDir(u.Path)
 	if err != nil {
@@ -185,8 +186,8 @@ func (f *finder) links(ctx context.Context, at string) ([]link, error) {
 	return out, nil
 }
 
-// read returns the links of a page.
-func (f *finder) read(ctx context.Context, at string) ([]link, error) {
+// readPage fetches an index page, once, and returns its links.
+func (f *finder) readPage(ctx context.Context, at string) ([]link, error) {
 	f.mu.Lock()
 	p := f.pages[at]
 	if p == nil {

@@ -17,10 +17,10 @@ import (
 
 var hashes = map[fetch.Kind]func() hash.Hash{fetch.SHA256: sha256.New, fetch.SHA384: sha512.New384, fetch.SHA512: sha512.New}
 
-// identify reports whether a file has one of a requirement's hashes. Directories and old indexes do
-// not say which hash a file has, so that the file itself is read.
-func (f *finder) identify(ctx context.Context, q *requirement, o *offer) (bool, error) {
-	if answer := o.hasOne(q.sums); answer != maybe {
+// hasRequiredHash reports whether an offered file has one of a requirement's hashes. Directories and old indexes give no
+// hashes, so in that case the file itself is read and hashed.
+func (f *finder) hasRequiredHash(ctx context.Context, q *requirement, o *offer) (bool, error) {
+	if answer := o.matchesHash(q.sums); answer != maybe {
 		return answer == yes, nil
 	}
 	if at := localPath(o.url); at != "" {
@@ -30,19 +30,19 @@ func (f *finder) identify(ctx context.Context, q *requirement, o *offer) (bool, 
 		}
 		defer file.Close()
 		o.sums, err = sumsOf(file, q.sums)
-		return err == nil && o.hasOne(q.sums) == yes, err
+		return err == nil && o.matchesHash(q.sums) == yes, err
 	}
 	content, err := f.web.Get(ctx, []fetch.Source{f.access.source(ctx, o.url)}, maxUnhashedBytes)
 	if err != nil {
 		return false, err
 	}
-	if o.sums, err = sumsOf(bytes.NewReader(content), q.sums); err != nil || o.hasOne(q.sums) != yes {
+	if o.sums, err = sumsOf(bytes.NewReader(content), q.sums); err != nil || o.matchesHash(q.sums) != yes {
 		return false, err
 	}
-	return true, f.keep(ctx, o, content)
+	return true, f.cacheFile(ctx, o, content)
 }
 
-// localPath returns the path that a file: address has, or "".
+// localPath returns the path of a file: URL, or "" for any other address.
 func localPath(address string) string {
 	if u, err := url.Parse(address); err == nil && u.Scheme == "file" {
 		return u.Path
@@ -50,7 +50,7 @@ func localPath(address string) string {
 	return ""
 }
 
-// sumsOf returns the hashes of a file, of the kinds that others have.
+// sumsOf hashes the content of `from` with each algorithm that occurs in `others`.
 func sumsOf(from io.Reader, others []fetch.Sum) (out []fetch.Sum, err error) {
 	made := map[fetch.Kind]hash.Hash{}
 	var all []io.Writer
@@ -75,8 +75,8 @@ func sumsOf(from io.Reader, others []fetch.Sum) (out []fetch.Sum, err error) {
 	return out, nil
 }
 
-// keep puts a file into the cache, so that it is not downloaded again.
-func (f *finder) keep(ctx context.Context, o *offer, content []byte) error {
+// cacheFile puts a file into the cache, so that it is not downloaded again.
+func (f *finder) cacheFile(ctx context.Context, o *offer, content []byte) error {
 	temporary, err := os.CreateTemp("", "gavel-python-*")
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// layout puts files where pip finds them in the build.
+// layout arranges the package files in the directories where pip finds them in the build.
 type layout struct {
 	at      string // the directory, as the build sees it
 	files   []*fetch.File
@@ -41,7 +41,7 @@ func (l *layout) add(ctx context.Context, c *choice, a *access) error {
 		return l.addAddress(ctx, c.requirement, a)
 	}
 	for _, o := range c.files {
-		place, known := l.place(o, c.sums)
+		place, known := l.placeFor(o, c.sums)
 		o.place = place
 		if known {
 			continue
@@ -67,9 +67,10 @@ func (l *layout) put(f *fetch.File) {
 	l.per[f.Package]++
 }
 
-// place returns where a file goes. Files of the same name can differ between indexes, and two lock
-// files may want different ones.
-func (l *layout) place(o *offer, sums []fetch.Sum) (place string, known bool) {
+// placeFor returns the path in the build for an offered file. known is true if the same file is already there. Different
+// files with the same name get separate directories, because files can differ between indexes, and two lock files may
+// need different ones.
+func (l *layout) placeFor(o *offer, sums []fetch.Sum) (place string, known bool) {
 	for i := 1; ; i++ {
 		dir := ""
 		if i > 1 {
@@ -87,7 +88,7 @@ func (l *layout) place(o *offer, sums []fetch.Sum) (place string, known bool) {
 	}
 }
 
-// addAddress puts a file that a requirement names by its address into pip's cache.
+// addAddress puts the file of a requirement that is given by a URL into pip's cache.
 func (l *layout) addAddress(ctx context.Context, q *requirement, a *access) error {
 	at := cachePath(q.plainURL)
 	f := &fetch.File{
@@ -103,7 +104,7 @@ func (l *layout) addAddress(ctx context.Context, q *requirement, a *access) erro
 		l.trusted = append(l.trusted, u.Host)
 	}
 	var err error
-	l.written[path.Join(answersDir, at)], err = answer(nil)
+	l.written[path.Join(answersDir, at)], err = cacheEntry(nil)
 	return err
 }
 
@@ -112,7 +113,7 @@ func withoutFragment(address string) string {
 	return address
 }
 
-// packageURL returns the package URL without the name of a file.
+// packageURL returns the requirement's package URL, without a file_name qualifier.
 func (q *requirement) packageURL() string {
 	out := "pkg:pypi/" + url.QueryEscape(q.name)
 	if q.version != "" {
@@ -124,7 +125,7 @@ func (q *requirement) packageURL() string {
 	return out
 }
 
-// wanted returns all of it for the build.
+// wanted returns the layout's files and pip's environment variables as a fetch.Wanted.
 func (l *layout) wanted() *fetch.Wanted {
 	for _, f := range l.files {
 		if l.per[f.Package] > 1 {
@@ -153,7 +154,7 @@ func (l *layout) wanted() *fetch.Wanted {
 	maps.Copy(out.Env, l.env)
 	if len(l.answers) > 0 {
 		out.Env["PIP_CACHE_DIR"] = path.Join(l.at, cacheDir)
-		out.Index = func(got []fetch.Got) (map[string][]byte, error) { return formerAnswers(got, l.answers) }
+		out.Index = func(got []fetch.Got) (map[string][]byte, error) { return legacyCacheEntries(got, l.answers) }
 	}
 	if len(l.trusted) > 0 {
 		out.Env["PIP_TRUSTED_HOST"] = strings.Join(l.trusted, " ")

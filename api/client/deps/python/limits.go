@@ -3,30 +3,31 @@ package python
 import "time"
 
 const (
-	// maxRequirementsBytes is far more than tools write: the longest lock files have some 2 MB.
+	// maxRequirementsBytes limits the size of a requirements file. The largest real ones have about 2 MB.
 	maxRequirementsBytes = 32 << 20
-	// maxIncluded limits how many files one requirements file includes, so that a circle ends.
+	// maxIncluded limits how many files one requirements file may include, so that an include cycle ends.
 	maxIncluded = 200
-	// maxSettingsBytes is far more than people write into pip.conf.
+	// maxSettingsBytes limits the size of a pip.conf. Real files are far smaller.
 	maxSettingsBytes = 1 << 20
-	// maxPageBytes limits a project's page on an index. The longest have some 20 MB.
+	// maxPageBytes limits the size of a project's page on an index. The largest have about 20 MB.
 	maxPageBytes = 128 << 20
-	// maxUnhashedBytes limits a file that is downloaded only to find out its hash, because that is
-	// done in memory.
+	// maxUnhashedBytes limits the size of a file that is downloaded only to compute its hash, because such a file is held
+	// in memory.
 	maxUnhashedBytes = 1 << 30
-	// maxRepackedBytes limits a file that older versions of pip find in their cache only inside
-	// another file, which is made in memory.
+	// maxRepackedBytes limits the size of a file that is embedded in a cache entry for older versions of pip, because that
+	// entry is built in memory.
 	maxRepackedBytes = 1 << 30
-	// maxProjectFileBytes is far more than people write into pyproject.toml.
+	// maxProjectFileBytes limits the size of a pyproject.toml. Real files are far smaller.
 	maxProjectFileBytes = 1 << 20
-	// lookupsAtOnce is how many projects are looked up at the same time. Indexes answer from caches.
+	// lookupsAtOnce is how many projects are looked up at the same time. The lookups are cheap for indexes, which answer
+	// from caches.
 	lookupsAtOnce = 16
-	// keyringPatience is enough for a keyring that asks another machine. A person who does not
-	// answer its question should see an error.
+	// keyringPatience is the timeout for the program keyring. It is long enough for a keyring that asks another machine,
+	// and ends the wait if a user never answers the keyring's prompt.
 	keyringPatience = time.Minute
-	// maxNesting limits the parentheses of a marker.
+	// maxNesting limits the nesting depth of parentheses in an environment marker.
 	maxNesting = 100
 )
 
-// maxPatch is more than the third number of any release of Python.
+// maxPatch is an upper bound on the patch number (the third number) of any Python release.
 const maxPatch = 40

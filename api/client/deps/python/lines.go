@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// line is what pip takes for one line of a requirements file: lines that end with a backslash are
-// joined with the next one, and comments are removed.
+// line is a logical line of a requirements file, as pip reads it: a line that ends with a backslash is joined with the
+// next one, and comments are removed.
 type line struct {
 	number int    // of its first line in the file
 	text   string // with the values of environment variables

@@ -15,11 +15,11 @@ import (
 	"gavel/verify/typed"
 )
 
-// lock is a requirements file with all that it includes.
+// lock is a parsed lock file. For a requirements file, it includes the files to which that file refers.
 type lock struct {
 	name  string // by its path in the project
 	scope *scope // after all options
-	// packages are those that are needed on Linux. Each has a version and hashes, or an address.
+	// packages lists the requirements that are needed on Linux. Each has a version and hashes, or a URL.
 	packages []*requirement
 	notes    []string
 	expanded string // a line that has taken the value of a variable, as it is written
@@ -45,22 +45,22 @@ func newReader(dir string, s settings, set pythons, on machine) *reader {
 	return &reader{dir: dir, set: set, on: on, scope: s.scope(), markers: map[string]pythons{}}
 }
 
-// readLock reads a requirements file. set are the versions of Python that the user's settings name.
+// readLock reads a requirements file. `set` holds the versions of Python that the user's settings name.
 func readLock(dir, name string, s settings, set pythons, on machine) (*lock, error) {
 	r := newReader(dir, s, set, on)
-	if err := r.file(name, every, false); err != nil {
+	if err := r.readFile(name, every, false); err != nil {
 		return nil, err
 	}
-	packages, err := r.complete()
+	packages, err := r.pinnedPackages()
 	if err != nil {
 		return nil, err
 	}
 	return &lock{name: name, scope: r.scope, packages: packages, notes: r.notes, expanded: r.expanded}, nil
 }
 
-// file reads one file. Its packages are for the versions of Python of which it says so itself, and
-// else for those of the file that includes it.
-func (r *reader) file(name string, outer pythons, constraint bool) error {
+// readFile reads one requirements file. If the user has named no Python version, its packages are for the versions that its
+// header names, or else for those of the file that includes it (outer).
+func (r *reader) readFile(name string, outer pythons, constraint bool) error {
 	if r.included++; r.included > maxIncluded {
 		return fmt.Errorf("%s includes more than %d files: does one include itself?", name, maxIncluded)
 	}
@@ -110,7 +110,7 @@ func (r *reader) line(name string, l line, made pythons, constraint bool) error 
 		r.note("%s line %d has the editable package %s, which pip refuses in a file with hashes: leave it out (uv export --frozen has --no-emit-project)", name, l.number, fetch.Shown(asked))
 	}
 	if asked == "" {
-		return r.options(name, &o, made, fail)
+		return r.applyOptions(name, &o, made, fail)
 	}
 	plain, _, _ := strings.Cut(l.plain, " -")
 	q, err := parseRequirement(asked, plain)
@@ -126,16 +126,16 @@ func (r *reader) line(name string, l line, made pythons, constraint bool) error 
 	}
 	q.lock, q.line, q.constraint = name, l.number, constraint
 	q.made = made
-	if q.needed, err = r.when(q.condition, made); err != nil {
+	if q.needed, err = r.pythonsWhere(q.condition, made); err != nil {
 		return fail(fmt.Errorf("names %s with a marker that cannot be read: %w", q.label(), err))
 	}
 	r.found = append(r.found, q)
 	return nil
 }
 
-// when returns those versions of Python for which a marker may hold. Tools write the same markers
-// behind most packages.
-func (r *reader) when(condition string, among pythons) (pythons, error) {
+// pythonsWhere returns those Python versions in `among` for which an environment marker may be true. It caches the results,
+// because tools write the same markers after most packages.
+func (r *reader) pythonsWhere(condition string, among pythons) (pythons, error) {
 	if condition == "" {
 		return among, nil
 	}
@@ -151,8 +151,8 @@ func (r *reader) when(condition string, among pythons) (pythons, error) {
 	return holds & among, nil
 }
 
-// options handles a line that names no package.
-func (r *reader) options(name string, o *options, made pythons, fail func(error) error) error {
+// applyOptions handles a line that has only options and names no package.
+func (r *reader) applyOptions(name string, o *options, made pythons, fail func(error) error) error {
 	r.scope.apply(o, func(at string) string {
 		beside := filepath.Join(r.dir, path.Dir(name), at)
 		if _, err := os.Stat(beside); err == nil && !filepath.IsAbs(at) {
@@ -175,7 +175,7 @@ func (r *reader) options(name string, o *options, made pythons, fail func(error)
 		if _, err := os.Stat(filepath.Join(r.dir, at)); errors.Is(err, fs.ErrNotExist) {
 			return fail(fmt.Errorf("includes %s, but the project has no such file", at))
 		}
-		if err := r.file(at, made, i == 1); err != nil {
+		if err := r.readFile(at, made, i == 1); err != nil {
 			return err
 		}
 	}
@@ -186,9 +186,9 @@ func (r *reader) note(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// complete returns the packages to look for. It refuses those without an exact version or a hash,
-// unless a constraint has them.
-func (r *reader) complete() (out []*requirement, err error) {
+// pinnedPackages returns the packages to look for. It returns an error if a package has no exact version or no hash, and no
+// constraint supplies them.
+func (r *reader) pinnedPackages() (out []*requirement, err error) {
 	var bare []*requirement
 	var spare, borrowed []*requirement // constraints, and packages that take their hash from one
 	for _, q := range r.found {
@@ -200,7 +200,7 @@ func (r *reader) complete() (out []*requirement, err error) {
 		if q.constraint || q.path != "" || q.needed == 0 {
 			continue
 		}
-		if len(q.sums) == 0 && q.borrow(spare) {
+		if len(q.sums) == 0 && q.fillFromConstraint(spare) {
 			borrowed = append(borrowed, q)
 		}
 		if len(q.sums) == 0 || q.version == "" && q.url == "" {
@@ -209,7 +209,7 @@ func (r *reader) complete() (out []*requirement, err error) {
 		out = append(out, q)
 	}
 	if len(bare) > 0 {
-		return nil, refuse(bare)
+		return nil, unpinnedError(bare)
 	}
 	if len(borrowed) > 0 { // then others that these need may have theirs there too
 		r.note("%s has the hash of %s in %s, where only pip 26.1 and later looks for it", borrowed[0].place(), borrowed[0].name, borrowed[0].from)
@@ -222,8 +222,8 @@ func (r *reader) complete() (out []*requirement, err error) {
 	return out, nil
 }
 
-// borrow takes version and hashes from a constraint.
-func (q *requirement) borrow(constraints []*requirement) bool {
+// fillFromConstraint copies the version and the hashes from a matching constraint, and reports whether it found one.
+func (q *requirement) fillFromConstraint(constraints []*requirement) bool {
 	for _, c := range constraints {
 		if c.name == q.name && len(c.sums) > 0 && c.version != "" && c.needed&q.needed != 0 && (q.version == "" || sameVersion(q.version, c.version)) {
 			q.version, q.sums, q.from = c.version, c.sums, c.lock
@@ -233,8 +233,8 @@ func (q *requirement) borrow(constraints []*requirement) bool {
 	return false
 }
 
-// refuse says what the first of some packages lacks.
-func refuse(bare []*requirement) error {
+// unpinnedError returns an error that says whether the first of the packages lacks an exact version, a hash or both.
+func unpinnedError(bare []*requirement) error {
 	q := bare[0]
 	lacks := "a hash"
 	if q.version == "" && q.url == "" {

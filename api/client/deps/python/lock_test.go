@@ -219,7 +219,7 @@ func TestRequirementsAsPeopleSaveThem(t *testing.T) {
 		if err := r.content("r.txt", raw, every, false); err != nil {
 			return "", err
 		}
-		list, err := r.complete()
+		list, err := r.pinnedPackages()
 		return summary(list), err
 	})
 }
@@ -239,7 +239,7 @@ func FuzzRequirements(f *testing.F) {
 		if r.content("r.txt", []byte(text), every, false) != nil {
 			return
 		}
-		list, err := r.complete()
+		list, err := r.pinnedPackages()
 		if err != nil {
 			return
 		}

@@ -11,8 +11,8 @@ import (
 	"deps.dev/util/semver"
 )
 
-// verdict says whether a marker holds. It is maybe where that depends on what only the build's
-// machine knows.
+// verdict is a three-valued truth value, such as the value of an environment marker. A marker's value is maybe if it
+// depends on facts that are known only on the build's machine.
 type verdict int
 
 const (
@@ -28,24 +28,24 @@ func verdictOf(b bool) verdict {
 	return no
 }
 
-// marker is a condition of a requirement, as PEP 508 describes it. It takes the minor version of a
+// marker is a parsed PEP 508 environment marker, the condition of a requirement. Its argument is the minor version of
 // Python 3.
 type marker func(minor int) verdict
 
-// fixed are the variables whose value is known of every build: it runs CPython on Linux.
+// fixed holds the marker variables that have the same value in every build, because builds run CPython on Linux.
 var fixed = map[string]string{
 	"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux",
 	"platform_python_implementation": "CPython", "implementation_name": "cpython",
 	"extra": "", // a requirements file asks for no extra of itself
 }
 
-// formerly are older names of variables, which pip still accepts.
-var formerly = map[string]string{
+// legacyNames maps the older names of marker variables, which pip still accepts, to the current names.
+var legacyNames = map[string]string{
 	"os.name": "os_name", "sys.platform": "sys_platform", "platform.version": "platform_version", "platform.machine": "platform_machine",
 	"platform.python_implementation": "platform_python_implementation", "python_implementation": "platform_python_implementation",
 }
 
-// machine is how Python calls the workers' architecture.
+// machine is Python's name for the workers' architecture, such as x86_64.
 type machine string
 
 func machineOf(arch string) machine {
@@ -148,7 +148,7 @@ func (p *markerParser) one() (marker, error) {
 	return func(minor int) verdict { return compare(left, operator, right, minor) }, nil
 }
 
-// operand is a text or a variable of a marker.
+// operand is a string literal or a variable in an environment marker.
 type operand struct {
 	text     string
 	variable string
@@ -162,7 +162,7 @@ func parseOperand(token string, on machine) (operand, error) {
 		return operand{text: token[1 : len(token)-1]}, nil
 	}
 	name := token
-	if now := formerly[name]; now != "" {
+	if now := legacyNames[name]; now != "" {
 		name = now
 	}
 	if name == "platform_machine" {
@@ -175,9 +175,9 @@ func parseOperand(token string, on machine) (operand, error) {
 	return operand{variable: name}, nil
 }
 
-// values returns all values that matter, as an operand has them in a Python 3. Where the whole version
-// is compared with another one, these are the first and the last release of the minor version, and
-// that other one. It returns none if they are not known.
+// values returns the values that must be tested for the operand under Python 3.minor, or none if they are unknown. For
+// the full Python version, these are the first and the last release of that minor version. They also include `other`,
+// the value on the other side of the comparison, if it lies in that range.
 func (o operand) values(minor int, other string) []string {
 	switch o.variable {
 	case "":
@@ -210,7 +210,8 @@ func compare(left operand, operator string, right operand, minor int) verdict {
 	return found[0]
 }
 
-// holds compares versions as versions, and all else as text.
+// holds evaluates one comparison of an environment marker. It compares versions as versions, and all other values as
+// text.
 func holds(left, operator, right string) bool {
 	switch operator {
 	case "in":

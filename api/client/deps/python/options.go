@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// options are those of one line of a requirements file.
+// options holds the pip options on one line of a requirements file.
 type options struct {
 	indexes, extraIndexes, findLinks, trusted []string
 	noBinary, onlyBinary                      []string
@@ -20,7 +20,7 @@ type options struct {
 	unknown                                   []string // names that only later versions of pip may know
 }
 
-// ignored are options that do not matter to which files are needed.
+// ignored lists the pip options that do not affect which files are needed.
 var ignored = struct{ switches, values []string }{
 	[]string{"pre", "prefer-binary", "require-hashes", "no-require-hashes", "process-dependency-links", "always-unzip", "no-use-wheel", "use-wheel"},
 	[]string{"use-feature", "global-option", "install-option", "config-settings", "all-releases", "only-final"},
@@ -53,14 +53,14 @@ func (o *options) flags() *pflag.FlagSet {
 	var known []string
 	f.VisitAll(func(flag *pflag.Flag) { known = append(known, flag.Name) })
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(whole(name, known))
+		return pflag.NormalizedName(expandOption(name, known))
 	})
 	f.ParseErrorsAllowlist.UnknownFlags = true
 	return f
 }
 
-// whole returns the name of an option of which pip accepts the beginning.
-func whole(name string, known []string) string {
+// expandOption returns the full name of an abbreviated option, because pip accepts any unique prefix of a name.
+func expandOption(name string, known []string) string {
 	if name == "pypi-url" {
 		return "index-url"
 	}
@@ -74,8 +74,8 @@ func whole(name string, known []string) string {
 	return name
 }
 
-// parseLine splits a line into what it asks for and its options. Only the options are split as a
-// shell does it, because markers have quotes of their own.
+// parseLine splits a line into its requirement and its options. Only the options are split by shell rules, because the
+// requirement's markers have their own quotes.
 func parseLine(text string) (asked string, o options, err error) {
 	words := strings.Split(text, " ")
 	at := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, "-") })

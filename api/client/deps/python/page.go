@@ -23,7 +23,8 @@ type link struct {
 	yanked   *string // why it was taken back, if it was
 }
 
-// accept asks for a project's page in the newer form of the simple API, or else in the older one.
+// accept is the Accept header for a project's page on an index. It prefers the JSON form of the simple API to the older
+// HTML form.
 const accept = "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html;q=0.2, text/html;q=0.1"
 
 // parsePage reads a page of an index, or any page with links to files. at is its address.
@@ -38,7 +39,7 @@ func parsePage(content []byte, at string) ([]link, error) {
 	return parseHTML(content, base), nil
 }
 
-// parseDocument reads the form of PEP 691.
+// parseDocument parses an index page in the JSON format of PEP 691.
 func parseDocument(text []byte, base *url.URL) ([]link, error) {
 	var document struct {
 		Meta struct {
@@ -68,7 +69,7 @@ func parseDocument(text []byte, base *url.URL) ([]link, error) {
 			l.name = fileName(f.Name)
 		}
 		for kind, sum := range f.Hashes {
-			l.hash(kind, sum)
+			l.addHash(kind, sum)
 		}
 		if f.Requires != nil {
 			l.requires = *f.Requires
@@ -88,7 +89,7 @@ func parseDocument(text []byte, base *url.URL) ([]link, error) {
 	return out, nil
 }
 
-// parseHTML reads the form of PEP 503.
+// parseHTML parses an index page in the HTML format of PEP 503.
 func parseHTML(content []byte, base *url.URL) (out []link) {
 	based := false
 	for z := html.NewTokenizer(bytes.NewReader(content)); ; {
@@ -125,7 +126,8 @@ func parseHTML(content []byte, base *url.URL) (out []link) {
 	}
 }
 
-// newLink reads an address, which may have a hash in its fragment.
+// newLink returns the link for an address, which may have a hash in its fragment. ok is false unless the address names
+// a wheel or a source archive.
 func newLink(href string, base *url.URL) (l link, ok bool) {
 	u, err := base.Parse(strings.TrimSpace(href))
 	if err != nil {
@@ -134,7 +136,7 @@ func newLink(href string, base *url.URL) (l link, ok bool) {
 	l.name = fileName(u.String())
 	for part := range strings.SplitSeq(u.Fragment, "&") {
 		if kind, sum, is := strings.Cut(part, "="); is {
-			l.hash(kind, sum)
+			l.addHash(kind, sum)
 		}
 	}
 	u.Fragment, u.RawFragment = "", ""
@@ -142,8 +144,8 @@ func newLink(href string, base *url.URL) (l link, ok bool) {
 	return l, isArchive(l.name)
 }
 
-// hash notes a hash if it is one that requirements files can have.
-func (l *link) hash(kind, sum string) {
+// addHash adds a hash to the link, if requirements files support its algorithm.
+func (l *link) addHash(kind, sum string) {
 	if s, err := parseHash(strings.ToLower(kind) + ":" + sum); err == nil {
 		l.sums = append(l.sums, s)
 	}

@@ -15,18 +15,19 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// A package that is named by its address is not looked for in --find-links. pip takes it from its
-// cache of answers, if the cache says that an answer is still fresh.
+// These are the directories of pip's HTTP cache. The build needs this cache for packages that are given by URL, because
+// pip does not look for them in --find-links. pip uses a cached response as long as it is marked as fresh.
 const (
 	cacheDir = "cache"
-	// answersDir has the answers for pip 23.3 and later, each with its content in a file beside it.
+	// answersDir holds the cached responses for pip 23.3 and later. Each response's body is in a separate file beside it.
 	answersDir = cacheDir + "/http-v2"
-	// formerAnswersDir has them for earlier versions, with the content in the same file.
+	// formerAnswersDir holds the cached responses for versions of pip before 23.3. Each response's body is in the same
+	// file.
 	formerAnswersDir = cacheDir + "/http"
 )
 
-// cachePath returns the path at which pip looks for the answer to an address. pip asks without the
-// user's name, the password and the fragment.
+// cachePath returns the path at which pip looks for the cached response for a URL. pip ignores the URL's user name,
+// password and fragment.
 func cachePath(address string) string {
 	scheme, rest, _ := strings.Cut(address, "://")
 	authority, _, _ := strings.Cut(rest, "/")
@@ -46,9 +47,9 @@ func cachePath(address string) string {
 	return path.Join(name[0:1], name[1:2], name[2:3], name[3:4], name[4:5], name)
 }
 
-// answer returns a file of the cache, which says that the answer is fresh for a hundred years from
-// a fixed day on.
-func answer(content []byte) ([]byte, error) {
+// cacheEntry returns the content of a file in pip's HTTP cache. The entry stays fresh for a hundred years from a fixed
+// date.
+func cacheEntry(content []byte) ([]byte, error) {
 	response := map[string]any{
 		"body": content, "status": 200, "version": 11, "reason": "OK", "strict": 0, "decode_content": false,
 		"headers": map[string]string{
@@ -63,9 +64,9 @@ func answer(content []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// formerAnswers returns the files that earlier versions of pip need besides. paths has those of the
-// answers by the place of their content.
-func formerAnswers(got []fetch.Got, paths map[string]string) (map[string][]byte, error) {
+// legacyCacheEntries returns the additional cache files that versions of pip before 23.3 need. paths maps the File.Place of
+// each body to the path of its entry in the cache.
+func legacyCacheEntries(got []fetch.Got, paths map[string]string) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, g := range got {
 		at := paths[g.Place]
@@ -76,7 +77,7 @@ func formerAnswers(got []fetch.Got, paths map[string]string) (map[string][]byte,
 		if err != nil {
 			return nil, fmt.Errorf("reading %s again: %w", g.Name, err)
 		}
-		if out[path.Join(formerAnswersDir, at)], err = answer(content); err != nil {
+		if out[path.Join(formerAnswersDir, at)], err = cacheEntry(content); err != nil {
 			return nil, err
 		}
 	}

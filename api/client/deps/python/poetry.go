@@ -28,7 +28,7 @@ type poetryPackage struct {
 	} `toml:"source"`
 }
 
-// parsePoetry reads a poetry.lock. requires are the versions of Python that it is for.
+// parsePoetry parses a poetry.lock. `requires` is the range of Python versions that the file supports.
 func parsePoetry(text []byte, on machine) (out []locked, requires string, err error) {
 	var all struct {
 		Packages []poetryPackage `toml:"package"`
@@ -93,8 +93,9 @@ func (p *poetryPackage) needed(on machine) (out pythons) {
 //go:embed poetry.py
 var poetryPlugin []byte
 
-// forPoetry gives the build a plugin by which Poetry takes the files here. Poetry has no setting for that.
-func (l *layout) forPoetry() {
+// addPoetryPlugin gives the build a plugin that makes Poetry install from the layout's files. A plugin is needed because
+// Poetry has no setting for that.
+func (l *layout) addPoetryPlugin() {
 	maps.Copy(l.written, map[string][]byte{
 		"poetry/gavel_offline.py":                           poetryPlugin,
 		"poetry/gavel_offline-1.dist-info/METADATA":         []byte("Metadata-Version: 2.1\nName: gavel-offline\nVersion: 1\n"),

@@ -13,13 +13,14 @@ import (
 	"gavel/api/client/deps/internal/locktext"
 )
 
-// The lock files of projects. All other names are those of requirements files.
+// These are the names of the lock files of uv and Poetry. A lock file with any other name is read as a requirements
+// file.
 const (
 	uvLock     = "uv.lock"
 	poetryLock = "poetry.lock"
 )
 
-// locked is a package in the lock file of a project.
+// locked is a package in a uv.lock or a poetry.lock.
 type locked struct {
 	name, version string
 	needed        pythons       // the versions of Python for which a build on Linux may need it
@@ -30,14 +31,15 @@ type locked struct {
 	path          string        // instead of files: a directory or an archive, from the lock file's directory
 }
 
-// lockedFile is a file of a package. Poetry writes its name, and uv its URL.
+// lockedFile is one file of a package in a uv.lock or a poetry.lock. Poetry records the file's name, and uv records its
+// URL.
 type lockedFile struct {
 	Name string `toml:"file"`
 	URL  string `toml:"url"`
 	Hash string `toml:"hash"`
 }
 
-// readProject reads a uv.lock or a poetry.lock. set are the versions of Python that the user's settings name.
+// readProject reads a uv.lock or a poetry.lock. `set` holds the versions of Python that the user's settings name.
 func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, error) {
 	l := &lock{name: name, scope: s.scope()}
 	var err error
@@ -60,7 +62,7 @@ func (f *finder) readProject(dir, name string, s settings, set pythons) (*lock, 
 	}
 	if path.Base(name) == uvLock {
 		for _, address := range uvIndexes(f.web, dir, path.Dir(name), list) {
-			f.access.learn(address)
+			f.access.rememberLogin(address)
 		}
 	}
 	for _, p := range list {
@@ -101,7 +103,7 @@ func (l *lock) add(p locked, set pythons, on machine) error {
 			file.Name = fileName(file.URL)
 		}
 		parsed, ok := parseFile(q.name, file.Name)
-		if ok && parsed.tags != nil && parsed.serves(on)&q.needed == 0 || !isArchive(file.Name) {
+		if ok && parsed.tags != nil && parsed.supportedPythons(on)&q.needed == 0 || !isArchive(file.Name) {
 			continue
 		}
 		usable = true
@@ -134,8 +136,8 @@ func (l *lock) add(p locked, set pythons, on machine) error {
 	return nil
 }
 
-// mayHold returns the versions of Python for which a marker may hold. One about extras may, because
-// the command chooses them.
+// mayHold returns the versions of Python for which an environment marker may be true. A marker that mentions extras may
+// always be true, because the build's command chooses the extras.
 func mayHold(condition string, on machine) pythons {
 	m, err := parseMarker(condition, on)
 	if err != nil || strings.Contains(condition, "extra") {
@@ -144,12 +146,14 @@ func mayHold(condition string, on machine) pythons {
 	return every.where(func(minor int) bool { return m(minor) != no })
 }
 
-// ofProject reports whether a lock file is that of uv or Poetry.
-func ofProject(name string) bool { return path.Base(name) == uvLock || path.Base(name) == poetryLock }
+// isProjectLock reports whether name is a uv.lock or a poetry.lock.
+func isProjectLock(name string) bool {
+	return path.Base(name) == uvLock || path.Base(name) == poetryLock
+}
 
 // readAny reads a lock file of any kind.
 func (f *finder) readAny(dir, name string, s settings, set pythons) (*lock, error) {
-	if ofProject(name) {
+	if isProjectLock(name) {
 		return f.readProject(dir, name, s, set)
 	}
 	return readLock(dir, name, s, set, f.on)

@@ -13,14 +13,14 @@ import (
 // pythons is a set of versions of Python 3, with a bit for each minor version.
 type pythons uint64
 
-// every has all versions that there are and will be for a long time.
+// every is the set of all versions of Python 3, including future ones up to 3.63.
 const every = ^pythons(0)
 
 func only(minor int) pythons { return 1 << minor }
 
 func from(minor int) pythons { return every << minor }
 
-// single returns the minor version if the set has one alone.
+// single returns the set's minor version. ok is false unless the set has exactly one version.
 func (p pythons) single() (minor int, ok bool) {
 	return bits.TrailingZeros64(uint64(p)), bits.OnesCount64(uint64(p)) == 1
 }
@@ -49,7 +49,7 @@ func (p pythons) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// where returns those versions that a function accepts.
+// where returns the subset of p for which accept returns true.
 func (p pythons) where(accept func(minor int) bool) (out pythons) {
 	for rest := uint64(p); rest != 0; rest &= rest - 1 {
 		if minor := bits.TrailingZeros64(rest); accept(minor) {
@@ -61,7 +61,7 @@ func (p pythons) where(accept func(minor int) bool) (out pythons) {
 
 var release = regexp.MustCompile(`^3\.?([0-9]+)(\.[0-9a-z]+)*$`)
 
-// parseRelease reads a version as the options of pip and uv have it: 3.11, 3.11.4 or 311.
+// parseRelease parses a Python version in the forms that the options of pip and uv accept: 3.11, 3.11.4 or 311.
 func parseRelease(text string) (pythons, error) {
 	found := release.FindStringSubmatch(text)
 	if found == nil {
@@ -79,7 +79,8 @@ var (
 	byUV         = regexp.MustCompile(`^#\s+uv pip compile (.*)`)
 )
 
-// madeFor returns the versions of Python for which a tool says that it made a requirements file.
+// madeFor returns the versions of Python that the header of a generated requirements file names. It returns all
+// versions if the header names none.
 func madeFor(text string) pythons {
 	for head := range strings.Lines(text) {
 		head = strings.TrimSpace(head)
@@ -97,7 +98,8 @@ func madeFor(text string) pythons {
 	return every
 }
 
-// compiledFor reads the options of uv pip compile. With --universal, the version is the oldest one.
+// compiledFor returns the versions of Python that the options of a uv pip compile command select. With --universal, the
+// given version is the minimum.
 func compiledFor(command string) pythons {
 	words, err := shellquote.Split(command)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"gavel/cas"
 )
 
-// Read is as fetch.Wanted describes it.
+// Read returns the Python packages that the lock files list, and the settings with which pip, uv and Poetry find them
+// without a network. fetch.Wanted describes the parameters.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	own, err := readSettings()
 	if err != nil {
@@ -42,7 +43,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		if err != nil {
 			return nil, err
 		}
-		part, err := f.lock(ctx, l)
+		part, err := f.chooseAll(ctx, l)
 		if err != nil {
 			return nil, err
 		}
@@ -56,15 +57,15 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		}
 		switch path.Base(name) {
 		case uvLock:
-			notes = append(notes, out.forUV(dir, l, part, f.on)...)
+			notes = append(notes, out.rewriteUVLock(dir, l, part, f.on)...)
 		case poetryLock:
-			out.forPoetry()
+			out.addPoetryPlugin()
 		}
-		notes = append(append(notes, l.notes...), about(l, part, set == every, howToName)...)
+		notes = append(append(notes, l.notes...), notesAbout(l, part, set == every, howToName)...)
 		chosen = append(chosen, part...)
 	}
 	wanted := out.wanted()
-	isolated, note, err := f.isolation(ctx, dir, locks, wanted.Files, chosen)
+	isolated, note, err := f.decideIsolation(ctx, dir, locks, wanted.Files, chosen)
 	if err != nil {
 		return nil, err
 	}
@@ -79,12 +80,12 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 	return wanted, nil
 }
 
-// lock finds the files for all packages of a lock file.
-func (f *finder) lock(ctx context.Context, l *lock) ([]*choice, error) {
-	f.access.use(l.scope)
+// chooseAll finds the files for all packages of a lock file.
+func (f *finder) chooseAll(ctx context.Context, l *lock) ([]*choice, error) {
+	f.access.addScope(l.scope)
 	for _, q := range l.packages {
 		if q.scope != nil {
-			f.access.use(q.scope)
+			f.access.addScope(q.scope)
 		}
 	}
 	found := make([]*choice, len(l.packages))
@@ -106,9 +107,9 @@ func (f *finder) lock(ctx context.Context, l *lock) ([]*choice, error) {
 	return found, err
 }
 
-// about says what a user should know about the files for a lock file. guessed says that the version
-// of Python is not one that the user named. howToName is a format that shows how to name a version.
-func about(l *lock, found []*choice, guessed bool, howToName string) (notes []string) {
+// notesAbout returns notes for the user about the files that were chosen for a lock file. guessed says that the user has not
+// named a version of Python. howToName is a format string that shows how to name one.
+func notesAbout(l *lock, found []*choice, guessed bool, howToName string) (notes []string) {
 	example := fmt.Sprintf(howToName, "3.11")
 	all, files := every, 0 // the versions for which every package has a file
 	var several, taken []string
@@ -129,7 +130,7 @@ func about(l *lock, found []*choice, guessed bool, howToName string) (notes []st
 			several = append(several, c.label())
 			files += len(c.files)
 		}
-		if c.narrowed && !ofProject(l.name) { // these say for which versions they are
+		if c.narrowed && !isProjectLock(l.name) { // these say for which versions they are
 			made = c.made
 		}
 	}
@@ -139,7 +140,7 @@ func about(l *lock, found []*choice, guessed bool, howToName string) (notes []st
 	switch {
 	case len(several) > 0 && all == 0:
 		notes = append(notes, fmt.Sprintf("%s names packages that have no version of Python in common, such as %s", l.name, words.Paths(several)))
-	case len(several) > 0 && ofProject(l.name):
+	case len(several) > 0 && isProjectLock(l.name):
 		notes = append(notes, fmt.Sprintf("%s is for several versions of Python, so the build gets %s for %s. %s takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several), example))
 	case len(several) > 0:
 		notes = append(notes, fmt.Sprintf("%s does not say for which Python it is, so that it gets %s for %s, which work with Python %s. %s takes those for one version, or a source archive if there are none", l.name, words.Count(files, "file"), words.Paths(several), all, example))

@@ -34,7 +34,7 @@ type requirement struct {
 	scope  *scope        // where it is, if the lock file says that for each package
 }
 
-// label is how messages name the package.
+// label returns the package's name and version, for messages.
 func (q *requirement) label() string {
 	if q.version == "" {
 		return q.name
@@ -42,7 +42,7 @@ func (q *requirement) label() string {
 	return q.name + " " + q.version
 }
 
-// place is how messages name the line.
+// place returns the requirement's file and line number, for messages.
 func (q *requirement) place() string {
 	if q.line == 0 {
 		return q.lock
@@ -56,15 +56,15 @@ var (
 	address = regexp.MustCompile(`^(?:[A-Za-z][A-Za-z0-9+.-]*://|file:)`)
 )
 
-// parseRequirement reads what stands before the options of a line. plain is the same text with the
-// names of environment variables instead of their values.
+// parseRequirement parses the part of a line before its options. plain is the same text with environment variables left
+// unexpanded.
 func parseRequirement(text, plain string) (*requirement, error) {
 	if strings.HasSuffix(text, `\`) {
 		return nil, errors.New("has a space after its final backslash, so pip does not join it with the next line: remove the space")
 	}
 	if isTarget(text) {
 		q := &requirement{}
-		return q, q.take(text, plain)
+		return q, q.parseTarget(text, plain)
 	}
 	found := named.FindStringSubmatch(text)
 	if found == nil {
@@ -74,7 +74,7 @@ func parseRequirement(text, plain string) (*requirement, error) {
 	rest := found[2]
 	if target, ok := strings.CutPrefix(rest, "@"); ok {
 		_, unknown, _ := strings.Cut(plain, "@")
-		return q, q.take(target, unknown)
+		return q, q.parseTarget(target, unknown)
 	}
 	exact, condition, _ := strings.Cut(rest, ";")
 	exact = strings.TrimSpace(exact)
@@ -88,7 +88,7 @@ func parseRequirement(text, plain string) (*requirement, error) {
 	return q, nil
 }
 
-// isTarget reports whether pip takes a requirement for a path or an address without a name.
+// isTarget reports whether pip treats a requirement as a bare path or URL, without a package name.
 func isTarget(text string) bool {
 	path, _ := cutMarker(text)
 	path, _, _ = strings.Cut(path, "[") // extras
@@ -96,8 +96,8 @@ func isTarget(text string) bool {
 	return address.MatchString(path) || strings.HasPrefix(path, ".") || strings.Contains(strings.TrimSpace(named), "/") || isArchive(path) && !strings.ContainsAny(path, "=<> ")
 }
 
-// take reads from where a package comes if it does not come from an index.
-func (q *requirement) take(target, plain string) error {
+// parseTarget parses the URL or the path of a package that does not come from an index, and stores it in q.
+func (q *requirement) parseTarget(target, plain string) error {
 	// Only a blank separates an address from a marker, because addresses may have semicolons.
 	target, condition := cutMarker(strings.TrimSpace(target))
 	plain, _ = cutMarker(strings.TrimSpace(plain))
@@ -123,7 +123,7 @@ func (q *requirement) take(target, plain string) error {
 	return nil
 }
 
-// nameOf returns the name of a package that is named by its address or path alone.
+// nameOf derives a package's name from its URL or path.
 func nameOf(target string) string {
 	_, fragment, _ := strings.Cut(target, "#")
 	for part := range strings.SplitSeq(fragment, "&") {
@@ -148,7 +148,7 @@ func cutMarker(text string) (target, condition string) {
 	return text, ""
 }
 
-// kinds are the hashes that pip accepts.
+// kinds lists the hash algorithms that pip accepts.
 var kinds = []fetch.Kind{fetch.SHA256, fetch.SHA384, fetch.SHA512}
 
 func parseHash(text string) (fetch.Sum, error) {
@@ -181,8 +181,8 @@ func (q *requirement) addHashes(list []string) error {
 	return nil
 }
 
-// sameVersion reports whether a file's version is the one that is asked for. 1.0 and 1.0.0 are the
-// same, and a local version, as 2.1+cpu, is a version 2.1 too.
+// sameVersion reports whether a file's version matches the requested version. 1.0 matches 1.0.0, and a local version
+// such as 2.1+cpu matches a request for 2.1.
 func sameVersion(asked, has string) bool {
 	a, b := plainVersion(asked), plainVersion(has)
 	if !strings.Contains(a, "+") {
@@ -199,7 +199,7 @@ func sameVersion(asked, has string) bool {
 	return err == nil && va.Compare(vb) == 0
 }
 
-// plainVersion writes a version as all tools may write it in a file's name.
+// plainVersion normalises a version, so that the different spellings that tools use in file names compare equal.
 func plainVersion(v string) string {
 	public, local, is := strings.Cut(strings.ToLower(strings.TrimSpace(v)), "+")
 	if !is {

@@ -7,8 +7,8 @@ import (
 	"deps.dev/util/pypi"
 )
 
-// scope is where pip looks for the packages of one requirements file, after its options and the
-// user's settings.
+// scope lists the indexes and directories in which pip looks for the packages of one requirements file. It combines the
+// file's options with the user's settings.
 type scope struct {
 	indexes, findLinks []string
 	noIndex            bool
@@ -27,7 +27,7 @@ func (s settings) scope() *scope {
 	return c
 }
 
-// apply changes the scope as a line with options does. local finds a directory that the line names.
+// apply applies the options of one line to the scope. local resolves a directory that the line names.
 func (c *scope) apply(o *options, local func(string) string) {
 	c.noIndex = c.noIndex || o.noIndex
 	if len(o.indexes) > 0 {
@@ -54,16 +54,18 @@ const (
 	wheel
 )
 
-// everyName is how options name all packages, and noName how they take back what was said before.
+// everyName is the value of --no-binary or --only-binary that selects all packages. noName is the value that clears the
+// earlier selections.
 const (
 	everyName = ":all:"
 	noName    = ":none:"
 )
 
-// formats are the packages for which --no-binary or --only-binary was said, by their names.
+// formats records, by package name, the formats that --no-binary and --only-binary have selected.
 type formats map[string]format
 
-// with returns the formats after one more option. Its last word on a package counts.
+// with returns the formats after one more --no-binary or --only-binary option. The last option that names a package
+// wins.
 func (f formats) with(wanted format, names string) formats {
 	f = maps.Clone(f)
 	if f == nil {

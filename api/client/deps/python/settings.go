@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// pypiIndex is where pip looks if nobody says otherwise.
+// pypiIndex is pip's default index.
 const pypiIndex = "https://pypi.org/simple"
 
 // settings are the user's settings of pip, by the long names of its options.
 type settings map[string]string
 
-// readSettings reads what pip install reads. A section for install counts more than one for all
-// commands, even of another file, and variables count most.
+// readSettings reads the settings that pip install would use. An [install] section overrides a section for all
+// commands, even in another file. Environment variables override all files.
 func readSettings() (settings, error) {
 	merged := map[string]string{}
 	for _, name := range configFiles() {
@@ -51,7 +51,7 @@ func readSettings() (settings, error) {
 	return out, nil
 }
 
-// set ignores an empty value, as pip does.
+// set stores a setting. Like pip, it ignores an empty value.
 func (s settings) set(name, value string) {
 	if name == "pypi-url" {
 		name = "index-url"
@@ -67,7 +67,7 @@ func (s settings) on(name string) bool {
 	return slices.Contains([]string{"y", "yes", "t", "true", "on", "1"}, strings.ToLower(s[name]))
 }
 
-// readLimited reads a file that people write.
+// readLimited reads a file, and limits how many bytes it reads.
 func readLimited(name string, limit int64) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {

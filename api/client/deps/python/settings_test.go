@@ -135,7 +135,7 @@ func TestCredentials(t *testing.T) {
 		"trusted-host": "index.example other:8443", "proxy": "proxy.example:3128", "cert": "/ca.pem",
 	}
 	a := newAccess(s)
-	a.use(s.scope())
+	a.addScope(s.scope())
 	for address, want := range map[string]string{
 		"https://index.example/simple/flask/": "ada p@0", "https://INDEX.example/files/flask.whl": "ada p@0",
 		"http://index.example/":       "no no", // in the clear it is another place, and .netrc knows no schemes

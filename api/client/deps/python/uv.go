@@ -31,7 +31,7 @@ type uvEdge struct {
 	Marker string `toml:"marker"`
 }
 
-// parseUV reads a uv.lock. requires are the versions of Python that it is for.
+// parseUV parses a uv.lock. `requires` is the range of Python versions that the file supports.
 func parseUV(text []byte, on machine) (out []locked, requires string, err error) {
 	var all struct {
 		Version  int         `toml:"version"`
@@ -53,7 +53,7 @@ func parseUV(text []byte, on machine) (out []locked, requires string, err error)
 		return nil, "", err
 	}
 	for _, p := range all.Packages {
-		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name] & p.counts(on), files: p.Wheels}
+		l := locked{name: p.Name, version: p.Version, needed: needed[p.Name] & p.applicablePythons(on), files: p.Wheels}
 		if p.Sdist != nil {
 			l.files = append(l.files, *p.Sdist)
 		}
@@ -62,7 +62,7 @@ func parseUV(text []byte, on machine) (out []locked, requires string, err error)
 			err = errors.New("the package has no source")
 		case l.needed == 0:
 			continue
-		case p.own():
+		case p.isLocal():
 			l.path = cmp.Or(p.Source["editable"], p.Source["directory"], p.Source["path"], p.Source["virtual"], p.Source["registry"], ".")
 		case p.Source["git"] != "":
 			l.commit, err = fetch.ParseCommit(p.Source["git"])
@@ -77,8 +77,8 @@ func parseUV(text []byte, on machine) (out []locked, requires string, err error)
 	return out, all.Requires, nil
 }
 
-// counts returns the versions of Python on Linux for which uv may choose this version of the package.
-func (p *uvPackage) counts(on machine) (out pythons) {
+// applicablePythons returns the versions of Python on Linux for which uv may choose this version of the package.
+func (p *uvPackage) applicablePythons(on machine) (out pythons) {
 	if len(p.Forks) == 0 {
 		return every
 	}
@@ -88,8 +88,8 @@ func (p *uvPackage) counts(on machine) (out pythons) {
 	return out
 }
 
-// own reports whether a package is among the project's files.
-func (p *uvPackage) own() bool {
+// isLocal reports whether the package's source is among the project's own files.
+func (p *uvPackage) isLocal() bool {
 	return p.Source["git"]+p.Source["url"] == "" && !strings.HasPrefix(p.Source["registry"], "http")
 }
 
@@ -116,7 +116,7 @@ func uvNeeded(packages []uvPackage, on machine) (map[string]pythons, error) {
 	needed := map[string]pythons{}
 	var queue []string
 	for _, p := range packages {
-		if p.own() || !named[p.Name] {
+		if p.isLocal() || !named[p.Name] {
 			needed[p.Name], queue = every, append(queue, p.Name)
 		}
 	}
@@ -131,9 +131,9 @@ func uvNeeded(packages []uvPackage, on machine) (map[string]pythons, error) {
 	return needed, nil
 }
 
-// forUV gives the build a uv.lock that names the files here. uv takes each file from the URL in the lock
-// file, whatever its settings say.
-func (l *layout) forUV(dir string, of *lock, chosen []*choice, on machine) (notes []string) {
+// rewriteUVLock gives the build a uv.lock whose URLs point to the layout's files. This is needed because uv takes each file
+// from the URL in the lock file, whatever its settings say.
+func (l *layout) rewriteUVLock(dir string, of *lock, chosen []*choice, on machine) (notes []string) {
 	var pairs []string
 	for _, c := range chosen {
 		for _, o := range c.files {
@@ -144,7 +144,7 @@ func (l *layout) forUV(dir string, of *lock, chosen []*choice, on machine) (note
 		l.written[fetch.InProject(of.name)] = []byte(strings.NewReplacer(pairs...).Replace(string(of.text)))
 	}
 	maps.Copy(l.env, map[string]string{"UV_OFFLINE": "1", "UV_FIND_LINKS": l.at, "UV_PYTHON_DOWNLOADS": "never"})
-	lacks := slices.DeleteFunc(lacking(ownNeeds(dir, []string{of.name}), chosen, on), func(name string) bool { return name == "uv-build" }) // uv has it inside
+	lacks := slices.DeleteFunc(unmetNeeds(ownNeeds(dir, []string{of.name}), chosen, on), func(name string) bool { return name == "uv-build" }) // uv has it inside
 	slices.Sort(lacks)
 	if len(lacks) > 0 {
 		lacks = slices.Compact(lacks)

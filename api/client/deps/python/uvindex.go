@@ -22,8 +22,9 @@ type uvSettings struct {
 	Extra    []string `toml:"extra-index-url"`
 }
 
-// uvIndexes returns the addresses of uv's indexes with their credentials, the most important first. A uv.lock has
-// neither names nor credentials. below is the lock file's directory in dir, and packages are those in it.
+// uvIndexes returns the addresses of uv's indexes with their credentials, highest priority first. They come from uv's
+// settings, because a uv.lock has neither index names nor credentials. below is the lock file's directory, relative to
+// dir, and packages are the packages in the lock file.
 func uvIndexes(web *fetch.Client, dir, below string, packages []locked) (out []string) {
 	for _, variable := range []string{"UV_INDEX", "UV_DEFAULT_INDEX", "UV_EXTRA_INDEX_URL", "UV_INDEX_URL"} {
 		for _, address := range strings.Fields(os.Getenv(variable)) {
@@ -63,7 +64,7 @@ func uvIndexes(web *fetch.Client, dir, below string, packages []locked) (out []s
 	return out
 }
 
-// uvUserFiles returns where the user and the system may have a uv.toml.
+// uvUserFiles returns the possible paths of the user's and the system's uv.toml.
 func uvUserFiles() []string {
 	if name := os.Getenv("UV_CONFIG_FILE"); name != "" {
 		return []string{name}

@@ -7,21 +7,23 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// A parser needs memory for each entry, however short it is. So a file's size does not bound its cost.
+// These constants limit the number of entries in a lock file. A size limit is not enough, because a parser needs memory
+// for each entry, however short.
 const (
 	// MaxItems limits the lines and entries of a lock file.
 	MaxItems = 1_000_000
-	// MaxYAMLItems is lower, because YAML's parser needs up to 2.5 kB for each.
+	// MaxYAMLItems replaces MaxItems for YAML. It is lower, because the YAML parser needs up to 2.5 kB for each item.
 	MaxYAMLItems = 250_000
-	// maxKeys limits the keys of one package in TOML, and those outside of packages. The parser compares each key
-	// with all before it.
+	// maxKeys limits the number of TOML keys in one package, and the number outside of all packages. The limit is needed
+	// because the parser compares each key with all earlier ones.
 	maxKeys = 5000
-	// maxDots limits the parts of TOML's keys. The parser holds all parts of an expression before checkKeys sees one.
+	// maxDots limits the number of dotted parts in TOML keys. It is needed because the parser stores all parts of an
+	// expression before checkKeys can see any.
 	maxDots = 2 * MaxItems
 )
 
-// CheckItems refuses a text with too many lines and entries. It counts the marks that begin or separate them in
-// JSON, YAML and TOML. YAML has three line breaks outside of ASCII.
+// CheckItems returns an error if a text has too many lines and entries. It counts the characters that begin or separate
+// them in JSON, YAML and TOML, including YAML's three non-ASCII line breaks.
 func CheckItems(text []byte, most int) error {
 	n := 0
 	for _, mark := range []string{"\n", "\u0085", "\u2028", "\u2029", ",", "[", "{", "- ", "? "} {
@@ -33,7 +35,8 @@ func CheckItems(text []byte, most int) error {
 	return nil
 }
 
-// checkKeys refuses TOML with more than maxKeys keys side by side. It leaves mistakes to the decoder.
+// checkKeys returns an error if TOML has more than maxKeys sibling keys. It leaves syntax errors for the decoder to
+// report.
 func checkKeys(text []byte) error {
 	if n := bytes.Count(text, []byte(".")); n > maxDots {
 		return fmt.Errorf("the file has %d dots, and gavel reads at most %d", n, maxDots)
@@ -60,7 +63,7 @@ func checkKeys(text []byte) error {
 	return nil
 }
 
-// keyOf returns how many parts the key of a header or a pair has, and its first part.
+// keyOf returns the number of dotted parts in the key of a TOML table header or key-value pair, and the first part.
 func keyOf(n *unstable.Node) (parts int, first string) {
 	for key := n.Key(); key.Next(); parts++ {
 		if parts == 0 {
@@ -70,7 +73,7 @@ func keyOf(n *unstable.Node) (parts int, first string) {
 	return parts, first
 }
 
-// widestTable returns the most keys that an inline table within a node has.
+// widestTable returns the largest number of keys in any inline table within a node.
 func widestTable(n *unstable.Node) (widest int) {
 	own := 0
 	for children := n.Children(); children.Next(); {

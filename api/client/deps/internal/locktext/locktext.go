@@ -1,5 +1,5 @@
-// Package locktext reads lock files as people and their editors save them. It knows no tool. Its
-// errors name the line and the likely cause, but not the file.
+// Package locktext reads the text of lock files, and tolerates the encodings and line ends that editors produce. It is
+// not specific to any tool. Its errors name the line and the likely cause, but not the file.
 package locktext
 
 import (
@@ -17,11 +17,12 @@ import (
 	"gavel/verify/typed"
 )
 
-// MaxBytes limits a lock file of pnpm, Yarn, uv, Poetry or Meson. Those of large monorepos have some 5 MB.
+// MaxBytes limits the size of a lock file of pnpm, Yarn, uv, Poetry or Meson. The lock files of large monorepos have
+// about 5 MB.
 const MaxBytes = 32 << 20
 
-// Read returns a file's text in UTF-8 with line feeds. recoded says that more than the line ends of
-// Windows differ from the file, so that the tool itself may be unable to read it.
+// Read returns a file's text, converted to UTF-8 with LF line ends. recoded is true if the conversion changed more than
+// Windows line ends. The tool that owns the file may then be unable to read the original.
 func Read(path string) (text []byte, recoded bool, err error) {
 	f, err := os.Open(path)
 	if at := new(fs.PathError); errors.As(err, &at) {
@@ -49,7 +50,7 @@ func Read(path string) (text []byte, recoded bool, err error) {
 
 var conflict = regexp.MustCompile(`(?m)^(<{7}|={7}|>{7}|\|{7})( |$)`)
 
-// Conflict returns an error if git has left the marks of a merge conflict in a text.
+// Conflict returns an error if a text contains git's merge conflict markers.
 func Conflict(text []byte) error {
 	at := conflict.FindIndex(text)
 	if at == nil {
@@ -58,7 +59,8 @@ func Conflict(text []byte) error {
 	return fmt.Errorf("line %d begins with %s: the file has a git merge conflict, which must be resolved first", 1+bytes.Count(text[:at[0]], []byte("\n")), text[at[0]:at[0]+7])
 }
 
-// mistakes are what editors and web pages put into a text, and what parsers name badly.
+// mistakes lists characters that editors and web pages put into a text by accident, and for which parsers give poor
+// error messages.
 var mistakes = []struct {
 	form *regexp.Regexp
 	is   string
@@ -67,7 +69,8 @@ var mistakes = []struct {
 	{regexp.MustCompile(`\x{a0}`), "has a no-break space: type a plain blank there"},
 }
 
-// Mistake returns the likely cause for which a parser has refused a text, as a sentence to append, or "".
+// Mistake returns the likely reason why a parser rejected a text, as a sentence to append to the error. It returns ""
+// if it finds none.
 func Mistake(text []byte) string {
 	for _, m := range mistakes {
 		if at := m.form.FindIndex(text); at != nil {

@@ -20,7 +20,7 @@ import (
 	"gavel/api/client/deps/internal/locktext"
 )
 
-// Read is as fetch.Wanted describes it.
+// Read returns the archives and commits that Meson wrap files name. fetch.Wanted describes the parameters.
 func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ string) (*fetch.Wanted, error) {
 	out := &fetch.Wanted{Written: map[string][]byte{}}
 	for _, name := range locks {
@@ -38,9 +38,10 @@ func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ stri
 	return out, nil
 }
 
-// Choose divides the wrap files that nobody has named. It leaves out a wrap that pins nothing, unless
-// meson.build asks for the subproject itself: other wraps only stand in for libraries that the image lacks.
-// Of two wraps with one name Meson takes the upper one, which must come first.
+// Choose splits automatically detected wrap files into those to fetch (chosen) and those to omit (left). It omits a
+// wrap that pins no hash or commit, unless meson.build asks for that subproject directly; other wraps are only
+// fallbacks for libraries that the image lacks. If two wraps have the same name, Meson uses the one higher in the tree,
+// which must come first in locks.
 func Choose(dir string, locks []string) (chosen, left []string) {
 	text, _, _ := locktext.Read(filepath.Join(dir, "meson.build")) // Meson says what is wrong with it
 	required, seen := map[string]bool{}, map[string]bool{}
@@ -80,7 +81,7 @@ func read(dir, name string) (*wrap, error) {
 	return w, nil
 }
 
-// wrap is the first section of a wrap file.
+// wrap holds the first section of a Meson wrap file.
 type wrap struct {
 	kind   string // file, git, …
 	values map[string]string
@@ -133,8 +134,8 @@ func parse(text string) (*wrap, error) {
 	return w, nil
 }
 
-// vendored reports whether the subproject is a part of the project. One that Meson has downloaded is
-// not, because git usually ignores it.
+// vendored reports whether the subproject's sources are part of the project. A subproject that Meson has downloaded
+// does not count, because git usually ignores it.
 func (w *wrap) vendored() bool {
 	at := filepath.Join(w.dir, path.Dir(w.lock), cmp.Or(w.values["directory"], w.name))
 	entries, _ := os.ReadDir(at) // what cannot be read is not there
@@ -142,7 +143,7 @@ func (w *wrap) vendored() bool {
 	return len(entries) > 0 && err != nil
 }
 
-// cache returns the directory in which Meson keeps downloads. Subprojects share that of the main project.
+// cache returns the directory in which Meson stores downloads. Subprojects share the directory of the main project.
 func (w *wrap) cache() string {
 	parts := strings.Split(path.Dir(w.lock), "/")
 	if top := slices.Index(parts, "subprojects"); top >= 0 {
@@ -151,7 +152,7 @@ func (w *wrap) cache() string {
 	return path.Join(append(parts, "packagecache")...)
 }
 
-// add adds the wrap's source and its patch, or nothing.
+// add adds the wrap's source and its patch to `to`. On an error it adds neither.
 func (w *wrap) add(to *fetch.Wanted) error {
 	switch directory := w.values["directory"]; {
 	case directory != "" && !isName(directory):
@@ -186,12 +187,12 @@ func (w *wrap) add(to *fetch.Wanted) error {
 	return nil
 }
 
-// isName reports whether a text names a file in a directory, and no other place.
+// isName reports whether text is a plain file name, without any directory part.
 func isName(text string) bool {
 	return filepath.IsLocal(text) && text != "." && !strings.ContainsAny(text, `/\`)
 }
 
-// file returns the archive of the source or of the patch.
+// file returns the fetch.File for one of the wrap's archives. part is "source" or "patch".
 func (w *wrap) file(part string) (*fetch.File, error) {
 	name := w.values[part+"_filename"]
 	if !isName(name) {
