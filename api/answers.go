@@ -12,7 +12,7 @@ import (
 // Given lists the results that the farm may have handed out to this account: the builds, the cache hits, and the
 // results that clients uploaded to the cache.
 func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gavelv1.GivenBuilds, err error) {
-	err = c.conn.each(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+	err = c.conn.tryEach(ctx, gavelv1.Answers_Given_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		stream, err := gavelv1.NewAnswersClient(conn).Given(ctx, in, opts...)
@@ -26,7 +26,7 @@ func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gave
 
 // Invocation returns the farm's record of the results that one run of Bazel received under this account. id is Bazel's invocation id.
 func (c *Client) Invocation(ctx context.Context, id string) (all *gavelv1.InvocationRecord, err error) {
-	err = c.conn.each(ctx, gavelv1.Answers_Invocation_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+	err = c.conn.tryEach(ctx, gavelv1.Answers_Invocation_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		stream, err := gavelv1.NewAnswersClient(conn).Invocation(ctx, &gavelv1.InvocationRequest{Invocation: id}, opts...)

@@ -121,11 +121,11 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
 	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)
-	c.conn.learn(addressesOf(o.Rosters))
+	c.conn.addEndpoints(addressesOf(o.Rosters))
 	if len(o.CoordinatorKeys) > 0 && o.ReadGenesis == nil {
-		c.anchor(o.CoordinatorKeys)
+		c.trustGenesisKeys(o.CoordinatorKeys)
 	}
-	if err := c.conn.reach(ctx); err != nil {
+	if err := c.conn.awaitCoordinator(ctx); err != nil {
 		return nil, errors.Join(wrapInfoError(err), c.conn.close())
 	}
 	if c.signer != nil {
@@ -200,10 +200,10 @@ func (c *Client) Info(ctx context.Context) (*gavelv1.InfoResponse, error) {
 	if err != nil {
 		return nil, wrapInfoError(err)
 	}
-	if _, err := c.changesIn(info); err != nil {
+	if _, err := c.adoptRosterChanges(info); err != nil {
 		return info, err
 	}
-	c.learn(info)
+	c.storeInfo(info)
 	return info, nil
 }
 
@@ -214,9 +214,9 @@ func wrapInfoError(err error) error {
 	return fmt.Errorf("asking for the farm's information: %w", err)
 }
 
-// changesIn checks that info is from the expected cluster, and stores the membership changes that info lists. `grown`
+// adoptRosterChanges checks that info is from the expected cluster, and stores the membership changes that info lists. `grown`
 // is true if any change was new to the client.
-func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
+func (c *Client) adoptRosterChanges(info *gavelv1.InfoResponse) (grown bool, err error) {
 	if len(info.Cluster) != 32 {
 		return false, fmt.Errorf("the server is not a gavel coordinator: its cluster id has %d bytes, want 32; check the endpoints", len(info.Cluster))
 	}
@@ -228,24 +228,24 @@ func (c *Client) changesIn(info *gavelv1.InfoResponse) (grown bool, err error) {
 	if expected != id {
 		return false, fmt.Errorf("the server belongs to cluster %x, expected %x: the endpoints may belong to another farm", id[:4], expected[:4])
 	}
-	return c.adopt(id, 0, info.RosterChanges)
+	return c.adoptRosters(id, 0, info.RosterChanges)
 }
 
-// learn caches a coordinator's Info response, and adds the coordinators' addresses in it to the client's endpoints.
-func (c *Client) learn(info *gavelv1.InfoResponse) {
+// storeInfo caches a coordinator's Info response, and adds the coordinators' addresses in it to the client's endpoints.
+func (c *Client) storeInfo(info *gavelv1.InfoResponse) {
 	var addresses []string
 	for _, m := range info.Coordinators {
 		addresses = append(addresses, m.Address)
 	}
-	c.conn.learn(addresses)
+	c.conn.addEndpoints(addresses)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.info, c.asked = info, time.Now()
 }
 
-// recent returns the cached Info response and its age. If the response is older than infoMaxAge, recent fetches a
+// recentInfo returns the cached Info response and its age. If the response is older than infoMaxAge, recent fetches a
 // new one.
-func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
+func (c *Client) recentInfo(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
 	c.mu.Lock()
 	// Use the wall clock too, because the monotonic clock stops while the machine is suspended.
 	info, age := c.info, max(time.Since(c.asked), time.Since(c.asked.Round(0)))
@@ -260,7 +260,7 @@ func (c *Client) recent(ctx context.Context) (*gavelv1.InfoResponse, time.Durati
 // FarmMillis returns the farm's clock, in milliseconds, as of the last Info response. The value may be up to ten
 // minutes behind, so use it only for deadlines that are minutes away.
 func (c *Client) FarmMillis(ctx context.Context) (int64, error) {
-	info, _, err := c.recent(ctx)
+	info, _, err := c.recentInfo(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -284,7 +284,7 @@ func (c *Client) DoAs(ctx context.Context, request [16]byte, kind build.Type, pa
 	if c.signer == nil {
 		return nil, fmt.Errorf("a %s command must be signed, but no key was given", kind)
 	}
-	info, age, err := c.recent(ctx)
+	info, age, err := c.recentInfo(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -66,9 +66,9 @@ func (f *failover) authenticate(c *Credentials) {
 	f.creds = c
 }
 
-// renews reports whether err is an authentication failure that a new token may cure. If so, it asks f.creds to discard
+// renewTokenAfter reports whether err is an authentication failure that a new token may cure. If so, it asks f.creds to discard
 // the cached token.
-func (f *failover) renews(err error) bool {
+func (f *failover) renewTokenAfter(err error) bool {
 	if status.Code(err) != codes.Unauthenticated {
 		return false
 	}
@@ -76,7 +76,7 @@ func (f *failover) renews(err error) bool {
 	creds := f.creds
 	f.mu.Unlock()
 	if creds != nil {
-		creds.refused()
+		creds.discardToken()
 	}
 	return creds != nil
 }
@@ -89,25 +89,25 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 	late := time.NewTimer(limit)
 	defer late.Stop()
 	for {
-		conn, at, opts, err := f.take(method, tried)
+		conn, at, opts, err := f.tryPick(method, tried)
 		if conn != nil || err != nil {
 			return conn, at, opts, err
 		}
-		r, own := f.join(tried)
+		r, own := f.joinRace(tried)
 		if own {
-			err = f.run(ctx, tried, limit)
-			f.finish(r, err, ctx.Err() == nil)
+			err = f.runRace(ctx, tried, limit)
+			f.finishRace(r, err, ctx.Err() == nil)
 			if err != nil {
 				return nil, 0, nil, err
 			}
-			if conn, at, opts, err = f.take(method, tried); conn == nil && err == nil {
+			if conn, at, opts, err = f.tryPick(method, tried); conn == nil && err == nil {
 				err = status.Error(codes.Unavailable, "the connection broke right after it was opened")
 			}
 			return conn, at, opts, err
 		}
 		select {
 		case <-r.over:
-			if r.err != nil && r.asked(tried) {
+			if r.err != nil && r.covers(tried) {
 				return nil, 0, nil, r.err
 			}
 		case <-late.C:
@@ -118,15 +118,15 @@ func (f *failover) pick(ctx context.Context, method string, tried map[int]bool, 
 	}
 }
 
-// take returns a ready connection to a coordinator, the endpoint's index, and the call options. Unlike pick, it does
+// tryPick returns a ready connection to a coordinator, the endpoint's index, and the call options. Unlike pick, it does
 // not wait: the connection is nil if none is ready.
-func (f *failover) take(method string, tried map[int]bool) (*link, int, []grpc.CallOption, error) {
+func (f *failover) tryPick(method string, tried map[int]bool) (*link, int, []grpc.CallOption, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
 		return nil, 0, nil, errClosed
 	}
-	conn, at := f.ready(tried)
+	conn, at := f.readyConn(tried)
 	switch {
 	case f.creds == nil || conn == nil || method == gavelv1.Farm_Info_FullMethodName:
 		return conn, at, nil, nil
@@ -169,16 +169,16 @@ func (f *failover) dial(endpoint string) (*link, error) {
 	}
 	l, open := &link{socket: server}, f.dialer
 	if open == nil {
-		open = l.route(endpoint)
+		open = l.dialerFor(endpoint)
 	}
 	var err error
 	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(fallback.Through(open))))...)...)
 	return l, err
 }
 
-// doubt marks an endpoint at which a call timed out. pick then avoids that endpoint until it is the first to answer in
+// markTimedOut marks an endpoint at which a call timed out. pick then avoids that endpoint until it is the first to answer in
 // a new round of connection attempts (a race).
-func (f *failover) doubt(at int) {
+func (f *failover) markTimedOut(at int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.doubted[at] = true
@@ -190,9 +190,9 @@ func (f *failover) known() int {
 	return len(f.endpoints)
 }
 
-// each calls `try` on one coordinator after another, until a call succeeds or fails with an error that is not
+// tryEach calls `try` on one coordinator after another, until a call succeeds or fails with an error that is not
 // retryable. perTry is the timeout for each call; 0 means no timeout. A call that times out counts as unavailable.
-func (f *failover) each(ctx context.Context, method string, perTry time.Duration, try func(context.Context, *grpc.ClientConn, []grpc.CallOption) error) error {
+func (f *failover) tryEach(ctx context.Context, method string, perTry time.Duration, try func(context.Context, *grpc.ClientConn, []grpc.CallOption) error) error {
 	deadline := time.Now().Add(f.patience)
 	pauses := retry.Backoff{First: backoffFirst, Most: backoffLast}
 	pause := pauses.Next()
@@ -207,15 +207,15 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 		conn, at, opts, err := f.pick(ctx, method, tried, limit)
 		picked := err == nil
 		if picked {
-			err = attempt(ctx, shareOf(ctx, perTry), func(ctx context.Context) error { return try(ctx, conn.ClientConn, opts) })
+			err = attempt(ctx, attemptTimeout(ctx, perTry), func(ctx context.Context) error { return try(ctx, conn.ClientConn, opts) })
 		}
 		if isCut(err) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			if picked {
-				f.doubt(at)
+				f.markTimedOut(at)
 			}
 			return f.giveUp(cmp.Or(last, err))
 		}
-		if !renewed && f.renews(err) { // the token may have expired while this machine was suspended
+		if !renewed && f.renewTokenAfter(err) { // the token may have expired while this machine was suspended
 			renewed = true
 			continue
 		}
@@ -238,7 +238,7 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 			last = err
 		}
 		if errors.Is(err, errSlow) {
-			f.doubt(at)
+			f.markTimedOut(at)
 		}
 		if ctx.Err() != nil || !time.Now().Before(deadline) || roundEnds && !retry.Pause(ctx, pause) {
 			return f.giveUp(last)
@@ -252,9 +252,9 @@ func (f *failover) each(ctx context.Context, method string, perTry time.Duration
 
 var errSlow = status.Error(codes.Unavailable, "no answer in time")
 
-// shareOf returns the time limit for one try of a call: perTry, but at most half of the caller's remaining time, so
+// attemptTimeout returns the time limit for one try of a call: perTry, but at most half of the caller's remaining time, so
 // that another coordinator can still answer.
-func shareOf(ctx context.Context, perTry time.Duration) time.Duration {
+func attemptTimeout(ctx context.Context, perTry time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok && perTry > 0 {
 		return min(perTry, time.Until(deadline)/2)
 	}
@@ -330,19 +330,19 @@ func tryLimit(method string) time.Duration {
 }
 
 func (f *failover) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	return f.each(ctx, method, tryLimit(method), func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {
+	return f.tryEach(ctx, method, tryLimit(method), func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {
 		return conn.Invoke(ctx, method, args, reply, append(extra, opts...)...)
 	})
 }
 
-// reach waits until a coordinator answers.
-func (f *failover) reach(ctx context.Context) error {
-	return f.each(ctx, gavelv1.Farm_Info_FullMethodName, 0, func(context.Context, *grpc.ClientConn, []grpc.CallOption) error { return nil })
+// awaitCoordinator waits until a coordinator answers.
+func (f *failover) awaitCoordinator(ctx context.Context) error {
+	return f.tryEach(ctx, gavelv1.Farm_Info_FullMethodName, 0, func(context.Context, *grpc.ClientConn, []grpc.CallOption) error { return nil })
 }
 
 func (f *failover) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	var stream grpc.ClientStream
-	err := f.each(ctx, method, 0, func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {
+	err := f.tryEach(ctx, method, 0, func(ctx context.Context, conn *grpc.ClientConn, extra []grpc.CallOption) error {
 		var err error
 		stream, err = conn.NewStream(ctx, desc, method, append(extra, opts...)...)
 		if err == nil {

@@ -18,12 +18,12 @@ import (
 func (c *Client) follow(ctx context.Context) {
 	for turn := 1; retry.Pause(ctx, followEvery); turn++ {
 		c.conn.mu.Lock()
-		conn, _ := c.conn.ready(nil)
+		conn, _ := c.conn.readyConn(nil)
 		c.conn.mu.Unlock()
 		if conn == nil {
 			c.reconnect(ctx)
 		} else if !c.askRosters(ctx, conn) || turn%surveyTurns == 0 {
-			c.survey(ctx)
+			c.askAllForRosters(ctx)
 		}
 	}
 }
@@ -45,14 +45,14 @@ func (c *Client) askRosters(ctx context.Context, conn *link) bool {
 		return status.Code(err) == codes.Unimplemented // an earlier release lacks this call, and its membership never changes
 	}
 	conn.polled.Store(new(time.Now()))
-	_, err = c.adopt(c.Cluster(), known, answer.Changes)
+	_, err = c.adoptRosters(c.Cluster(), known, answer.Changes)
 	return err == nil && answer.Led
 }
 
-// survey asks all endpoints for membership changes. A client that knows the genesis keys can verify the rosters'
+// askAllForRosters asks all endpoints for membership changes. A client that knows the genesis keys can verify the rosters'
 // signatures, so it accepts rosters from any server. A client without those keys first checks that the server
 // belongs to the expected cluster.
-func (c *Client) survey(ctx context.Context) {
+func (c *Client) askAllForRosters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	c.mu.Lock()

@@ -76,11 +76,11 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 		return err
 	}
 	if c.readGenesis != nil {
-		if err := c.meet(info); err != nil {
+		if err := c.checkGenesis(info); err != nil {
 			return err
 		}
 	}
-	grown, err := c.changesIn(info)
+	grown, err := c.adoptRosterChanges(info)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *Client) greet(ctx context.Context, conn *link) error {
 		return err
 	}
 	conn.who.Store(&id)
-	c.learn(info)
+	c.storeInfo(info)
 	return nil
 }
 
@@ -108,7 +108,7 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 		return id, fmt.Errorf("%w: no coordinator of the farm signed the challenge (the random bytes sent to test the server's identity)", ErrStranger)
 	}
 	if who, encrypted := secure.IdentityOf(server); encrypted {
-		if id, err = who.Coordinator, c.recognise(who, info, members); err != nil {
+		if id, err = who.Coordinator, c.checkCertificate(who, info, members); err != nil {
 			return id, err
 		}
 	}
@@ -121,9 +121,9 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 	return id, nil
 }
 
-// recognise checks that the TLS certificate belongs to the coordinator that answered Info. This detects a man in
+// checkCertificate checks that the TLS certificate belongs to the coordinator that answered Info. This detects a man in
 // the middle that relays a real coordinator's answer.
-func (c *Client) recognise(who secure.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
+func (c *Client) checkCertificate(who secure.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
 	switch {
 	case !bytes.Equal(who.Cluster[:], info.Cluster):
 		return fmt.Errorf("%w: its certificate is for cluster %x, but its reply names another cluster; check the address", ErrStranger, who.Cluster[:4])
@@ -135,9 +135,9 @@ func (c *Client) recognise(who secure.Identity, info *gavelv1.InfoResponse, memb
 	return nil
 }
 
-// meet checks that info contains the expected cluster's genesis. From then on, the client trusts the coordinator
+// checkGenesis checks that info contains the expected cluster's genesis. From then on, the client trusts the coordinator
 // keys in that genesis.
-func (c *Client) meet(info *gavelv1.InfoResponse) error {
+func (c *Client) checkGenesis(info *gavelv1.InfoResponse) error {
 	expected := c.Cluster()
 	cluster, keys, err := c.readGenesis(info.Genesis)
 	switch {
@@ -148,6 +148,6 @@ func (c *Client) meet(info *gavelv1.InfoResponse) error {
 	case len(info.Signature) == 0:
 		return fmt.Errorf("%w: it sent no signature to prove its identity. If the farm's coordinators run an earlier release, upgrade them", ErrStranger)
 	}
-	c.anchor(keys)
+	c.trustGenesisKeys(keys)
 	return nil
 }

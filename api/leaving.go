@@ -31,7 +31,7 @@ type failoverStream struct {
 
 func (l failoverStream) RecvMsg(m any) error {
 	err := l.ClientStream.RecvMsg(m)
-	l.from.renews(err)
+	l.from.renewTokenAfter(err)
 	if retryable(err) && l.conn.GetState() == connectivity.Ready {
 		l.from.mu.Lock()
 		at := slices.IndexFunc(l.from.conns, func(c *link) bool { return c != nil && c.ClientConn == l.conn })

@@ -41,7 +41,7 @@ func askLineage[In, Out any, P interface {
 	*Out
 	proto.Message
 }](ctx context.Context, c *Client, name string, method func(gavelv1.LineageClient, context.Context, *In, ...grpc.CallOption) (grpc.ServerStreamingClient[Out], error), in *In) (all P, err error) {
-	err = c.conn.each(ctx, name, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+	err = c.conn.tryEach(ctx, name, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		stream, err := method(gavelv1.NewLineageClient(conn), ctx, in, opts...)

@@ -46,8 +46,8 @@ func (f *failover) open(ctx context.Context, l *link) error {
 	return err
 }
 
-// among reports whether the link's server is one of members. It returns true if members is nil.
-func (l *link) among(members []build.Coordinator) bool {
+// isMember reports whether the link's server is one of members. It returns true if members is nil.
+func (l *link) isMember(members []build.Coordinator) bool {
 	who := l.who.Load()
 	return members == nil || who != nil && build.MemberIndex(members, *who) >= 0
 }
@@ -59,15 +59,15 @@ func (f *failover) restrictTo(members []build.Coordinator) {
 	defer f.mu.Unlock()
 	f.members = members
 	for _, l := range slices.Concat(f.conns, f.replaced) {
-		if l != nil && !l.among(members) {
+		if l != nil && !l.isMember(members) {
 			l.socket.cut()
 		}
 	}
 }
 
-// learn adds the endpoints that the cluster reports to f.endpoints. If that list is full, a new endpoint replaces one that
+// addEndpoints adds the endpoints that the cluster reports to f.endpoints. If that list is full, a new endpoint replaces one that
 // is unused and no longer reported. The endpoints from Options are never replaced.
-func (f *failover) learn(endpoints []string) {
+func (f *failover) addEndpoints(endpoints []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range endpoints {

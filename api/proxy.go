@@ -25,9 +25,9 @@ func (e proxyError) GRPCStatus() *status.Status { return status.New(codes.Unavai
 
 var errProxySilent = errors.New("it does not answer")
 
-// route returns the dialer for an endpoint. The dialer uses the HTTP proxy that the environment sets, if any. It stores the
+// dialerFor returns the dialer for an endpoint. The dialer uses the HTTP proxy that the environment sets, if any. It stores the
 // proxy's error in l.noTunnel, because gRPC keeps only the error's text.
-func (l *link) route(endpoint string) func(context.Context, string) (net.Conn, error) {
+func (l *link) dialerFor(endpoint string) func(context.Context, string) (net.Conn, error) {
 	proxy := webproxy.For(endpoint)
 	if proxy == nil {
 		return dialTCP

@@ -17,7 +17,7 @@ import (
 // Published reads a file of the farm's transparency log, without verifying it. Reading stops as soon as more than
 // limit bytes have arrived. The error wraps fs.ErrNotExist if there is no such file.
 func (c *Client) Published(ctx context.Context, path string, limit int64) (content []byte, err error) {
-	err = c.conn.each(ctx, gavelv1.History_Published_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+	err = c.conn.tryEach(ctx, gavelv1.History_Published_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		content = []byte{}

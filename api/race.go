@@ -32,9 +32,9 @@ type race struct {
 	err     error         // set if all attempts failed; read it only after the channel `over` is closed
 }
 
-// join returns the running round of connection attempts (the race). If no race is running, joinRace creates one and
+// joinRace returns the running round of connection attempts (the race). If no race is running, joinRace creates one and
 // returns own = true. The caller must then run that race.
-func (f *failover) join(tried map[int]bool) (r *race, own bool) {
+func (f *failover) joinRace(tried map[int]bool) (r *race, own bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.racing != nil {
@@ -44,10 +44,10 @@ func (f *failover) join(tried map[int]bool) (r *race, own bool) {
 	return f.racing, true
 }
 
-// finish ends a round of connection attempts, and passes err to the calls that wait for it. `whole` is false if the
+// finishRace ends a round of connection attempts, and passes err to the calls that wait for it. `whole` is false if the
 // race was cut short because its starter's context ended. The waiting calls then do not get err, because their own
 // contexts may still be live.
-func (f *failover) finish(r *race, err error, whole bool) {
+func (f *failover) finishRace(r *race, err error, whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if whole {
@@ -57,9 +57,9 @@ func (f *failover) finish(r *race, err error, whole bool) {
 	close(r.over)
 }
 
-// asked reports whether the race contacted every endpoint that is not in `tried`. If so, the race's error also applies
+// covers reports whether the race contacted every endpoint that is not in `tried`. If so, the race's error also applies
 // to a call that skips those endpoints.
-func (r *race) asked(tried map[int]bool) bool {
+func (r *race) covers(tried map[int]bool) bool {
 	for at := range r.without {
 		if !tried[at] {
 			return false
@@ -68,9 +68,9 @@ func (r *race) asked(tried map[int]bool) bool {
 	return true
 }
 
-// ready returns a connection that can be used now, and the index of its endpoint. It prefers
+// readyConn returns a connection that can be used now, and the index of its endpoint. It prefers
 // the current endpoint, and skips those already tried.
-func (f *failover) ready(tried map[int]bool) (*link, int) {
+func (f *failover) readyConn(tried map[int]bool) (*link, int) {
 	for i := range f.endpoints {
 		at := (f.current + i) % len(f.endpoints)
 		if conn := f.readyAt(at); conn != nil && !tried[at] && !f.doubted[at] {
@@ -81,10 +81,10 @@ func (f *failover) ready(tried map[int]bool) (*link, int) {
 	return nil, 0
 }
 
-// run contacts all untried endpoints in parallel, and makes the first that answers the current endpoint. So a dead
+// runRace contacts all untried endpoints in parallel, and makes the first that answers the current endpoint. So a dead
 // endpoint causes no delay. The endpoint that answered last gets a short head start, as in RFC 8305. runRace returns
 // only after all its f.greet calls have ended, because f.greet changes the client's state and calls Options.Remember.
-func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Duration) error {
+func (f *failover) runRace(caller context.Context, tried map[int]bool, limit time.Duration) error {
 	var greetings sync.WaitGroup
 	defer greetings.Wait()
 	ctx, cancel := context.WithTimeout(caller, limit)
@@ -119,7 +119,7 @@ func (f *failover) run(caller context.Context, tried map[int]bool, limit time.Du
 			waiting = nil
 		case e := <-answers:
 			if e.err == nil {
-				f.win(e, append(running, waiting...))
+				f.adoptWinner(e, append(running, waiting...))
 				return nil
 			}
 			lost = append(lost, e)
@@ -177,8 +177,8 @@ func (e entrant) drop() {
 	}
 }
 
-// win makes the connection that answered first the current one, and closes the connections of the other attempts.
-func (f *failover) win(winner entrant, all []entrant) {
+// adoptWinner makes the connection that answered first the current one, and closes the connections of the other attempts.
+func (f *failover) adoptWinner(winner entrant, all []entrant) {
 	for _, e := range all {
 		if e.at != winner.at {
 			e.drop()

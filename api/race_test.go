@@ -112,7 +112,7 @@ func TestAConnectionMayAnswerBeforeItIsCalledReady(t *testing.T) {
 		if _, _, _, err := f.pick(t.Context(), "", nil, infoTimeout); err != nil {
 			t.Error(err)
 		}
-		f.learn([]string{"passthrough:///b:7300"})
+		f.addEndpoints([]string{"passthrough:///b:7300"})
 		if f.connect(t.Context(), "passthrough:///b:7300") == nil {
 			t.Error("a second coordinator cannot be used for transfers")
 		}
@@ -132,7 +132,7 @@ func TestWhoHangsLeavesTimeForAnother(t *testing.T) {
 			<-hang
 			return done{}, nil
 		}
-		c.conn.learn([]string{"passthrough:///b:7300"})
+		c.conn.addEndpoints([]string{"passthrough:///b:7300"})
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			if _, err := c.Do(ctx, build.TypeHeartbeat, payload); err != nil {
@@ -168,7 +168,7 @@ func TestASlowAnswerIsStillTheCause(t *testing.T) {
 			return status.Error(codes.Unavailable, cause)
 		})
 		defer f.close()
-		if err := f.reach(t.Context()); !strings.Contains(fmt.Sprint(err), cause) {
+		if err := f.awaitCoordinator(t.Context()); !strings.Contains(fmt.Sprint(err), cause) {
 			t.Error(err)
 		}
 	})
@@ -261,7 +261,7 @@ func TestLosersHaveEndedWhenARaceIsWon(t *testing.T) {
 			return ctx.Err()
 		})
 		defer f.close()
-		if err := f.run(t.Context(), nil, time.Minute); err != nil || running.Load() != 0 {
+		if err := f.runRace(t.Context(), nil, time.Minute); err != nil || running.Load() != 0 {
 			t.Errorf("%v, and %d greetings go on", err, running.Load())
 		}
 	})

@@ -43,10 +43,10 @@ func addressesOf(chain build.Rosters) (out []string) {
 	return out
 }
 
-// anchor stores the coordinator keys from the genesis as the root of trust. Only the first call has an effect. From
+// trustGenesisKeys stores the coordinator keys from the genesis as the root of trust. Only the first call has an effect. From
 // then on the client accepts a roster (list of coordinators) only if a chain of signatures leads from those keys to the
 // roster. The rosters in Options.Rosters must pass the same check.
-func (c *Client) anchor(keys [][]byte) {
+func (c *Client) trustGenesisKeys(keys [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.founders != nil {
@@ -86,23 +86,23 @@ func (c *Client) removed(id []byte) bool {
 	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
-// adopt adds the rosters (lists of coordinators) that a server reports, and returns true if any was new. `changes` is
+// adoptRosters adds the rosters (lists of coordinators) that a server reports, and returns true if any was new. `changes` is
 // the server's list of rosters without its first `known` entries. The client drops a roster that it already has only
 // after a disaster recovery that the caller has accepted.
-func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
+func (c *Client) adoptRosters(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
 	c.mu.Lock()
 	have, founders := c.rosters, c.founders
 	c.mu.Unlock()
-	chain, err := extend(cluster, founders, have, known, changes)
+	chain, err := extendRosters(cluster, founders, have, known, changes)
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrStranger, err)
 	}
-	if err := c.unaccepted(cluster, have, chain); err != nil || chain == nil {
+	if err := c.checkRecoveryAccepted(cluster, have, chain); err != nil || chain == nil {
 		return false, err
 	}
-	c.conn.learn(addressesOf(chain))
+	c.conn.addEndpoints(addressesOf(chain))
 	c.conn.restrictTo(chain.Newest(nil))
 	if c.remember != nil {
 		c.remember(chain)
@@ -113,13 +113,13 @@ func (c *Client) adopt(cluster [32]byte, known int, changes [][]byte) (grown boo
 	return true, nil
 }
 
-// extend returns the first `known` rosters of `have`, followed by the decoded `changes`. It returns nil if no change is
+// extendRosters returns the first `known` rosters of `have`, followed by the decoded `changes`. It returns nil if no change is
 // new.
 //
 // It checks the signatures of the new rosters. If founders (the genesis keys) is nil, it checks only the signatures of
 // disaster recoveries. The changes may contradict `have` only if they include a newer recovery, because a recovered
 // farm may have lost its latest rosters.
-func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
+func extendRosters(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
 	if n := known + len(changes); n > build.MaxRosters {
 		return nil, fmt.Errorf("the server lists %d membership changes, but a farm can have at most %d", n, build.MaxRosters)
 	}
@@ -154,8 +154,8 @@ func extend(cluster [32]byte, founders []build.Coordinator, have build.Rosters, 
 	return chain, nil
 }
 
-// unaccepted returns an error if the rosters in `chain` record a new recovery of the farm that the caller has not accepted.
-func (c *Client) unaccepted(cluster [32]byte, have, chain build.Rosters) error {
+// checkRecoveryAccepted returns an error if the rosters in `chain` record a new recovery of the farm that the caller has not accepted.
+func (c *Client) checkRecoveryAccepted(cluster [32]byte, have, chain build.Rosters) error {
 	if chain.LastRecovery() == nil {
 		return nil
 	}

@@ -100,7 +100,7 @@ func TestClientsFollowTheSignedRosters(t *testing.T) {
 			t.Errorf("a server with %s: %v", what, err)
 		}
 	}
-	if _, err := extend(cluster, nil, remembered, 0, [][]byte{rosterOf(1, a, a)}); !errors.Is(err, ErrForked) {
+	if _, err := extendRosters(cluster, nil, remembered, 0, [][]byte{rosterOf(1, a, a)}); !errors.Is(err, ErrForked) {
 		t.Errorf("another roster 1 by the founder: %v", err)
 	}
 }
@@ -139,7 +139,7 @@ func TestNewAddressesReplaceOldOnes(t *testing.T) {
 	f := newFailover([]string{"given:1"}, time.Second, nil, nil)
 	for i := range 2 * MaxEndpoints {
 		named := []string{fmt.Sprint("a:", i), fmt.Sprint("a:", i+1)}
-		f.learn(named)
+		f.addEndpoints(named)
 		if f.known() > MaxEndpoints || f.endpoints[0] != "given:1" || !slices.Contains(f.endpoints, named[0]) || !slices.Contains(f.endpoints, named[1]) {
 			t.Fatalf("after %v: %v", named, f.endpoints)
 		}
@@ -152,7 +152,7 @@ func FuzzRosterChanges(f *testing.F) {
 	f.Add(signed)
 	f.Add(rosterOf(1, b, b))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		_, err := extend(cluster, []build.Coordinator{{ID: build.AccountID(key), Key: key}}, nil, 0, [][]byte{raw})
+		_, err := extendRosters(cluster, []build.Coordinator{{ID: build.AccountID(key), Key: key}}, nil, 0, [][]byte{raw})
 		if (err == nil) != bytes.Equal(raw, signed) {
 			t.Errorf("%x: %v", raw, err)
 		}

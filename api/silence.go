@@ -30,7 +30,7 @@ func (f *failover) watch(ctx context.Context) {
 				continue
 			}
 			asking.Go(func() {
-				if !respondsInTime(ctx, conn) && f.otherAnswers(ctx, at) && !f.answersAnew(ctx, at) && ctx.Err() == nil {
+				if !respondsInTime(ctx, conn) && f.anotherResponds(ctx, at) && !f.respondsOnNewConn(ctx, at) && ctx.Err() == nil {
 					conn.socket.cut()
 				}
 			})
@@ -47,16 +47,16 @@ func respondsInTime(ctx context.Context, conn grpc.ClientConnInterface) bool {
 	return !isCut(err) && !retryable(err)
 }
 
-// otherAnswers reports whether any coordinator responds, other than the one at endpoint index `but`. If none does, the
+// anotherResponds reports whether any coordinator responds, other than the one at endpoint index `but`. If none does, the
 // fault may be on this machine and not at that endpoint.
-func (f *failover) otherAnswers(ctx context.Context, but int) bool {
+func (f *failover) anotherResponds(ctx context.Context, but int) bool {
 	other, _, _, err := f.pick(ctx, "", map[int]bool{but: true}, infoTimeout)
 	return err == nil && respondsInTime(ctx, other)
 }
 
-// answersAnew reports whether endpoint `at` answers a health check over a new connection. The old connection may only
+// respondsOnNewConn reports whether endpoint `at` answers a health check over a new connection. The old connection may only
 // seem dead because an upload saturates it.
-func (f *failover) answersAnew(ctx context.Context, at int) bool {
+func (f *failover) respondsOnNewConn(ctx context.Context, at int) bool {
 	f.mu.Lock()
 	conn, err := f.dial(f.endpoints[at])
 	f.mu.Unlock()

@@ -52,7 +52,7 @@ func TestStreamsLeaveACoordinatorThatIsStopped(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			c.conn.learn([]string{"passthrough:///b:7300"})
+			c.conn.addEndpoints([]string{"passthrough:///b:7300"})
 			go c.ReadLog(t.Context(), cluster, true)(func(*gavelv1.LogChunk, error) bool { return false })
 			<-moved
 			stopped["a:7300"].Store(true)
@@ -106,7 +106,7 @@ func TestAPollServesAsHealthCheck(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.conn.learn([]string{"passthrough:///b:7300"})
+		c.conn.addEndpoints([]string{"passthrough:///b:7300"})
 		go c.ReadLog(t.Context(), cluster, true)(func(*gavelv1.LogChunk, error) bool { return false })
 		<-moved
 		time.Sleep(30500 * time.Millisecond)

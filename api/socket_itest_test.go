@@ -91,7 +91,7 @@ func TestAVanishedMachineIsNoticed(t *testing.T) {
 	farms[1].watch = func(_ int, s grpc.ServerStreamingServer[gavelv1.Build]) error {
 		return s.Send(&gavelv1.Build{Version: 2})
 	}
-	c.conn.learn([]string{farms[1].address})
+	c.conn.addEndpoints([]string{farms[1].address})
 	if most := 3 * probeEvery; most >= 5*time.Second {
 		t.Errorf("it is noticed after %v, and an assignment lapses after 5 s", most)
 	}

@@ -128,9 +128,9 @@ type transfer struct {
 	request *bspb.ReadRequest // a download's request, kept until the first bytes arrive
 }
 
-// begin opens the stream if it is not open yet. `first` is the stream's first
+// ensureOpen opens the stream if it is not open yet. `first` is the stream's first
 // message, or nil.
-func (t *transfer) begin(first any) error {
+func (t *transfer) ensureOpen(first any) error {
 	if t.stream != nil || t.err != nil {
 		return t.err
 	}
@@ -162,14 +162,14 @@ func (t *transfer) beginAtOwn() error {
 }
 
 func (t *transfer) SendMsg(m any) error {
-	if err := t.begin(m); err != nil {
+	if err := t.ensureOpen(m); err != nil {
 		return err
 	}
 	return t.stream.SendMsg(m)
 }
 
 func (t *transfer) RecvMsg(m any) error {
-	if err := t.begin(nil); err != nil {
+	if err := t.ensureOpen(nil); err != nil {
 		return err
 	}
 	err, request := t.stream.RecvMsg(m), t.request
@@ -198,14 +198,14 @@ func (t *transfer) RecvMsg(m any) error {
 }
 
 func (t *transfer) CloseSend() error {
-	if err := t.begin(nil); err != nil {
+	if err := t.ensureOpen(nil); err != nil {
 		return err
 	}
 	return t.stream.CloseSend()
 }
 
 func (t *transfer) Header() (metadata.MD, error) {
-	if err := t.begin(nil); err != nil {
+	if err := t.ensureOpen(nil); err != nil {
 		return nil, err
 	}
 	return t.stream.Header()

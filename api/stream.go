@@ -128,7 +128,7 @@ func (c *Client) readLog(ctx context.Context, q *gavelv1.ReadLogRequest) iter.Se
 // number of the first chunk. The farm ignores chunks that it already has, so a caller may safely send them again.
 func (c *Client) AppendLog(ctx context.Context, build, assignment [32]byte, first uint64, chunks [][]byte) (uint64, error) {
 	var held uint64
-	err := c.conn.each(ctx, gavelv1.Farm_AppendLog_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+	err := c.conn.tryEach(ctx, gavelv1.Farm_AppendLog_FullMethodName, 0, func(ctx context.Context, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		stream, err := gavelv1.NewFarmClient(conn).AppendLog(ctx, opts...)

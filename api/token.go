@@ -161,9 +161,9 @@ func (c *Credentials) GetRequestMetadata(context.Context, ...string) (map[string
 	return map[string]string{tokenKey: c.text}, nil
 }
 
-// refused discards the cached token after a coordinator has refused it, so that the next call signs a new one. A token younger than
+// discardToken discards the cached token after a coordinator has refused it, so that the next call signs a new one. A token younger than
 // renewPause is kept, because many calls may report the same refusal, and because signing again does not help if the key is revoked.
-func (c *Credentials) refused() {
+func (c *Credentials) discardToken() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.now().Round(0).Sub(c.signed) >= renewPause {

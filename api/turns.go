@@ -113,7 +113,7 @@ func (c *Client) inTurn(ctx context.Context) *otherCoordinator {
 func (f *failover) linkTo(m *gavelv1.Coordinator) (_ *link, own bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	current, at := f.ready(nil)
+	current, at := f.readyConn(nil)
 	if current == nil || f.endpoints[at] == m.Address {
 		return nil, true
 	}
@@ -125,7 +125,7 @@ func (f *failover) linkTo(m *gavelv1.Coordinator) (_ *link, own bool) {
 
 // readyAt returns the connection to an endpoint if calls may use it. The caller holds f.mu.
 func (f *failover) readyAt(at int) *link {
-	if at < 0 || f.conns[at] == nil || !f.conns[at].among(f.members) || f.conns[at].GetState() != connectivity.Ready {
+	if at < 0 || f.conns[at] == nil || !f.conns[at].isMember(f.members) || f.conns[at].GetState() != connectivity.Ready {
 		return nil
 	}
 	return f.conns[at]

@@ -346,7 +346,7 @@ func (a *Action) readPlatform(platform *repb.Platform) error {
 		case propertyDisk:
 			a.Limits.DiskBytes, err = bytesOf(p.Value)
 		case propertyCPUs:
-			a.Limits.CPUMillis, err = thousandths(p.Value)
+			a.Limits.CPUMillis, err = parseThousandths(p.Value)
 		case propertyOutputs:
 			if a.Anew = p.Value == outputsAnew; !a.Anew {
 				err = fmt.Errorf("invalid value %q: want %s", p.Value, outputsAnew)
@@ -403,9 +403,9 @@ func positive(s string) (int64, error) {
 	return n, nil
 }
 
-// thousandths parses a decimal number with at most three places, and returns it in thousandths. For example, "1.5"
+// parseThousandths parses a decimal number with at most three places, and returns it in thousandths. For example, "1.5"
 // gives 1500.
-func thousandths(s string) (int64, error) {
+func parseThousandths(s string) (int64, error) {
 	micro, err := escrow.Parse(s) // exact decimals with six places
 	if err != nil || micro <= 0 || micro%1000 != 0 {
 		return 0, fmt.Errorf("%q is not a number of CPUs with at most three decimals", s)

@@ -117,7 +117,7 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 	for _, v := range c.EnvironmentVariables {
 		a.Env = append(a.Env, attest.EnvVar{Name: v.GetName(), Value: v.GetValue()})
 	}
-	if err := a.declare(c); err != nil {
+	if err := a.setOutputs(c); err != nil {
 		return nil, err
 	}
 	a.Test = a.Annexed && a.runsTest() // runsTest must not see the image's variables, which are added below

@@ -51,8 +51,8 @@ const (
 	inDirectories
 )
 
-// declare sets the outputs from a client's command. WorkDir and Annexed must already be set.
-func (a *Action) declare(c *repb.Command) error {
+// setOutputs sets the outputs from a client's command. WorkDir and Annexed must already be set.
+func (a *Action) setOutputs(c *repb.Command) error {
 	outputs := declaredOutputs(c)
 	// An output may be, or contain, a symlink that points above the working directory. But symlinks must stay
 	// inside the result's tree. So if the action has its own working directory, make the output paths
@@ -66,9 +66,9 @@ func (a *Action) declare(c *repb.Command) error {
 		switch {
 		case path.IsAbs(o.path):
 			return fmt.Errorf("output path %q is absolute: give a path relative to the working directory", o.spelled)
-		case climbs(whole):
+		case escapesDir(whole):
 			return fmt.Errorf("output path %q is not a clean relative path: it leads out of the input root", o.spelled)
-		case !a.Annexed && (o.path == "." || climbs(o.path)):
+		case !a.Annexed && (o.path == "." || escapesDir(o.path)):
 			return fmt.Errorf("output path %q is not below the working directory; %s", o.spelled, NeedsRules9)
 		case a.OutputsAtRoot || whole == ".":
 			a.OutputsAtRoot, o.path = true, whole
@@ -90,8 +90,8 @@ func (a *Action) declare(c *repb.Command) error {
 	return nil
 }
 
-// climbs reports whether a clean path leads above its starting directory.
-func climbs(p string) bool { return p == ".." || strings.HasPrefix(p, "../") }
+// escapesDir reports whether a clean path leads above its starting directory.
+func escapesDir(p string) bool { return p == ".." || strings.HasPrefix(p, "../") }
 
 // declaredOutputs returns the outputs that a command declares. Since REAPI 2.1 clients send one list of
 // paths; older clients send a list of files and a list of directories. If a client sends all three lists, the

@@ -18,7 +18,7 @@ import (
 
 func declaring(c *repb.Command, annexed bool) (*Action, error) {
 	a := &Action{Argv: []string{"true"}, Root: build.PlatformHost, InputRoot: cas.Empty, TimeoutMillis: 1, WorkDir: c.WorkingDirectory, Annexed: annexed}
-	if err := a.declare(c); err != nil {
+	if err := a.setOutputs(c); err != nil {
 		return nil, err
 	}
 	raw, command, err := a.Encode()

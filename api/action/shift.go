@@ -79,8 +79,8 @@ type rows []row
 
 func (r *rows) Code(c *wire.Coder) { wire.Records(c, (*[]row)(r), MaxRows) }
 
-// nameOf returns the name of the input and output directories of one row (action) of a shift.
-func nameOf(row int) string { return fmt.Sprintf("%04d", row) }
+// rowDirName returns the name of the input and output directories of one row (action) of a shift.
+func rowDirName(row int) string { return fmt.Sprintf("%04d", row) }
 
 // NewShift combines the given actions into a shift: a single action that runs them all as its rows. It also returns the
 // blobs that the shift needs besides the actions' input roots. The actions must have the same Root, and either all or
@@ -109,7 +109,7 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 		if encoded[i].action, encoded[i].command, err = a.Encode(); err != nil {
 			return nil, nil, err
 		}
-		name, err := tree.NewComponent(nameOf(i))
+		name, err := tree.NewComponent(rowDirName(i))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -171,7 +171,7 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 			return nil, fmt.Errorf("action %d of the shift: %w", i, err)
 		}
 		d := root.Directories[i]
-		if one.Rows() > 0 || one.Root != a.Root || one.Annexed != a.Annexed || d.Name.String() != nameOf(i) || d.Digest != one.InputRoot {
+		if one.Rows() > 0 || one.Root != a.Root || one.Annexed != a.Annexed || d.Name.String() != rowDirName(i) || d.Digest != one.InputRoot {
 			return nil, fmt.Errorf("%w: action %d does not match its shift's platform, inputs or setting for side outputs", ErrMalformed, i)
 		}
 		out[i] = one
@@ -180,10 +180,10 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 }
 
 // RowInputs returns a row's input directory, relative to the shift's input root.
-func RowInputs(row int) string { return nameOf(row) }
+func RowInputs(row int) string { return rowDirName(row) }
 
 // RowOutputs returns a row's output directory in the shift's result.
-func RowOutputs(row int) string { return rowsOutputs + "/" + nameOf(row) }
+func RowOutputs(row int) string { return rowsOutputs + "/" + rowDirName(row) }
 
 // Joined combines the rows' results into the shift's result. It also returns the content of EndsFile, which says
 // how each row ended. A row that hit a limit is listed in EndsFile but has no outputs.
@@ -191,7 +191,7 @@ func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err erro
 	m = &build.Manifest{Status: build.StatusExited}
 	var text strings.Builder
 	for i, r := range results {
-		fmt.Fprintf(&text, "%s %s %d\n", nameOf(i), r.Status, r.ExitCode+r.Signal) // ExitCode or Signal is 0
+		fmt.Fprintf(&text, "%s %s %d\n", rowDirName(i), r.Status, r.ExitCode+r.Signal) // ExitCode or Signal is 0
 		for _, o := range r.Outputs {
 			o.Path = RowOutputs(i) + "/" + o.Path
 			m.Outputs = append(m.Outputs, o)
@@ -262,7 +262,7 @@ func RowDigests(rows []*Action, results []*build.Manifest) []build.ID {
 
 func readEnd(row int, line string) (*build.Manifest, error) {
 	for _, s := range []build.Status{build.StatusExited, build.StatusSignaled, build.StatusMissingOutput, build.StatusTimeout, build.StatusOOM} {
-		code, ok := strings.CutPrefix(line, nameOf(row)+" "+s.String()+" ")
+		code, ok := strings.CutPrefix(line, rowDirName(row)+" "+s.String()+" ")
 		if !ok {
 			continue
 		}

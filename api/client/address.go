@@ -15,9 +15,9 @@ import (
 	"gavel/internal/base/recoveryids"
 )
 
-// toAddress connects to a farm by its address, without a farm directory. `named` is the key to use; "" means the key that gavel login
+// connectToAddress connects to a farm by its address, without a farm directory. `named` is the key to use; "" means the key that gavel login
 // saved. The server must prove that it belongs to the expected farm, whose id comes from the key, from gavel login or from the environment.
-func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, error) {
+func connectToAddress(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	text := named
 	if text == "" {
 		text = at.Key
@@ -44,7 +44,7 @@ func toAddress(ctx context.Context, at *access.Place, named string) (*Farm, erro
 	kept := access.Keep(cluster)
 	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
 	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(), at.Recoveries...) }
-	if err := reachable(ctx, &o); err != nil {
+	if err := awaitReachable(ctx, &o); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("no farm answers at %s (%w). Is the address right, and does the farm listen on that address (`gavel up --listen`)?", strings.Join(at.Addresses, ","), err))
 	}
 	c, err := api.Dial(ctx, o)

@@ -12,10 +12,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// afford changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user.
+// fitToBalance changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user.
 // It is called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made
 // cheap enough.
-func (f *Farm) afford(ctx context.Context, d *draft) bool {
+func (f *Farm) fitToBalance(ctx context.Context, d *draft) bool {
 	me, err := f.self.account(ctx)
 	if err != nil {
 		return false
@@ -26,14 +26,14 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 		return false
 	}
 	balance, fitted := escrow.Credits(all.Accounts[i].Available), *d
-	t := fitted.within(balance)
+	t := fitted.termsWithin(balance)
 	if other := sizing.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
 		fitted.pool, _ = choosePool(d.info.Pools, other)
 		fitted.rules = sizing.Rules(fitted.pool)
 		if f.estimate(ctx, &fitted) != nil {
 			return false
 		}
-		t = fitted.within(balance)
+		t = fitted.termsWithin(balance)
 	}
 	if t == nil {
 		return false
@@ -48,10 +48,10 @@ func (f *Farm) afford(ctx context.Context, d *draft) bool {
 	return true
 }
 
-// within returns terms for the draft that cost at most balance, or nil if there are none. It lowers only default
+// termsWithin returns terms for the draft that cost at most balance, or nil if there are none. It lowers only default
 // values. In a rate pool it lowers the run time that was guessed for a command's first build, down to shortGuess. In an
 // auction it lowers the maximum price, down to a validator's fee.
-func (d *draft) within(balance escrow.Credits) *build.Terms {
+func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {
 		if t, err := o.terms(d.info, d.pool, e); err == nil && t.Budget+t.Priority <= balance {

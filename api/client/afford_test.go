@@ -37,12 +37,12 @@ func TestTermsFitTheBalance(t *testing.T) {
 		d := &draft{
 			order: o, rules: &c.pool, pool: &gavelv1.Pool{Lane: c.pool.Lane.String(), Rules: wire.Encode(&c.pool)},
 			info:     &gavelv1.InfoResponse{Rules: uint32(build.NewestRules), AuctioneerFee: 100_000, ValidatorFee: 1_000_000, UploadFee: 1_000_000},
-			estimate: o.expects(sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}),
+			estimate: o.estimateOr(sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}),
 		}
 		if d.terms, err = o.terms(d.info, d.pool, d.estimate); err != nil {
 			t.Fatal(err)
 		}
-		got := d.within(c.balance)
+		got := d.termsWithin(c.balance)
 		if (got != nil) != (c.maxPrice > 0) || got != nil && (got.Reserve != c.maxPrice || got.Size.Millis != c.millis || got.Budget > c.balance) {
 			t.Errorf("%v with %v credits: %+v", c.pool.Lane, c.balance, got)
 		}

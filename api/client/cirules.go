@@ -55,7 +55,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	if err := openid.CheckRule(&r); err != nil {
 		return refusal.Malformed("%v", err)
 	}
-	info, accounts, err := f.administered(ctx, ciRules)
+	info, accounts, err := f.requireAdmin(ctx, ciRules)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 
 // RemoveCIRule removes a rule, and ends the CI jobs that the rule admitted. It needs the admin's key.
 func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
-	if _, err := f.takesNewcomers(ctx, ciRules); err != nil {
+	if _, err := f.requireNewcomersRule(ctx, ciRules); err != nil {
 		return err
 	}
 	_, err := f.Do(ctx, build.TypeCIRule, &build.ChangeCIRule{Remove: true, Rule: build.CIRule{Name: name}})
@@ -90,7 +90,7 @@ func (f *Farm) RemoveCIRule(ctx context.Context, name string) error {
 
 // CIRules lists the rules that let CI jobs use the farm, sorted by name. It needs the admin's key.
 func (f *Farm) CIRules(ctx context.Context) ([]CIRule, error) {
-	_, accounts, err := f.administered(ctx, ciRules)
+	_, accounts, err := f.requireAdmin(ctx, ciRules)
 	if err != nil {
 		return nil, err
 	}

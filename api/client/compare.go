@@ -48,7 +48,7 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	if err != nil {
 		return nil, err
 	}
-	me, err := f.self.among(ctx, b)
+	me, err := f.self.accountFor(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff
 // CompareResults is like DiffBuild, for a build and a store that the caller already has. It waits
 // up to the given time for results that are not uploaded yet.
 func CompareResults(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options, wait time.Duration) (*DiffAnswer, error) {
-	a, others := sides(b)
+	a, others := splitByResult(b)
 	if a == nil {
 		return nil, fmt.Errorf("build %x is %s and has no results to compare yet. To see its progress, run `gavel status`", b.Id[:6], b.State)
 	}

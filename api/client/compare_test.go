@@ -52,7 +52,7 @@ func TestDiffOfABuild(t *testing.T) {
 	if r := answer.Comparisons[0]; r.A != "worker-1" || r.B != "worker-2, worker-3" || !strings.HasPrefix(r.Sentence(), "app: timestamp") {
 		t.Errorf("%s / %s: %s", r.A, r.B, r.Sentence())
 	}
-	if text := explain(t.Context(), store, b); !strings.Contains(text, "app differs at byte 12") || !strings.Contains(text, "Likely why: app: timestamp, line 1: 2026-01-02 / 2026-01-09") {
+	if text := explainDifference(t.Context(), store, b); !strings.Contains(text, "app differs at byte 12") || !strings.Contains(text, "Likely why: app: timestamp, line 1: 2026-01-02 / 2026-01-09") {
 		t.Errorf("status says %s", text)
 	}
 

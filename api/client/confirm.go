@@ -38,7 +38,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
-	defer f.hurry(ctx, build.Rules(info.Rules))()
+	defer f.expediteValidators(ctx, build.Rules(info.Rules))()
 	from := info.FarmMillis - since.Milliseconds()
 	answers, err := f.refutedAnswers(ctx, from) // call this first, because it waits until the direct answers have been rebuilt
 	if err != nil {
@@ -67,7 +67,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 		return nil, fmt.Errorf("invalid response from the farm: %w", err)
 	}
 	out.Hits = countDistinct(hits)
-	l := &listing{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Validators: validators}}
+	l := &checkList{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Validators: validators}}
 	if list.Some && !list.AllHits {
 		l.omit(errors.New("a coordinator cannot list the results that came from its cache, because that coordinator runs an earlier release, or did so during the checked period. Upgrade all coordinators, and build again"))
 	}
@@ -110,7 +110,7 @@ func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, un
 	for _, g := range list {
 		b, early := g.Build, g.Early
 		if unrecorded && !early {
-			me, err := f.self.among(ctx, b)
+			me, err := f.self.accountFor(ctx, b)
 			if err != nil {
 				return nil, err
 			}
@@ -119,7 +119,7 @@ func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, un
 		if !early && b.Verdict == "" {
 			continue // nobody has received this build's result
 		}
-		if b, err = f.verdictOf(ctx, b); err != nil {
+		if b, err = f.awaitVerdict(ctx, b); err != nil {
 			return nil, err
 		}
 		out = append(out, &givenBuild{Build: b, assurance: assured.Of(b), recorded: g.Early, early: early, withheld: g.Withheld})
@@ -128,8 +128,8 @@ func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, un
 	return out, nil
 }
 
-// verdictOf waits for a build's verdict and, if the build delivers a result, for that result.
-func (f *Farm) verdictOf(ctx context.Context, b *gavelv1.Build) (*gavelv1.Build, error) {
+// awaitVerdict waits for a build's verdict and, if the build delivers a result, for that result.
+func (f *Farm) awaitVerdict(ctx context.Context, b *gavelv1.Build) (*gavelv1.Build, error) {
 	ended := func() bool { return b.State == build.Settled.String() || b.State == build.Pricing.String() }
 	if ended() {
 		return b, nil

@@ -110,7 +110,7 @@ func (viewsOnly) Evidence(context.Context, []lineage.Producer) (*lineage.Proof, 
 // confirm lists some builds as Farm.Confirm does, and has the gate judge them.
 func (h heap) confirm(t *testing.T, given ...*givenBuild) *Confirmed {
 	t.Helper()
-	l, found := new(listing), new(Confirmed)
+	l, found := new(checkList), new(Confirmed)
 	if err := errors.Join(l.addGiven(t.Context(), cas.InProcess{Store: h}, given, nil), l.judge(t.Context(), viewsOnly{}, nil, found)); err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func TestAContradictedShiftIsKeptBack(t *testing.T) {
 	for number, want := range map[int]bool{-1: false, 0: true} {
 		b := heap{}.build(t, 1, told{build.EnvironmentDependent, "xaa/xaa", 'x', 0, ""})
 		b.actions = []numberedAction{{number: number}}
-		if b.keptBack(number) != want {
+		if b.withheldFromClients(number) != want {
 			t.Errorf("its action has the number %d, and it is kept back: %v", number, !want)
 		}
 	}

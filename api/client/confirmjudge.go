@@ -27,9 +27,9 @@ import (
 // files.
 const inputPatience = 2 * time.Minute
 
-// listing collects the results that package gate is to check (a gate.Question), plus details that only the Confirmed
+// checkList collects the results that package gate is to check (a gate.Question), plus details that only the Confirmed
 // report needs.
-type listing struct {
+type checkList struct {
 	gate.Question
 	origins []origin                  // of each answer
 	uploads []*gavelv1.UploadedResult // of each upload
@@ -52,16 +52,16 @@ func directAnswer(name string, worker, action, manifest, signature []byte) *Dire
 	}
 }
 
-func (l *listing) add(a gate.Answer, from origin) {
+func (l *checkList) add(a gate.Answer, from origin) {
 	l.Answers = append(l.Answers, a)
 	l.origins = append(l.origins, from)
 }
 
-func (l *listing) omit(why error) { l.omitted = cmp.Or(l.omitted, why) }
+func (l *checkList) omit(why error) { l.omitted = cmp.Or(l.omitted, why) }
 
-// awaitsPrice records that b cannot be checked if the farm has not set its price yet. Such a build is not in the
+// omitIfUnpriced records that b cannot be checked if the farm has not set its price yet. Such a build is not in the
 // transparency log, so it has no evidence.
-func (l *listing) awaitsPrice(b *givenBuild) {
+func (l *checkList) omitIfUnpriced(b *givenBuild) {
 	if b.State == build.Pricing.String() {
 		l.omit(fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6]))
 	}
@@ -77,7 +77,7 @@ func (f *Farm) checker() walk.Checker {
 }
 
 // judge checks the listed results with gate.Judge, and adds the findings to out.
-func (l *listing) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
+func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
 	report, err := gate.Judge(ctx, farm, checker, &l.Question)
 	if err != nil {
 		return err

@@ -20,16 +20,16 @@ import (
 // This file lists the results that an account may have got within some time. The farm records only the builds, so each of their rows counts.
 
 // addGiven adds to the list the results of the `given` builds, oldest first, and then the cache hits from other builds.
-func (l *listing) addGiven(ctx context.Context, store blobSource, given []*givenBuild, hits []lineage.Step) error {
+func (l *checkList) addGiven(ctx context.Context, store blobSource, given []*givenBuild, hits []lineage.Step) error {
 	hitRows := map[build.ID][]int{}
 	for _, s := range hits {
 		hitRows[s.Build] = append(hitRows[s.Build], s.Row)
 	}
 	listed := map[build.ID]bool{}
 	for _, b := range given {
-		err := b.read(ctx, store)
+		err := b.loadActionsAndResults(ctx, store)
 		if err == nil {
-			err = l.addDoubted(ctx, store, b)
+			err = l.addUnconfirmedEarly(ctx, store, b)
 		}
 		if err != nil {
 			return fmt.Errorf("checking build %x: %w", b.Id[:6], refusal.Plain(err))
@@ -47,17 +47,17 @@ func (l *listing) addGiven(ctx context.Context, store blobSource, given []*given
 
 // addDelivered adds the delivered results of a build to the list. hitRows are the build's rows (actions) whose results
 // the account got from the cache.
-func (l *listing) addDelivered(b *givenBuild, hitRows []int) {
+func (l *checkList) addDelivered(b *givenBuild, hitRows []int) {
 	if !b.Delivered {
 		return
 	}
-	l.awaitsPrice(b)
+	l.omitIfUnpriced(b)
 	if b.actions == nil { // a teammate's build, or one whose blobs are gone
 		for _, row := range hitRows {
-			said := b.said(numberedAction{unknownAction.Action, row})
+			said := b.reportedStep(numberedAction{unknownAction.Action, row})
 			l.add(gate.Answer{Step: said.Step, Logged: true, Said: said}, origin{view: b.Build})
 		}
-		if len(hitRows) == 0 && !b.keptBack(wholeBuild) {
+		if len(hitRows) == 0 && !b.withheldFromClients(wholeBuild) {
 			l.addRow(b, unknownAction, nil)
 		}
 	}
@@ -65,16 +65,16 @@ func (l *listing) addDelivered(b *givenBuild, hitRows []int) {
 		a := b.actions[i]
 		// Nothing is built from a failure, so it matters only if the action may also succeed.
 		matters := succeeded(m) || b.notReproducible(a.number) || b.Once && a.Test
-		if matters && !b.keptBack(a.number) {
+		if matters && !b.withheldFromClients(a.number) {
 			l.addRow(b, a, nil)
 		}
 	}
 }
 
-// addDoubted adds to the list the builder's results that the account may have received before the verdict, if the
+// addUnconfirmedEarly adds to the list the builder's results that the account may have received before the verdict, if the
 // verdict did not clearly confirm them.
-func (l *listing) addDoubted(ctx context.Context, store blobSource, b *givenBuild) error {
-	for _, run := range b.doubted() {
+func (l *checkList) addUnconfirmedEarly(ctx context.Context, store blobSource, b *givenBuild) error {
+	for _, run := range b.unconfirmedEarlyRuns() {
 		early := gate.Early{Worker: idOf(run.WorkerId), Slashed: run.Slashed}
 		if b.actions == nil {
 			l.addRow(b, unknownAction, new(early))
@@ -105,14 +105,14 @@ func (l *listing) addDoubted(ctx context.Context, store blobSource, b *givenBuil
 	return nil
 }
 
-func (l *listing) addRow(b *givenBuild, a numberedAction, early *gate.Early) {
-	said := b.said(a)
-	l.add(gate.Answer{Step: said.Step, Logged: b.logged(a.number), Said: said, Early: early}, origin{view: b.Build})
+func (l *checkList) addRow(b *givenBuild, a numberedAction, early *gate.Early) {
+	said := b.reportedStep(a)
+	l.add(gate.Answer{Step: said.Step, Logged: b.isInLog(a.number), Said: said, Early: early}, origin{view: b.Build})
 }
 
 // addRefutedDirect adds to the list the direct answers that the farm could not confirm. It includes answers whose blobs
 // have been deleted.
-func (l *listing) addRefutedDirect(ctx context.Context, store blobSource, all []*gavelv1.FallenAnswer) error {
+func (l *checkList) addRefutedDirect(ctx context.Context, store blobSource, all []*gavelv1.FallenAnswer) error {
 	slices.SortStableFunc(all, func(a, b *gavelv1.FallenAnswer) int { return cmp.Compare(a.GivenMillis, b.GivenMillis) })
 	for _, a := range all {
 		if err := l.addDirect(ctx, store, a); err != nil {
@@ -122,7 +122,7 @@ func (l *listing) addRefutedDirect(ctx context.Context, store blobSource, all []
 	return nil
 }
 
-func (l *listing) addDirect(ctx context.Context, store blobSource, a *gavelv1.FallenAnswer) error {
+func (l *checkList) addDirect(ctx context.Context, store blobSource, a *gavelv1.FallenAnswer) error {
 	if len(a.ActionDigest) != len(build.ID{}) {
 		return fmt.Errorf("the action digest has %d bytes, want 32", len(a.ActionDigest))
 	}
@@ -139,7 +139,7 @@ func (l *listing) addDirect(ctx context.Context, store blobSource, a *gavelv1.Fa
 	} else if !errors.Is(err, cas.ErrNotFound) {
 		return err
 	}
-	said := saidOf(lineage.Step{Build: idOf(a.Build), Row: int(a.Row)}, of)
+	said := undecidedStep(lineage.Step{Build: idOf(a.Build), Row: int(a.Row)}, of)
 	said.Verdict = a.Verdict
 	l.add(gate.Answer{Step: said.Step, Said: said, Early: early}, origin{direct: directAnswer(a.WorkerName, a.Worker, a.ActionDigest, a.ManifestDigest, a.Signature)})
 	return nil

@@ -44,7 +44,7 @@ func withdrawnUpload(u *gavelv1.UploadedResult) Fallen {
 }
 
 // addUploads adds to the list the results that clients uploaded to the cache and that no verified build has confirmed.
-func (l *listing) addUploads(all []*gavelv1.UploadedResult) error {
+func (l *checkList) addUploads(all []*gavelv1.UploadedResult) error {
 	for _, u := range all {
 		wrong := map[lineage.Sum]string{}
 		for _, f := range u.Wrong {

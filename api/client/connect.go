@@ -78,7 +78,7 @@ func (f *Farm) explainHiddenBlob(ctx context.Context, b *gavelv1.Build, err erro
 	if !errors.Is(err, cas.ErrNotFound) {
 		return err
 	}
-	if me, unknown := f.self.among(ctx, b); unknown != nil || me.owns(b) {
+	if me, unknown := f.self.accountFor(ctx, b); unknown != nil || me.owns(b) {
 		return err
 	}
 	return refusal.Because(fmt.Errorf("build %x was submitted with another key, and only that key's account can see the results: give that key with --key", b.Id[:6]))
@@ -122,9 +122,9 @@ func ConnectKey(ctx context.Context, farm, key string) (*Farm, error) {
 
 // ConnectAt is like ConnectKey, but takes the farm's location as access.Locate returned it.
 func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error) {
-	connect := toDir
+	connect := connectToDir
 	if at.Dir == "" {
-		connect = toAddress
+		connect = connectToAddress
 	}
 	f, err := connect(ctx, at, cmp.Or(key, at.WorkerKey, os.Getenv(access.KeyVariable)))
 	if err != nil {
@@ -153,8 +153,8 @@ func ConnectAdmin(ctx context.Context, farm, key string) (*Farm, error) {
 	return ConnectAs(ctx, farm, farmdir.KeyAdmin)
 }
 
-// toDir connects to a farm that is given by its directory. `named` is the key to use; "" means the farm's requester key.
-func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
+// connectToDir connects to a farm that is given by its directory. `named` is the key to use; "" means the farm's requester key.
+func connectToDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	dir := at.Dir
 	file, err := dir.Read()
 	if err != nil {
@@ -165,10 +165,10 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	}
 	key, err := access.LoadKey(ctx, cmp.Or(named, file.Requester.Key))
 	if errors.Is(err, fs.ErrPermission) && (named == "" || named == file.Requester.Key) {
-		return nil, refusal.Because(notYours(dir, file.Requester.Key))
+		return nil, refusal.Because(requesterKeyError(dir, file.Requester.Key))
 	}
 	if err != nil && named == dir.Key(farmdir.KeyAdmin) && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) {
-		return nil, refusal.Because(notAdmin(err))
+		return nil, refusal.Because(adminKeyError(err))
 	}
 	if err != nil {
 		return nil, refusal.Because(fmt.Errorf("%w. Nothing was sent", err))
@@ -182,7 +182,7 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 	}
 	dir.Follow(&o, nil) // ignore errors from caching the rosters in dir: the next client can ask the farm again
 	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(string(dir)), at.Recoveries...) }
-	if err := reachable(ctx, &o); err != nil {
+	if err := awaitReachable(ctx, &o); err != nil {
 		return nil, refusal.NoFarm(fmt.Errorf("the farm in %s does not answer at %s (%w). All accepted work is safe in that directory. Start the farm with `%s`",
 			dir, strings.Join(o.Addresses(), ", "), err, dir.Start()))
 	}
@@ -204,10 +204,10 @@ func toDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
 // shorter than the timeout for calls, so that users learn quickly that the farm is not running.
 const ReachTimeout = 3 * time.Second
 
-// reachable returns as soon as one endpoint accepts a connection. It tries all endpoints in parallel, so a dead machine
+// awaitReachable returns as soon as one endpoint accepts a connection. It tries all endpoints in parallel, so a dead machine
 // causes no delay. It skips the check if an endpoint is behind a proxy, because api.Dial itself fails quickly when the
 // proxy cannot connect. It also skips the check on a simulated network.
-func reachable(ctx context.Context, o *api.Options) error {
+func awaitReachable(ctx context.Context, o *api.Options) error {
 	if dialer.Of(ctx) != nil {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 // A client first tried the farm's port without the proxy, and gave up where only the proxy reaches the farm.
 func TestAFarmBehindAProxyIsNotProbedWithoutIt(t *testing.T) {
 	proxytest.Start(t, nil)
-	if err := reachable(t.Context(), &api.Options{Endpoints: []string{proxytest.Proxied("127.0.0.1:0")}}); err != nil {
+	if err := awaitReachable(t.Context(), &api.Options{Endpoints: []string{proxytest.Proxied("127.0.0.1:0")}}); err != nil {
 		t.Error(err)
 	}
 }

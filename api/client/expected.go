@@ -15,8 +15,8 @@ type Expected struct {
 	Match  bool          `json:"match"`  // the delivered file at this path has this digest
 }
 
-// expect compares the delivered outputs with the published digests, and fills in r.Expected. If the build has no result yet, every Match is false.
-func (r *Report) expect(published []*gavelv1.Expected) {
+// compareExpected compares the delivered outputs with the published digests, and fills in r.Expected. If the build has no result yet, every Match is false.
+func (r *Report) compareExpected(published []*gavelv1.Expected) {
 	for _, e := range published {
 		x := Expected{Path: e.Path, Digest: SHA256(e.Digest)}
 		for i := range r.Outputs {
@@ -29,7 +29,7 @@ func (r *Report) expect(published []*gavelv1.Expected) {
 	}
 }
 
-// unexpected reports whether a verified result differs from a published digest.
-func (r *Report) unexpected() bool {
+// differsFromExpected reports whether a verified result differs from a published digest.
+func (r *Report) differsFromExpected() bool {
 	return slices.ContainsFunc(r.Expected, func(x Expected) bool { return !x.Match })
 }

@@ -32,10 +32,10 @@ type party struct {
 	manifest *build.Manifest
 }
 
-// explain describes how the results of a build differ, down to the first differing file and byte. It returns "" if they
+// explainDifference describes how the results of a build differ, down to the first differing file and byte. It returns "" if they
 // are equal, or if the results were not uploaded before ctx ended.
-func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
-	a, others := sides(b)
+func explainDifference(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
+	a, others := splitByResult(b)
 	for len(others) > 0 {
 		if text := compareSides(ctx, store, a, others); text != "" || !retry.Pause(ctx, evidenceEvery) {
 			return text
@@ -44,10 +44,10 @@ func explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	return ""
 }
 
-// sides splits the workers that revealed a result into the two sides of a comparison. `a` is a worker with the
+// splitByResult splits the workers that revealed a result into the two sides of a comparison. `a` is a worker with the
 // delivered result, or else the first worker that revealed a result. `others` are the workers whose results differ from
 // a's.
-func sides(b *gavelv1.Build) (a *party, others []*party) {
+func splitByResult(b *gavelv1.Build) (a *party, others []*party) {
 	var opened []*party
 	for _, t := range b.Attempts {
 		if len(t.Result) == 0 {
@@ -87,7 +87,7 @@ func compareSides(ctx context.Context, store cas.Store, a *party, others []*part
 		cause := ""
 		if path, ok := result.FirstContent(differences); ok {
 			var err error
-			first, err = firstByte(ctx, store, a.manifest, o.manifest, path)
+			first, err = firstDifferingByte(ctx, store, a.manifest, o.manifest, path)
 			if errors.Is(err, cas.ErrNotFound) {
 				continue // workers upload the manifest before the files
 			}
@@ -128,8 +128,8 @@ func (p *party) read(ctx context.Context, store cas.Store) bool {
 	return p.manifest != nil
 }
 
-// firstByte returns the first byte in which the file at path differs between the results a and b.
-func firstByte(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) (*result.ByteDifference, error) {
+// firstDifferingByte returns the first byte in which the file at path differs between the results a and b.
+func firstDifferingByte(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) (*result.ByteDifference, error) {
 	left, err := openOutput(ctx, store, a, path)
 	if err != nil {
 		return nil, err

@@ -32,28 +32,28 @@ func (r *Report) explainEnd(b *gavelv1.Build) {
 	if !b.Delivered {
 		return
 	}
-	if text := r.ending(b); text != "" {
+	if text := r.describeFailure(b); text != "" {
 		r.Reason = sentences(text, r.Reason)
 	}
 }
 
-// ending describes how the command failed in the delivered result. It returns "" if the command succeeded.
-func (r *Report) ending(b *gavelv1.Build) string {
+// describeFailure describes how the command failed in the delivered result. It returns "" if the command succeeded.
+func (r *Report) describeFailure(b *gavelv1.Build) string {
 	switch b.Status {
 	case build.StatusExited.String():
-		return sentences(exited(b.ExitCode), OneWord("", r.Command))
+		return sentences(explainExitCode(b.ExitCode), OneWord("", r.Command))
 	case build.StatusTimeout.String():
 		return "the command hit its timeout: give it more time with --timeout"
 	case build.StatusOOM.String():
 		return "the command ran out of memory: give it more with --memory. Without --disk, the files that it writes count as memory too"
 	case build.StatusMissingOutput.String():
-		return r.unmade()
+		return r.explainMissingOutputs()
 	}
 	return "the command was ended by " + signalText(b.Signal)
 }
 
-// exited returns a message that explains a command's exit status, or "" for status 0.
-func exited(code uint32) string {
+// explainExitCode returns a message that explains a command's exit status, or "" for status 0.
+func explainExitCode(code uint32) string {
 	switch code {
 	case 0:
 		return ""
@@ -86,9 +86,9 @@ func (r *Report) ReasonBesideLog() string {
 	return strings.Replace(r.Reason, logAdvice(r.ExitCode), "", 1)
 }
 
-// endedBy returns the name of the signal that ended the build's command. An exit status of 128+N also counts as
+// endingSignal returns the name of the signal that ended the build's command. An exit status of 128+N also counts as
 // signal N, because a shell exits with that status when the signal kills a program that the shell ran.
-func endedBy(b *gavelv1.Build) string {
+func endingSignal(b *gavelv1.Build) string {
 	switch b.Status {
 	case build.StatusSignaled.String():
 		return signalName(b.Signal)
@@ -98,8 +98,8 @@ func endedBy(b *gavelv1.Build) string {
 	return ""
 }
 
-// unmade returns a message that lists the outputs that the command did not create, with advice.
-func (r *Report) unmade() string {
+// explainMissingOutputs returns a message that lists the outputs that the command did not create, with advice.
+func (r *Report) explainMissingOutputs() string {
 	text := "the command exited but did not make an --output"
 	switch n := len(r.MissingOutputs); n {
 	case 0:

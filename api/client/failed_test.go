@@ -32,7 +32,7 @@ func TestNobodyBid(t *testing.T) {
 
 // The lines that a report shows are those that a terminal would have left.
 func TestReadableLines(t *testing.T) {
-	got := readable([]string{"", "compiling 1%\rcompiling 99%\r", "error: x", strings.Repeat("ä", shownLineBytes)})
+	got := displayLines([]string{"", "compiling 1%\rcompiling 99%\r", "error: x", strings.Repeat("ä", shownLineBytes)})
 	if len(got) != 3 || got[0] != "compiling 99%" || got[1] != "error: x" || len(got[2]) > shownLineBytes+len("…") {
 		t.Errorf("lines %q", got)
 	}

@@ -90,7 +90,7 @@ func (f *Farm) buildsWithPrefix(ctx context.Context, farm gavelv1.FarmClient, di
 		}
 		for _, b := range list.Builds {
 			if id := hex.EncodeToString(b.Id); len(b.Id) == 32 && strings.HasPrefix(id, digits) {
-				me, err := f.self.among(ctx, b)
+				me, err := f.self.accountFor(ctx, b)
 				if err != nil {
 					return nil, err
 				}

@@ -13,8 +13,8 @@ import (
 	"gavel/sandbox"
 )
 
-// complete fills in the parts of an order's action that depend on the farm's rules and on the image.
-func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error {
+// completeAction fills in the parts of an order's action that depend on the farm's rules and on the image.
+func (f *Farm) completeAction(ctx context.Context, o *Order, rules build.Rules) error {
 	if o.Upload != nil {
 		if !rules.Has(build.RuleAnnex) {
 			return refusal.Because(errors.New("this farm cannot build a release, or any other prepared action: " + reapi.NeedsRules9))
@@ -22,10 +22,10 @@ func (f *Farm) complete(ctx context.Context, o *Order, rules build.Rules) error 
 		return nil
 	}
 	o.Action.LaterInputs = !o.Whole && rules.Has(build.RuleLaterInputs)
-	if err := o.declare(rules); err != nil {
+	if err := o.declareReports(rules); err != nil {
 		return err
 	}
-	return f.surround(ctx, o)
+	return f.applyImageConfig(ctx, o)
 }
 
 // uploadInputs uploads the files and packages of d.order, sets them as the action's inputs, and returns their size.
@@ -35,7 +35,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if o.Upload != nil {
 		return o.Upload(ctx, store)
 	}
-	brought, err := f.bring(ctx, o, rules)
+	brought, err := f.fetchPackages(ctx, o, rules)
 	if err != nil {
 		return 0, err
 	}
@@ -47,7 +47,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if err != nil || brought == nil {
 		return totals.Bytes, err
 	}
-	size, err := f.place(ctx, &o.Action, brought, own.Action.Env, store, rules)
+	size, err := f.uploadPackages(ctx, &o.Action, brought, own.Action.Env, store, rules)
 	return totals.Bytes + size, err
 }
 

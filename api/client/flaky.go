@@ -55,10 +55,10 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 	}
 	list := flakyList{}
 	for _, b := range own {
-		if _, others := sides(b); len(others) == 0 {
+		if _, others := splitByResult(b); len(others) == 0 {
 			continue
 		}
-		actions, err := differing(ctx, store, b)
+		actions, err := differingActions(ctx, store, b)
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 			return answer.Comparisons
 		})
 		for _, x := range list.add(b, actions) {
-			x.explain(compared(), x.row)
+			x.recordDifferences(compared(), x.row)
 		}
 	}
 	return list, nil
@@ -110,9 +110,9 @@ func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []fla
 	return added
 }
 
-// differing returns the actions (rows) of a shift whose results differ between workers. If b is not a shift, or those
+// differingActions returns the actions (rows) of a shift whose results differ between workers. If b is not a shift, or those
 // rows are unknown, it returns the build's own action.
-func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
+func differingActions(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
 	if len(b.DifferingRows) > 0 {
 		rows, err := actionsOf(ctx, store, b)
 		if err != nil && !errors.Is(err, cas.ErrNotFound) {
@@ -133,9 +133,9 @@ func differing(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbe
 	return []numberedAction{{a, wholeBuild}}, err
 }
 
-// explain records in x which outputs of the action differ between workers, and why. row is the action's number in its
+// recordDifferences records in x which outputs of the action differ between workers, and why. row is the action's number in its
 // shift, or wholeBuild.
-func (x *Flaky) explain(reports []*diff.Report, row int) {
+func (x *Flaky) recordDifferences(reports []*diff.Report, row int) {
 	prefix := ""
 	if row != wholeBuild {
 		prefix = action.RowOutputs(row) + "/"

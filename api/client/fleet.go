@@ -33,10 +33,10 @@ type Reuse struct {
 	Payee string
 }
 
-// attended returns the farm's accounts. It fails unless this account is the admin and the farm's rules include
+// requireAdminAndAttendance returns the farm's accounts. It fails unless this account is the admin and the farm's rules include
 // build.RuleAttendance. `what` names the requested feature in error messages.
-func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, error) {
-	info, accounts, err := f.administered(ctx, what)
+func (f *Farm) requireAdminAndAttendance(ctx context.Context, what string) ([]*gavelv1.Account, error) {
+	info, accounts, err := f.requireAdmin(ctx, what)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleAttendance) {
 		err = refusal.Because(fmt.Errorf("%s need version %d of the farm's rules, but the farm uses version %d. The admin upgrades the rules with `gavel cluster rules newest`", what, build.RuleAttendance.Since(), info.Rules))
 	}
@@ -44,7 +44,7 @@ func (f *Farm) attended(ctx context.Context, what string) ([]*gavelv1.Account, e
 }
 
 func (f *Farm) reuse(ctx context.Context, v *invitation.Invitation, o *Invite) error {
-	accounts, err := f.attended(ctx, "reusable invitations")
+	accounts, err := f.requireAdminAndAttendance(ctx, "reusable invitations")
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (f *Farm) reuse(ctx context.Context, v *invitation.Invitation, o *Invite) e
 // RevokeInvitation revokes an invitation, so that no more machines can use it. Machines that have joined stay in
 // the farm. The call needs the admin's key.
 func (f *Farm) RevokeInvitation(ctx context.Context, v *invitation.Invitation) error {
-	_, err := f.attended(ctx, "invitation revocations")
+	_, err := f.requireAdminAndAttendance(ctx, "invitation revocations")
 	if err == nil {
 		_, err = f.Do(ctx, build.TypeReusable, &build.Reusable{Invitation: v.JoinInvitation})
 	}
@@ -77,7 +77,7 @@ func (f *Farm) RevokeInvitation(ctx context.Context, v *invitation.Invitation) e
 
 // WorkerID returns the account id of the worker with this name. It needs the admin's key.
 func (f *Farm) WorkerID(ctx context.Context, name string) (id [32]byte, err error) {
-	accounts, err := f.attended(ctx, "commands that manage another account's worker")
+	accounts, err := f.requireAdminAndAttendance(ctx, "commands that manage another account's worker")
 	if err != nil {
 		return id, err
 	}

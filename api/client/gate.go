@@ -68,11 +68,11 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
-	defer f.hurry(ctx, build.Rules(info.Rules))()
+	defer f.expediteValidators(ctx, build.Rules(info.Rules))()
 	out := &Confirmed{Early: info.Early, Fallen: []Fallen{}}
 	record := new(gavelv1.InvocationRecord)
 	for _, id := range union(b.Invocations, nil) {
-		part, err := f.closedRecord(ctx, id)
+		part, err := f.awaitInvocationRecord(ctx, id)
 		if err != nil {
 			return nil, err
 		}
@@ -87,11 +87,11 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
 		return out, nil
 	}
-	l := &listing{Question: gate.Question{Provisional: info.Early, Validators: b.Validators, Read: f.readOutputs}, ofInvocation: true}
-	if l.Shipment, err = b.shipment(); err != nil {
+	l := &checkList{Question: gate.Question{Provisional: info.Early, Validators: b.Validators, Read: f.readOutputs}, ofInvocation: true}
+	if l.Shipment, err = b.readShipment(); err != nil {
 		return nil, err
 	}
-	answers, err := f.verdictsOn(ctx, distinct(record.Answers))
+	answers, err := f.verdictsOn(ctx, dedupeAnswers(record.Answers))
 	if err != nil {
 		return nil, err
 	}
@@ -106,8 +106,8 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	return out, nil
 }
 
-// shipment reads Bazel's action graph and the files to check. It returns nil if b has no graph.
-func (b *BazelBuild) shipment() (*gate.Shipment, error) {
+// readShipment reads Bazel's action graph and the files to check. It returns nil if b has no graph.
+func (b *BazelBuild) readShipment() (*gate.Shipment, error) {
 	if b.Graph == nil {
 		return nil, nil
 	}
@@ -143,7 +143,7 @@ func (f *Farm) readOutputs(ctx context.Context, wanted []lineage.Digest) map[lin
 
 // addAnswers adds to the list the results that runs of Bazel received. It returns the number of distinct builds that
 // produced them.
-func (l *listing) addAnswers(answers []*answer) int {
+func (l *checkList) addAnswers(answers []*answer) int {
 	builds := map[build.ID]bool{}
 	for _, a := range answers {
 		builds[a.step.Build] = true
@@ -154,11 +154,11 @@ func (l *listing) addAnswers(answers []*answer) int {
 		listed := gate.Answer{Step: a.step, Logged: true, Action: idOf(a.Action), Target: a.Target}
 		var from origin
 		if b := a.build; b != nil {
-			l.awaitsPrice(b)
+			l.omitIfUnpriced(b)
 			from.view = b.Build
 			listed.Logged = b.State != build.Pricing.String()
 			if row := max(0, a.step.Row); row < len(b.actions) {
-				listed.Said = b.said(b.actions[row])
+				listed.Said = b.reportedStep(b.actions[row])
 			}
 		}
 		if len(a.Manifest) > 0 {
@@ -172,8 +172,8 @@ func (l *listing) addAnswers(answers []*answer) int {
 	return len(builds)
 }
 
-// closedRecord returns the farm's record of an invocation, once the coordinators have finished verifying the invocation's direct answers.
-func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
+// awaitInvocationRecord returns the farm's record of an invocation, once the coordinators have finished verifying the invocation's direct answers.
+func (f *Farm) awaitInvocationRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
 	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
 		record, err := f.Invocation(ctx, id)
 		if status.Code(err) == codes.Unimplemented {
@@ -185,7 +185,7 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 		for _, action := range record.Open {
 			open[string(action)] = true
 		}
-		if !slices.ContainsFunc(distinct(record.Answers), func(a *gavelv1.InvocationAnswer) bool { return a.Step == nil && open[string(a.Action)] }) {
+		if !slices.ContainsFunc(dedupeAnswers(record.Answers), func(a *gavelv1.InvocationAnswer) bool { return a.Step == nil && open[string(a.Action)] }) {
 			return record, nil
 		}
 		if !pauses.Pause(ctx) {
@@ -194,9 +194,9 @@ func (f *Farm) closedRecord(ctx context.Context, id string) (*gavelv1.Invocation
 	}
 }
 
-// distinct removes duplicate answers. The farm records a direct answer twice: first without a Step, and later with the
+// dedupeAnswers removes duplicate answers. The farm records a direct answer twice: first without a Step, and later with the
 // Step (build and row) that gave its verdict. dedupeAnswers keeps the first record, and copies the Step into it.
-func distinct(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
+func dedupeAnswers(all []*gavelv1.InvocationAnswer) (out []*gavelv1.InvocationAnswer) {
 	type result struct{ action, manifest string }
 	type key struct {
 		result

@@ -25,7 +25,7 @@ func TestOnlyTheWorkerThatGaveAnAnswerCounts(t *testing.T) {
 		"two builders have committed":      {nil, []*gavelv1.Attempt{builder, run(3, build.RoundFirst, 0, false)}, 0, false},
 	} {
 		a := &answer{InvocationAnswer: &gavelv1.InvocationAnswer{Worker: c.signer}, worker: idOf(c.signer)}
-		a.findGiver(&givenBuild{Build: &gavelv1.Build{Attempts: c.runs}})
+		a.identifyWorker(&givenBuild{Build: &gavelv1.Build{Attempts: c.runs}})
 		if a.worker != idOf(worker(c.want)) || a.slashed != c.slashed {
 			t.Errorf("%s: worker %d gave it, and is slashed: %t", name, a.worker[0], a.slashed)
 		}

@@ -36,8 +36,8 @@ type answer struct {
 	unknown error       // why the answer has no verdict
 }
 
-// verdicts looks up the verdict for each result that a run of Bazel received.
-type verdicts struct {
+// verdictFinder looks up the verdict for each result that a run of Bazel received.
+type verdictFinder struct {
 	farm   *Farm
 	store  blobSource
 	builds sync.Map // build.ID → func() (*givenBuild, error), a shared.Once, so that each build is fetched only once
@@ -52,26 +52,26 @@ func (f *Farm) verdictsOn(ctx context.Context, recorded []*gavelv1.InvocationAns
 	for _, a := range recorded {
 		all = append(all, &answer{InvocationAnswer: a})
 	}
-	v := &verdicts{farm: f, store: store}
-	return all, cas.Parallel(ctx, verdictsAtOnce, all, v.find)
+	v := &verdictFinder{farm: f, store: store}
+	return all, cas.Parallel(ctx, verdictsAtOnce, all, v.awaitVerdict)
 }
 
-// find waits for the verdict on a result that Bazel received, and fills in a's fields. If the action got no verdict,
+// awaitVerdict waits for the verdict on a result that Bazel received, and fills in a's fields. If the action got no verdict,
 // awaitVerdict builds it again.
-func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
+func (v *verdictFinder) awaitVerdict(ctx context.Context, a *answer) (err error) {
 	var b *givenBuild
 	a.worker = idOf(a.Worker)
 	if a.Step != nil {
 		if a.step, err = remote.Step(a.Step); err != nil || a.Plain {
 			return err
 		}
-		if b, err = v.ended(ctx, a.step.Build); err != nil {
+		if b, err = v.awaitBuild(ctx, a.step.Build); err != nil {
 			return err
 		}
-		a.findGiver(b)
+		a.identifyWorker(b)
 	}
-	if len(a.Manifest) > 0 && !b.decides(a.step.Row) {
-		if b, a.unknown = v.repeat(ctx, a, b); a.unknown != nil {
+	if len(a.Manifest) > 0 && !b.hasFinalResult(a.step.Row) {
+		if b, a.unknown = v.rebuild(ctx, a, b); a.unknown != nil {
 			a.unknown = fmt.Errorf("a provisional answer to Bazel has no verdict, and the action could not be built again: %w", a.unknown)
 			return ctx.Err()
 		}
@@ -81,9 +81,9 @@ func (v *verdicts) find(ctx context.Context, a *answer) (err error) {
 	return nil
 }
 
-// findGiver sets a.worker to the worker that gave an early answer. It also records in a.slashed whether the worker of
+// identifyWorker sets a.worker to the worker that gave an early answer. It also records in a.slashed whether the worker of
 // an early or direct answer was slashed in build b.
-func (a *answer) findGiver(b *givenBuild) {
+func (a *answer) identifyWorker(b *givenBuild) {
 	builders := slices.DeleteFunc(slices.Clone(b.Attempts), func(run *gavelv1.Attempt) bool { return !committedAsBuilder(run) })
 	if len(a.Worker) == 0 && len(builders) == 1 {
 		a.worker = idOf(builders[0].WorkerId)
@@ -91,9 +91,9 @@ func (a *answer) findGiver(b *givenBuild) {
 	a.slashed = slices.ContainsFunc(b.Attempts, func(run *gavelv1.Attempt) bool { return run.Slashed && idOf(run.WorkerId) == a.worker })
 }
 
-// decides reports whether b delivered a result for the row (action) that is readable, has a verdict and is not
+// hasFinalResult reports whether b delivered a result for the row (action) that is readable, has a verdict and is not
 // contradicted. It is false if b is nil or if the run hit a resource limit.
-func (b *givenBuild) decides(row int) bool {
+func (b *givenBuild) hasFinalResult(row int) bool {
 	m := b.resultOf(row)
 	if m == nil || m.Status.ResourceLimit() {
 		return false
@@ -103,15 +103,15 @@ func (b *givenBuild) decides(row int) bool {
 	return is.Meets(assurance.Order{}) == nil
 }
 
-// ended waits for a build's verdict, and returns the build with its actions and results loaded.
-func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) {
+// awaitBuild waits for a build's verdict, and returns the build with its actions and results loaded.
+func (v *verdictFinder) awaitBuild(ctx context.Context, id build.ID) (*givenBuild, error) {
 	once, _ := v.builds.LoadOrStore(id, shared.Once(func() (*givenBuild, error) {
-		view, err := v.farm.verdictOf(ctx, &gavelv1.Build{Id: id[:]})
+		view, err := v.farm.awaitVerdict(ctx, &gavelv1.Build{Id: id[:]})
 		if err != nil {
 			return nil, err
 		}
 		b := &givenBuild{Build: view, assurance: assured.Of(view)}
-		if err := b.read(ctx, v.store); err != nil {
+		if err := b.loadActionsAndResults(ctx, v.store); err != nil {
 			return nil, fmt.Errorf("checking build %x: %w", id[:6], refusal.Plain(err))
 		}
 		return b, nil
@@ -119,8 +119,8 @@ func (v *verdicts) ended(ctx context.Context, id build.ID) (*givenBuild, error) 
 	return once.(func() (*givenBuild, error))()
 }
 
-// repeat submits an answer's action again as a build of its own, and waits for the verdict. `earlier` is the answer's original build, or nil.
-func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (*givenBuild, error) {
+// rebuild submits an answer's action again as a build of its own, and waits for the verdict. `earlier` is the answer's original build, or nil.
+func (v *verdictFinder) rebuild(ctx context.Context, a *answer, earlier *givenBuild) (*givenBuild, error) {
 	var of *action.Action
 	var err error
 	if row := max(0, a.step.Row); earlier != nil && row < len(earlier.actions) {
@@ -135,8 +135,8 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 		if err != nil {
 			return nil, err
 		}
-		b, err := v.ended(ctx, id)
-		if err != nil || b.decides(wholeBuild) {
+		b, err := v.awaitBuild(ctx, id)
+		if err != nil || b.hasFinalResult(wholeBuild) {
 			return b, err
 		}
 		if tries == assured.MaxResubmissions {
@@ -147,13 +147,13 @@ func (v *verdicts) repeat(ctx context.Context, a *answer, earlier *givenBuild) (
 
 // submit submits an action whose inputs are already in the store. The build is free, because only private pools give
 // provisional answers.
-func (v *verdicts) submit(ctx context.Context, a action.Action, pool, kind string) (id build.ID, _ error) {
+func (v *verdictFinder) submit(ctx context.Context, a action.Action, pool, kind string) (id build.ID, _ error) {
 	f := v.farm
 	info, err := f.Info(ctx)
 	if err != nil {
 		return id, err
 	}
-	logKey, err := f.sealsTo()
+	logKey, err := f.publicLogKey()
 	if err != nil {
 		return id, err
 	}

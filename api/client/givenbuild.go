@@ -46,9 +46,9 @@ func (b *givenBuild) refuted(row int) bool {
 	return b.Delivered && b.assuranceOf(row).Meets(assurance.Order{}) != nil
 }
 
-// keptBack reports whether the front end that serves Bazel withheld a delivered row (action result) from its clients. A
+// withheldFromClients reports whether the front end that serves Bazel withheld a delivered row (action result) from its clients. A
 // front end never hands out a row of a shift if the row is contradicted or has no verdict.
-func (b *givenBuild) keptBack(row int) bool {
+func (b *givenBuild) withheldFromClients(row int) bool {
 	a := b.assuranceOf(row)
 	a.Withdrawn = false // ignore a withdrawal, because clients may have received the row before it was withdrawn
 	return b.withheld && b.RowChecks == nil || row != wholeBuild && a.Meets(assurance.Order{}) != nil
@@ -59,9 +59,9 @@ func (b *givenBuild) notReproducible(row int) bool {
 	return errors.Is(b.assuranceOf(row).Meets(assurance.Confirmed()), assurance.ErrNotReproducible)
 }
 
-// doubted returns the builder's runs whose results the account may have received before the verdict, and that the
+// unconfirmedEarlyRuns returns the builder's runs whose results the account may have received before the verdict, and that the
 // verdict then did not confirm.
-func (b *givenBuild) doubted() (out []*gavelv1.Attempt) {
+func (b *givenBuild) unconfirmedEarlyRuns() (out []*gavelv1.Attempt) {
 	for _, a := range b.Attempts {
 		if b.early && committedAsBuilder(a) && (!b.Delivered || b.notReproducible(wholeBuild) || b.refuted(wholeBuild) || !bytes.Equal(a.Result, b.Result)) {
 			out = append(out, a)
@@ -82,16 +82,16 @@ func (b *givenBuild) resultOf(row int) *build.Manifest {
 	return b.results[max(0, row)]
 }
 
-// logged reports whether the transparency log has a result for the row (action). A row that hit a resource limit is
+// isInLog reports whether the transparency log has a result for the row (action). A row that hit a resource limit is
 // left out of its shift's result.
-func (b *givenBuild) logged(row int) bool {
+func (b *givenBuild) isInLog(row int) bool {
 	m := b.resultOf(row)
 	return m != nil && b.State != build.Pricing.String() && (row == wholeBuild || !m.Status.ResourceLimit())
 }
 
-// said returns one action of the build as a step, with the result and the verdict that the farm reports for it.
-func (b *givenBuild) said(a numberedAction) *walk.Step {
-	s := saidOf(lineage.Step{Build: build.ID(b.Id), Row: a.number}, a.Action)
+// reportedStep returns one action of the build as a step, with the result and the verdict that the farm reports for it.
+func (b *givenBuild) reportedStep(a numberedAction) *walk.Step {
+	s := undecidedStep(lineage.Step{Build: build.ID(b.Id), Row: a.number}, a.Action)
 	s.Checked = lineage.Checked{Assurance: b.assuranceOf(a.number), Result: b.resultOf(a.number), Verdict: b.Verdict, Once: b.Once}
 	if !b.Delivered {
 		s.Assurance.Verdict = assurance.Undecided
@@ -104,8 +104,8 @@ func (b *givenBuild) said(a numberedAction) *walk.Step {
 	return s
 }
 
-// saidOf returns a walk.Step that describes action a and has no verdict.
-func saidOf(step lineage.Step, a *action.Action) *walk.Step {
+// undecidedStep returns a walk.Step that describes action a and has no verdict.
+func undecidedStep(step lineage.Step, a *action.Action) *walk.Step {
 	s := &walk.Step{Step: step, Recipe: &lineage.Recipe{Argv: a.Argv, Outputs: a.Outputs, Test: a.Test}}
 	s.Assurance.Verdict = assurance.Undecided
 	if a.Digest != (cas.Digest{}) {
@@ -119,8 +119,8 @@ type blobSource interface {
 	cas.Fetcher
 }
 
-// read loads the actions and the delivered results of a build.
-func (b *givenBuild) read(ctx context.Context, store blobSource) (err error) {
+// loadActionsAndResults loads the actions and the delivered results of a build.
+func (b *givenBuild) loadActionsAndResults(ctx context.Context, store blobSource) (err error) {
 	if b.actions, err = actionsOf(ctx, store, b.Build); err == nil && b.Delivered {
 		b.results, err = resultsOf(ctx, store, b.Manifest, b.ManifestBytes, b.actions)
 	}

@@ -18,10 +18,10 @@ const (
 	hurryMost  = 2 * time.Second
 )
 
-// hurry asks the farm to run the validators of this account's builds now instead of deferring them, because somebody is
+// expediteValidators asks the farm to run the validators of this account's builds now instead of deferring them, because somebody is
 // waiting for the verdicts. It repeats the request until `stop` is called. It does nothing under older rules, which
 // never defer validators.
-func (f *Farm) hurry(ctx context.Context, rules build.Rules) (stop func()) {
+func (f *Farm) expediteValidators(ctx context.Context, rules build.Rules) (stop func()) {
 	if !rules.Has(build.RuleIdleRebuilds) {
 		return func() {}
 	}

@@ -16,10 +16,10 @@ type identity struct {
 	ask   func(context.Context) ([32]byte, error) // api.Client.Account, which keeps the answer
 }
 
-// among returns the caller's account id, for deciding which of `builds` are the caller's. If builds is empty, or one of
+// accountFor returns the caller's account id, for deciding which of `builds` are the caller's. If builds is empty, or one of
 // them has the key's hash as its requester or worker, accountFor returns that hash without asking the farm. This is
 // safe because no other account can ever have that key.
-func (i identity) among(ctx context.Context, builds ...*gavelv1.Build) (account, error) {
+func (i identity) accountFor(ctx context.Context, builds ...*gavelv1.Build) (account, error) {
 	if first := account(i.keyID); len(builds) == 0 || slices.ContainsFunc(builds, first.hasPartIn) {
 		return first, nil
 	}

@@ -19,14 +19,14 @@ func TestTheFarmIsAskedOnlyIfNoBuildNamesTheKey(t *testing.T) {
 	self := identity{keyID: key, ask: func(context.Context) ([32]byte, error) { return [32]byte{}, away }}
 	foreign := &gavelv1.Build{Requester: other[:]}
 	for _, b := range []*gavelv1.Build{{Requester: key[:]}, {Requester: other[:], Attempts: []*gavelv1.Attempt{{WorkerId: key[:]}}}} {
-		if got, err := self.among(t.Context(), foreign, b); got != key || err != nil {
+		if got, err := self.accountFor(t.Context(), foreign, b); got != key || err != nil {
 			t.Errorf("%v: %x, %v", b, got, err)
 		}
 	}
-	if _, err := self.among(t.Context(), foreign); !errors.Is(err, away) {
+	if _, err := self.accountFor(t.Context(), foreign); !errors.Is(err, away) {
 		t.Errorf("without an answer of the farm: %v", err)
 	}
-	if got, err := rotated(other).among(t.Context(), foreign); err != nil || !got.owns(foreign) {
+	if got, err := rotated(other).accountFor(t.Context(), foreign); err != nil || !got.owns(foreign) {
 		t.Errorf("after a rotation: %x, %v", got, err)
 	}
 }

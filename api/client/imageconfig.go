@@ -13,9 +13,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// surround copies the image's environment variables into the action, so that every worker and every later rebuild
+// applyImageConfig copies the image's environment variables into the action, so that every worker and every later rebuild
 // uses the same values. A variable set with --env overrides the image's value.
-func (f *Farm) surround(ctx context.Context, o *Order) error {
+func (f *Farm) applyImageConfig(ctx context.Context, o *Order) error {
 	if o.Action.Root == sandbox.HostRoot {
 		return nil
 	}
@@ -31,13 +31,13 @@ func (f *Farm) surround(ctx context.Context, o *Order) error {
 	if err != nil {
 		return fmt.Errorf("reading the environment of image %s: %w", o.Action.Root, err)
 	}
-	o.take(s, f.Tell)
+	o.addImageEnv(s, f.Tell)
 	return nil
 }
 
-// take adds an image's environment variables to the action, except those that the action already sets. If the command's
+// addImageEnv adds an image's environment variables to the action, except those that the action already sets. If the command's
 // program is not in o.Dir, take may also rewrite the command to run that program from the image's working directory.
-func (o *Order) take(s ociimage.Surroundings, say func(format string, args ...any)) {
+func (o *Order) addImageEnv(s ociimage.Surroundings, say func(format string, args ...any)) {
 	a := &o.Action
 	given := func(name string) bool {
 		return slices.ContainsFunc(a.Env, func(v attest.EnvVar) bool { return v.Name == name })

@@ -23,7 +23,7 @@ func TestImagesSurroundingsComeBehindTheRequesters(t *testing.T) {
 	var said bytes.Buffer
 	say := files.SayTo(&said)
 	s := ociimage.Surroundings{Env: []string{"A=1", "PATH=/opt/bin", "ZZ=2"}, WorkDir: "/app", Left: []string{"HOME is /tmp"}}
-	o.take(s, say)
+	o.addImageEnv(s, say)
 	want := []attest.EnvVar{{Name: "A", Value: "1"}, {Name: "PATH", Value: "/mine"}, {Name: "Z", Value: "1"}, {Name: "ZZ", Value: "2"}}
 	if !slices.Equal(o.Action.Env, want) || !slices.Equal(o.Action.Argv, []string{"/app/tool", "x"}) {
 		t.Errorf("%v %v", o.Action.Env, o.Action.Argv)
@@ -35,7 +35,7 @@ func TestImagesSurroundingsComeBehindTheRequesters(t *testing.T) {
 	}
 	o.Action.Argv, o.Action.Env = []string{"./build.sh"}, []attest.EnvVar{{Name: "HOME", Value: "/root"}}
 	said.Reset()
-	o.take(s, say)
+	o.addImageEnv(s, say)
 	if o.Action.Argv[0] != "./build.sh" || said.Len() != 0 {
 		t.Errorf("%v, and says %q", o.Action.Argv, said.String())
 	}

@@ -46,7 +46,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	if o.Life <= 0 || o.Life > most {
 		return nil, refusal.Malformed("--expires %v: want more than 0 and at most %.0fh", o.Life, most.Hours())
 	}
-	info, accounts, err := f.administered(ctx, "invitations")
+	info, accounts, err := f.requireAdmin(ctx, "invitations")
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 		} else if ledger.Treasurer != "" && o.Sponsor == "" { // with a treasurer, credits are real money, so lend no stake by default
 			o.Stake = cmp.Or(o.Stake, new(escrow.Credits))
 		}
-		if err := o.ofWorker(&v, info.Pools, accounts); err != nil {
+		if err := o.fillWorkerInvitation(&v, info.Pools, accounts); err != nil {
 			return nil, err
 		}
 	}
@@ -93,9 +93,9 @@ func (f *Farm) addresses(info *gavelv1.InfoResponse) (all []string) {
 	return all
 }
 
-// takesNewcomers returns the farm's Info. It fails unless the farm's rules include build.RuleNewcomers, which
+// requireNewcomersRule returns the farm's Info. It fails unless the farm's rules include build.RuleNewcomers, which
 // invitations and CI jobs need. `what` names the requested feature in the error message.
-func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
+func (f *Farm) requireNewcomersRule(ctx context.Context, what string) (*gavelv1.InfoResponse, error) {
 	info, err := f.Info(ctx)
 	if err == nil && !build.Rules(info.Rules).Has(build.RuleNewcomers) {
 		return nil, refusal.Because(fmt.Errorf("%s need version %d of the farm's rules, but the farm uses version %d. The admin upgrades the rules with `gavel cluster rules newest`", what, build.RuleNewcomers.Since(), max(1, info.Rules)))
@@ -103,10 +103,10 @@ func (f *Farm) takesNewcomers(ctx context.Context, what string) (*gavelv1.InfoRe
 	return info, refusal.Plain(err)
 }
 
-// administered returns the farm's Info and accounts. It fails unless this account is the admin and the farm's rules
+// requireAdmin returns the farm's Info and accounts. It fails unless this account is the admin and the farm's rules
 // include build.RuleNewcomers. `what` names the requested feature in error messages.
-func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
-	info, err := f.takesNewcomers(ctx, what)
+func (f *Farm) requireAdmin(ctx context.Context, what string) (*gavelv1.InfoResponse, []*gavelv1.Account, error) {
+	info, err := f.requireNewcomersRule(ctx, what)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -124,9 +124,9 @@ func (f *Farm) administered(ctx context.Context, what string) (*gavelv1.InfoResp
 	return info, ledger.Accounts, nil
 }
 
-// ofWorker copies the pool, stake and sponsor from o into the worker invitation v. If o leaves one of them unset, it
+// fillWorkerInvitation copies the pool, stake and sponsor from o into the worker invitation v. If o leaves one of them unset, it
 // stores a default in both o and v.
-func (o *Invite) ofWorker(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
+func (o *Invite) fillWorkerInvitation(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
 	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, sizing.WorkersPool(pools)) })
 	if i < 0 {
 		return refusal.Because(fmt.Errorf("there is no pool %q. To see the pools, run `gavel pool list`", o.Pool))

@@ -49,7 +49,7 @@ func NewJobKey(cluster [32]byte) (string, error) {
 // StartJob sends the current CI job's OpenID token to the farm. In exchange, the farm creates an account for this
 // connection's key.
 func (f *Farm) StartJob(ctx context.Context) (*gavelv1.ExchangeResponse, error) {
-	if _, err := f.takesNewcomers(ctx, "CI jobs"); err != nil {
+	if _, err := f.requireNewcomersRule(ctx, "CI jobs"); err != nil {
 		return nil, err
 	}
 	key := f.signer.PublicPKIX()

@@ -20,6 +20,6 @@ func (r *Report) jvmAdvice(ctx context.Context, store *client.Client, b *gavelv1
 	if declared := int64(b.Size.GetMemoryBytes()); declared > 0 {
 		limit = min(limit, declared)
 	}
-	killed := b.Status == build.StatusOOM.String() || endedBy(b) == "SIGKILL"
+	killed := b.Status == build.StatusOOM.String() || endingSignal(b) == "SIGKILL"
 	return jvm.Advice(ctx, store, jvm.Failure{Action: a, LimitBytes: limit, Killed: killed, Log: slices.Concat(r.LogError, r.LogEnd)})
 }

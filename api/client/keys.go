@@ -16,20 +16,20 @@ import (
 	"gavel/api/seal"
 )
 
-// notYours returns the error for a user who may not read the key of the farm's requester.
-func notYours(dir farmdir.Dir, key string) error {
+// requesterKeyError returns the error for a user who may not read the key of the farm's requester.
+func requesterKeyError(dir farmdir.Dir, key string) error {
 	quoted := shellquote.Join(string(dir))
 	return fmt.Errorf("you may not read the farm's requester key, %s: it belongs to another user. Nothing was sent. Use a key of your own: `gavel keys new mykey`, "+
 		"`gavel account open NAME --key mykey --farm %s`, and then --key mykey with each command. The farm's owner can give the account credits: `gavel account mint NAME 100 --farm %s`", key, quoted, quoted)
 }
 
-// notAdmin returns the error for a user who cannot read the admin's key in the farm's directory.
-func notAdmin(err error) error {
+// adminKeyError returns the error for a user who cannot read the admin's key in the farm's directory.
+func adminKeyError(err error) error {
 	return fmt.Errorf("only the farm's admin may run this command, but the admin's key cannot be used: %w. Nothing was sent. Ask the farm's owner to run the command, or give the admin's key with --key", err)
 }
 
-// sealsTo returns the public key to which this account's build logs are encrypted; see LogKey.
-func (f *Farm) sealsTo() (public [32]byte, err error) {
+// publicLogKey returns the public key to which this account's build logs are encrypted; see LogKey.
+func (f *Farm) publicLogKey() (public [32]byte, err error) {
 	k, err := f.LogKey()
 	if err != nil {
 		return public, err

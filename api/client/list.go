@@ -74,7 +74,7 @@ func (f *Farm) List(ctx context.Context, n int, running bool) ([]*Listed, error)
 func listed(b *gavelv1.Build, farmMillis int64) *Listed {
 	l := &Listed{
 		Build: hex.EncodeToString(b.Id), Requester: b.RequesterName, Pool: b.Pool, State: b.State, Verdict: b.Verdict, Status: b.Status, Worker: b.Winner, RunMillis: b.RunMillis,
-		Doing: sinceWhen(b, farmMillis), Submitted: submittedAt(b, farmMillis), view: b,
+		Doing: describeProgress(b, farmMillis), Submitted: submittedAt(b, farmMillis), view: b,
 	}
 	if why := b.GetWaiting().GetReasons(); len(why) > 0 {
 		l.Doing = why[0]

@@ -40,7 +40,7 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build) {
 		}
 		_, _ = io.MultiWriter(end, finder).Write(part.Text) // never fails
 	}
-	r.LogEnd = readable(end.Lines(ShownLogLines))
+	r.LogEnd = displayLines(end.Lines(ShownLogLines))
 	if b.Status == build.StatusExited.String() { // if a limit or a signal killed the command, only the last lines matter
 		r.LogError = errorAboveEnd(finder.Lines())
 	}
@@ -57,7 +57,7 @@ func errorAboveEnd(lines []errorlines.Line) (text []string) {
 	if at < 0 || count <= ShownLogLines || count-lines[at].Number < alwaysShown {
 		return nil
 	}
-	return readable(text)
+	return displayLines(text)
 }
 
 // emptySubmodules returns a message that names the empty submodules in a build's inputs, or "" if there are none.
@@ -71,8 +71,8 @@ func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build
 	return fmt.Sprintf("a submodule is empty: %s. If the build needs it, run `%s` and submit again", words.Paths(empty), checkout.FetchSubmodules)
 }
 
-// readable returns the lines as a terminal would show them, and drops empty lines.
-func readable(lines []string) (out []string) {
+// displayLines returns the lines as a terminal would show them, and drops empty lines.
+func displayLines(lines []string) (out []string) {
 	for _, line := range lines {
 		line = strings.TrimRight(line, "\r\t ")
 		line = line[strings.LastIndexByte(line, '\r')+1:] // a progress counter overwrites its line; keep only the last text

@@ -143,8 +143,8 @@ func (o *Order) check() error {
 	return refusal.OfOption("report", o.CheckReports())
 }
 
-// suitsTrial returns an error if the order needs a full sandbox, but the farm has only the weak one (sandbox/process).
-func (o *Order) suitsTrial(info *gavelv1.InfoResponse) error {
+// checkSandboxSupport returns an error if the order needs a full sandbox, but the farm has only the weak one (sandbox/process).
+func (o *Order) checkSandboxSupport(info *gavelv1.InfoResponse) error {
 	switch {
 	case !trial.Farm(info):
 	case o.Action.Root != sandbox.HostRoot:
@@ -223,11 +223,11 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 		return nil, err
 	}
 	o, terms := d.order, d.terms
-	if terms.LogKey, err = f.sealsTo(); err != nil {
+	if terms.LogKey, err = f.publicLogKey(); err != nil {
 		return nil, err
 	}
 	if d.rules.Lane == build.LaneRate && d.basis == basisGuess {
-		f.Tell("%s", d.guessed())
+		f.Tell("%s", d.guessNotice())
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -245,9 +245,9 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if resumed, err := f.resume(ctx, d); resumed != nil || err != nil {
 		return resumed, err
 	}
-	send := func() (*gavelv1.Receipt, error) { return f.send(ctx, d) }
+	send := func() (*gavelv1.Receipt, error) { return f.sendTerms(ctx, d) }
 	receipt, err := f.submit(ctx, d.terms, d.pool, send)
-	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.afford(ctx, d) {
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.fitToBalance(ctx, d) {
 		receipt, err = f.submit(ctx, d.terms, d.pool, send)
 	} else {
 		fees := terms.Budget - terms.Reserve
@@ -303,9 +303,9 @@ func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
 	return nil, refusal.OfOption("pool", refusal.Malformed("there is no pool %q on this farm: the pools are %s", name, strings.Join(names, ", ")))
 }
 
-// price returns the maximum payment to the builder: the amount in the order, or else a default for the pool's lane. A
+// maxPrice returns the maximum payment to the builder: the amount in the order, or else a default for the pool's lane. A
 // lottery has no prices. In a batch pool the default is the most that the build can cost at the pool's reserve price.
-func (o *Order) price(pool *gavelv1.Pool) (escrow.Credits, error) {
+func (o *Order) maxPrice(pool *gavelv1.Pool) (escrow.Credits, error) {
 	switch pool.Lane {
 	case build.LaneLottery.String():
 		if o.MaxPrice != nil {
@@ -350,7 +350,7 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 	}
 	// In a rate pool, do not mark the time as a guess, because the pool would then always rebuild and ignore SamplePPM.
 	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()}
-	t, err := o.terms(info, pool, o.expects(e))
+	t, err := o.terms(info, pool, o.estimateOr(e))
 	if t != nil {
 		t.LogKey = logKey
 	}
@@ -380,7 +380,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	if err := o.verifyNever(t, house); err != nil {
 		return nil, refusal.OfOption("verify", err)
 	}
-	if err := o.warm(t, house); err != nil {
+	if err := o.setWarmDirs(t, house); err != nil {
 		return nil, refusal.OfOption("warm", err)
 	}
 	t.ValueAtRisk, t.Priority = amountOrZero(o.ValueAtRisk), amountOrZero(o.Priority)
@@ -395,9 +395,9 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		coverRisk(t, info, caps)
 	}
 	if house || rules.Lane == build.LaneRate {
-		return t, o.worth(t, pool)
+		return t, o.setValueOfSpeed(t, pool)
 	}
-	price, err := o.price(pool)
+	price, err := o.maxPrice(pool)
 	if err != nil {
 		return nil, err
 	}
@@ -407,7 +407,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		t.Budget = *o.Budget
 	}
 	coverRisk(t, info, caps)
-	return t, o.worth(t, pool)
+	return t, o.setValueOfSpeed(t, pool)
 }
 
 // coverRisk raises the default budget to cover the order's ValueAtRisk. Under RuleFinesFollowPay, a smaller budget would

@@ -25,11 +25,11 @@ func (r *Report) ExitStatus(warn bool) int {
 	switch r.Verdict {
 	case build.Agreed.String(), build.Judged.String(), build.Unsampled.String():
 		switch {
-		case r.Failed(), r.dependent():
+		case r.Failed(), r.dependsOnEnvironment():
 			return ExitFailed
-		case r.unexplored() && !warn:
+		case r.variationInconclusive() && !warn:
 			return ExitUnverified
-		case r.unexpected():
+		case r.differsFromExpected():
 			return ExitUnexpected
 		}
 		return ExitDone

@@ -30,8 +30,8 @@ type extraInputs struct {
 	files []deps.Here
 }
 
-// bring downloads the packages in an order's lock files, and the files in its Fetch list. It returns nil if there is nothing to download.
-func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraInputs, error) {
+// fetchPackages downloads the packages in an order's lock files, and the files in its Fetch list. It returns nil if there is nothing to download.
+func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules) (*extraInputs, error) {
 	locks, found, err := o.lockFiles(f.Tell)
 	toolchain := ""
 	if !o.Whole && (found || len(locks) > 0) {
@@ -72,7 +72,7 @@ func (f *Farm) bring(ctx context.Context, o *Order, rules build.Rules) (*extraIn
 	}
 	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
 	if err == nil && !out.set.Empty() {
-		err = o.statable(rules)
+		err = o.checkPackagesAttestable(rules)
 	}
 	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
 		// Continue without the packages, because the directory or the image may already contain them. With earlier
@@ -125,18 +125,18 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	return locks, false, refusal.OfOption("lock", err)
 }
 
-// statable returns an error if the order names a source commit, but the farm's rules are too old to list packages in
+// checkPackagesAttestable returns an error if the order names a source commit, but the farm's rules are too old to list packages in
 // an attestation. The attestation would then wrongly say that the commit's files are the only inputs.
-func (o *Order) statable(rules build.Rules) error {
+func (o *Order) checkPackagesAttestable(rules build.Rules) error {
 	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
 		return nil
 	}
 	return refusal.Unsubmitted(fmt.Errorf("this farm uses version %d of the rules, but building a commit with packages needs version %d. Leave --source out, or ask the admin to run: gavel cluster rules newest", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
 }
 
-// place uploads the packages and returns their total size. It gives the action a new input root with two subdirectories: the sources, which
+// uploadPackages uploads the packages and returns their total size. It gives the action a new input root with two subdirectories: the sources, which
 // are already uploaded, and the packages. `given` holds the user's environment variables, which override those that the packages need.
-func (f *Farm) place(ctx context.Context, a *reapi.Action, b *extraInputs, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
+func (f *Farm) uploadPackages(ctx context.Context, a *reapi.Action, b *extraInputs, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
 	var root cas.Digest
 	var totals tree.Totals
 	var err error

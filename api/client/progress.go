@@ -49,9 +49,9 @@ func Doing(b *gavelv1.Build) (what string, sinceMillis int64) {
 	return "the farm has been comparing the results", sinceMillis
 }
 
-// sinceWhen returns a phrase that says what a build is doing and for how long, or "" if that is not known. farmMillis
+// describeProgress returns a phrase that says what a build is doing and for how long, or "" if that is not known. farmMillis
 // is the current farm time.
-func sinceWhen(b *gavelv1.Build, farmMillis int64) string {
+func describeProgress(b *gavelv1.Build, farmMillis int64) string {
 	what, since := Doing(b)
 	if what == "" || since <= 0 || farmMillis < since {
 		return ""

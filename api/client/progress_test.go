@@ -20,7 +20,7 @@ func TestTimePassed(t *testing.T) {
 		{&gavelv1.Build{State: "agreed", Verdict: "agreed", VerdictMillis: 70_000}, "a worker has been uploading the outputs for 30s"},
 		{&gavelv1.Build{State: "settled", SubmittedMillis: 10_000}, ""},
 	} {
-		if got := sinceWhen(c.b, 100_000); got != c.want {
+		if got := describeProgress(c.b, 100_000); got != c.want {
 			t.Errorf("%s: %q, want %q", c.b.State, got, c.want)
 		}
 	}

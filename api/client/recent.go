@@ -84,7 +84,7 @@ func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 	}
-	me, err := f.self.among(ctx, list.Builds...)
+	me, err := f.self.accountFor(ctx, list.Builds...)
 	if err != nil {
 		return nil, err
 	}

@@ -233,7 +233,7 @@ func NewReport(b *gavelv1.Build) *Report {
 	r := &Report{
 		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: gaveup.Reason(b), Status: b.Status, Winner: b.Winner,
 		Undrawn:    len(b.Attempts) > 0 && b.Attempts[0].Undrawn && b.Attempts[0].Worker == b.Winner,
-		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endedBy(b),
+		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endingSignal(b),
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
 		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut, Finish: finishOf(b),
@@ -312,7 +312,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
 	defer beside.Wait()
 	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
-	me, err := f.self.among(ctx, b)
+	me, err := f.self.accountFor(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -348,7 +348,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	}
 	patience, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if text := explain(patience, store, b); text != "" && !r.Stopped() {
+	if text := explainDifference(patience, store, b); text != "" && !r.Stopped() {
 		r.Reason = sentences(r.Reason, text)
 	}
 	saved, err := saveAttestations(ctx, patience, f, b)
@@ -370,7 +370,7 @@ func notWritable(err error) bool {
 // Tell adds explanations to r.Reason: how the command failed, advice if nobody bid, and which settings of the
 // environment changed the result. It also compares the outputs with the digests that were given with --expect.
 func (r *Report) Tell(b *gavelv1.Build) {
-	r.expect(b.Expected)
+	r.compareExpected(b.Expected)
 	if r.Stopped() {
 		return
 	}

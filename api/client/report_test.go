@@ -59,15 +59,15 @@ func TestReasonNamesTheFailure(t *testing.T) {
 }
 
 func TestSidesOfADifference(t *testing.T) {
-	a, others := sides(samples.Judged())
+	a, others := splitByResult(samples.Judged())
 	if a == nil || a.name != "worker-3" || len(others) != 2 || others[0].name != "worker-8" || others[1].name != "worker-8 (second try)" {
 		t.Errorf("got %v against %v", a, others)
 	}
-	if _, others := sides(&gavelv1.Build{Result: samples.ID(1), Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 1), samples.Attempt(0, 1, "2", 1)}}); len(others) != 0 {
+	if _, others := splitByResult(&gavelv1.Build{Result: samples.ID(1), Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 1), samples.Attempt(0, 1, "2", 1)}}); len(others) != 0 {
 		t.Errorf("equal results have sides: %v", others)
 	}
 	// No result is delivered, so the first one is compared with the rest.
-	a, others = sides(&gavelv1.Build{Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 4), samples.Attempt(0, 1, "2", 5)}})
+	a, others = splitByResult(&gavelv1.Build{Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 4), samples.Attempt(0, 1, "2", 5)}})
 	if a.name != "worker-1" || len(others) != 1 {
 		t.Errorf("got %v against %v", a, others)
 	}

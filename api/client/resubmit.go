@@ -63,9 +63,9 @@ func resultEvicted(refused *api.RefusedError) bool {
 	return strings.HasPrefix(refused.Detail, assured.ResultEvicted)
 }
 
-// replace returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
+// resubmit returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
 // exists yet. The inputs are already uploaded.
-func (f *Farm) replace(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
+func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
 	if ended.Status == sizing.Stopped {
 		own, err := f.ownBuilds(ctx)
 		if err != nil {

@@ -41,9 +41,9 @@ func (d *draft) digest() [32]byte {
 	return sha256.Sum256(raw)
 }
 
-// resumes reports whether the earlier build b can be used instead of submitting the draft as a new build. It decides by
+// canResume reports whether the earlier build b can be used instead of submitting the draft as a new build. It decides by
 // the farm's record of b, and does not trust the journal.
-func (d *draft) resumes(account [32]byte, b *gavelv1.Build) bool {
+func (d *draft) canResume(account [32]byte, b *gavelv1.Build) bool {
 	t := d.terms
 	same := bytes.Equal(b.Requester, account[:]) && bytes.Equal(b.ActionDigest, t.ActionDigest[:]) && b.Pool == t.Pool && b.Validators == t.Validators
 	switch {
@@ -77,16 +77,16 @@ func (f *Farm) resume(ctx context.Context, d *draft) (*Placed, error) {
 	if err != nil {
 		return nil, err
 	}
-	id, found := d.order.Journal.Resume(ctx, d.digest(), func(b *gavelv1.Build) bool { return d.resumes(account, b) })
+	id, found := d.order.Journal.Resume(ctx, d.digest(), func(b *gavelv1.Build) bool { return d.canResume(account, b) })
 	if !found {
 		return nil, nil
 	}
 	return &Placed{ID: id, Pool: d.pool, digest: d.digest()}, nil
 }
 
-// send submits a draft's terms to the farm. It first records the build's id in the order's Journal, because the process
+// sendTerms submits a draft's terms to the farm. It first records the build's id in the order's Journal, because the process
 // may end before the farm responds.
-func (f *Farm) send(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
+func (f *Farm) sendTerms(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
 	var request [16]byte
 	_, _ = rand.Read(request[:]) // never fails
 	if d.order.Journal != nil {
@@ -99,9 +99,9 @@ func (f *Farm) send(ctx context.Context, d *draft) (*gavelv1.Receipt, error) {
 	return f.DoAs(ctx, request, build.TypeSubmit, &build.Submit{Terms: *d.terms})
 }
 
-// noting wraps the callback `changed` so that each new build id is first recorded in the journal. The id differs from
+// withJournal wraps the callback `changed` so that each new build id is first recorded in the journal. The id differs from
 // the submitted one if the farm has answered with an earlier build, or if another build replaces the placed one.
-func (p *Placed) noting(journal Journal, changed func(*gavelv1.Build)) func(*gavelv1.Build) {
+func (p *Placed) withJournal(journal Journal, changed func(*gavelv1.Build)) func(*gavelv1.Build) {
 	if journal == nil {
 		return changed
 	}

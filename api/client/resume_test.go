@@ -51,7 +51,7 @@ func TestABuildIsResumedOnlyIfTheFarmShowsThatItFits(t *testing.T) {
 		d, action := draftToResume(), build.ID{1}
 		b := &gavelv1.Build{Requester: account[:], ActionDigest: action[:], Pool: "default", Validators: 2, State: build.Running.String()}
 		c.change(d, b)
-		if got := d.resumes(account, b); got != c.want {
+		if got := d.canResume(account, b); got != c.want {
 			t.Errorf("%s: resumed is %t", name, got)
 		}
 	}

@@ -80,7 +80,7 @@ func TestConfirmJudgesByTheRow(t *testing.T) {
 
 func TestFlakyNamesRows(t *testing.T) {
 	store := heap{}
-	rows, err := differing(t.Context(), cas.InProcess{Store: store}, store.shift(t, "").Build)
+	rows, err := differingActions(t.Context(), cas.InProcess{Store: store}, store.shift(t, "").Build)
 	if err != nil || len(rows) != 2 || fmt.Sprint(rows[0].Argv, rows[1].Argv) != "[row 1] [row 2]" {
 		t.Errorf("%+v, %v", rows, err)
 	}

@@ -48,7 +48,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if w.Placed != nil {
 			w.Placed(placed)
 		}
-		r, why, err := f.finish(ctx, placed.ID, t, placed.noting(order.Journal, w.Changed))
+		r, why, err := f.finish(ctx, placed.ID, t, placed.withJournal(order.Journal, w.Changed))
 		if err != nil {
 			return nil, err
 		}
@@ -88,15 +88,15 @@ func (f *Farm) Finish(ctx context.Context, id [32]byte, seen func(*gavelv1.Build
 	return r, err
 }
 
-// again is the reason why a build is submitted again.
-type again int
+// retryReason is the reason why a build is submitted again.
+type retryReason int
 
 const (
-	notAgain          again = iota
-	againStopped            // a rate pool stopped the build; the next one gets more time
-	againInterrupted        // workers stopped responding; the next build has the same terms
-	againCold               // the warm cache may be wrong; the next build does not use it
-	againContradicted       // most machines got another result; the next build ignores cached results
+	notAgain          retryReason = iota
+	againStopped                  // a rate pool stopped the build; the next one gets more time
+	againInterrupted              // workers stopped responding; the next build has the same terms
+	againCold                     // the warm cache may be wrong; the next build does not use it
+	againContradicted             // most machines got another result; the next build ignores cached results
 )
 
 // maxInterruptions is the maximum number of times that a build is resubmitted because workers stopped responding.
@@ -111,7 +111,7 @@ type tries struct {
 
 // next returns the reason to run the finished build b again, or notAgain. It also counts interruptions in t. The
 // argument own is true if the caller's account submitted b.
-func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
+func (t *tries) next(b *gavelv1.Build, r *Report, own bool) retryReason {
 	replaceable := own && len(b.Order) == 0 && b.Size.GetRows() == 0 // the REAPI front end resubmits its own builds (shifts, token builds)
 	switch {
 	case replaceable && r.Stopped():
@@ -131,7 +131,7 @@ func (t *tries) next(b *gavelv1.Build, r *Report, own bool) again {
 
 // finish waits for a build, and resubmits it each time it is stopped or interrupted. It returns the last report, and
 // the reason to place the order again, if there is one.
-func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gavelv1.Build)) (*Report, again, error) {
+func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gavelv1.Build)) (*Report, retryReason, error) {
 	for replaces := []*Report(nil); ; t.live = true {
 		var last *gavelv1.Build
 		r, err := f.Wait(ctx, id, func(b *gavelv1.Build) {
@@ -143,7 +143,7 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		if err != nil {
 			return nil, notAgain, err
 		}
-		me, err := f.self.among(ctx, last)
+		me, err := f.self.accountFor(ctx, last)
 		if err != nil {
 			return nil, notAgain, err
 		}
@@ -154,7 +154,7 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 			r.Replaces = replaces
 			return r, why, nil
 		}
-		id, err = f.replace(ctx, last)
+		id, err = f.resubmit(ctx, last)
 		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // ctx ended before the replacement was submitted
 		if unsent || errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
 			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())

@@ -27,7 +27,7 @@ func TestABudgetLimitsAllTriesTogether(t *testing.T) {
 
 func TestAnInterruptedBuildGetsThreeFurtherTries(t *testing.T) {
 	b, counted := &gavelv1.Build{Interrupted: true}, tries{live: true}
-	for i, want := range []again{againInterrupted, againInterrupted, againInterrupted, notAgain} {
+	for i, want := range []retryReason{againInterrupted, againInterrupted, againInterrupted, notAgain} {
 		if got := counted.next(b, NewReport(b), true); got != want {
 			t.Errorf("after try %d the decision is %d, want %d", i+1, got, want)
 		}
@@ -42,7 +42,7 @@ func TestWhetherABuildRunsAgain(t *testing.T) {
 		build   *gavelv1.Build
 		report  Report
 		foreign bool
-		want    again
+		want    retryReason
 	}{
 		"verified":                       {tries: tries{order: warm, live: true}},
 		"stopped":                        {report: stopped, want: againStopped},

@@ -63,7 +63,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if d.info, err = f.Info(ctx); err != nil {
 		return nil, err
 	}
-	if err := o.suitsTrial(d.info); err != nil {
+	if err := o.checkSandboxSupport(d.info); err != nil {
 		return nil, err
 	}
 	if o.Action.Root, d.imageBytes, err = f.resolveImage(ctx, o.Action.Root); errors.As(err, new(*refusal.Error)) {
@@ -71,7 +71,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err := f.complete(ctx, o, build.Rules(d.info.Rules)); err != nil {
+	if err := f.completeAction(ctx, o, build.Rules(d.info.Rules)); err != nil {
 		return nil, err
 	}
 	if d.pool, err = choosePool(d.info.Pools, o.Pool); err != nil {
@@ -87,8 +87,8 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	return d, err
 }
 
-// expects returns the order's ExpectTime as an estimate. If ExpectTime is not set, it returns `otherwise`.
-func (o *Order) expects(otherwise sizing.Estimate) sizing.Estimate {
+// estimateOr returns the order's ExpectTime as an estimate. If ExpectTime is not set, it returns `otherwise`.
+func (o *Order) estimateOr(otherwise sizing.Estimate) sizing.Estimate {
 	if o.ExpectTime > 0 {
 		return sizing.Estimate{Millis: max(1, o.ExpectTime.Milliseconds())}
 	}
@@ -99,7 +99,7 @@ func (o *Order) expects(otherwise sizing.Estimate) sizing.Estimate {
 // machines of an account get the same estimate.
 func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	a := &d.order.Action
-	d.estimate, d.basis = d.order.expects(sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
+	d.estimate, d.basis = d.order.estimateOr(sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
 	if !d.estimate.Guess {
 		d.basis = basisGiven
 	}
@@ -130,7 +130,7 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 		d.estimate.Millis = max(d.estimate.Millis, slowestWarm(d.earlier))
 	}
 	if d.basis == basisEarlier && d.rules.Lane == build.LaneRate && d.estimate.Millis > firstGuess.Milliseconds() {
-		me, err := f.self.among(ctx, list.Builds...)
+		me, err := f.self.accountFor(ctx, list.Builds...)
 		if err != nil {
 			return err
 		}
@@ -141,9 +141,9 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	return nil
 }
 
-// guessed returns a message that tells the user that the command's run time was guessed, and how that affects the build
+// guessNotice returns a message that tells the user that the command's run time was guessed, and how that affects the build
 // in a rate pool.
-func (d *draft) guessed() string {
+func (d *draft) guessNotice() string {
 	text := fmt.Sprintf("no earlier build shows how long this command takes, so gavel tells pool %s to expect %s (set it with --expect-time)", d.pool.Name, words.LastingMillis(d.terms.Size.Millis))
 	if d.order.Once {
 		return text + ". The command runs only once, so you pay for all of that time"

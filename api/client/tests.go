@@ -109,8 +109,8 @@ func (o *Order) CheckReports() error {
 	return nil
 }
 
-// declare copies o.Reports into o.Action, and marks an action without outputs as a test. Call o.check first.
-func (o *Order) declare(rules build.Rules) error {
+// declareReports copies o.Reports into o.Action, and marks an action without outputs as a test. Call o.check first.
+func (o *Order) declareReports(rules build.Rules) error {
 	a := &o.Action
 	if !rules.Has(build.RuleAnnex) {
 		a.OnDisk = false

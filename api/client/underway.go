@@ -19,7 +19,7 @@ func (f *Farm) underWay(ctx context.Context, farm gavelv1.FarmClient) ([][32]byt
 		if err != nil {
 			return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 		}
-		me, err := f.self.among(ctx, list.Builds...)
+		me, err := f.self.accountFor(ctx, list.Builds...)
 		if err != nil {
 			return nil, err
 		}

@@ -33,9 +33,9 @@ func dependences(b *gavelv1.Build) []Dependence {
 	return out
 }
 
-// dependent reports whether a validator found that the result depends on the environment, or differs between runs
+// dependsOnEnvironment reports whether a validator found that the result depends on the environment, or differs between runs
 // even in the same environment.
-func (r *Report) dependent() bool {
+func (r *Report) dependsOnEnvironment() bool {
 	for _, s := range r.Varying() {
 		switch s.Finding {
 		case build.FindDepends.String(), build.FindTogether.String(), build.FindUnstable.String():
@@ -45,10 +45,10 @@ func (r *Report) dependent() bool {
 	return false
 }
 
-// unexplored reports whether validators were asked to vary the environment, but none could tell whether the
+// variationInconclusive reports whether validators were asked to vary the environment, but none could tell whether the
 // environment affects the result.
-func (r *Report) unexplored() bool {
-	if len(r.Varied) == 0 || r.dependent() {
+func (r *Report) variationInconclusive() bool {
+	if len(r.Varied) == 0 || r.dependsOnEnvironment() {
 		return false
 	}
 	for _, s := range r.Varying() {

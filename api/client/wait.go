@@ -29,7 +29,7 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 			err = context.Cause(following)
 		}
 		if err != nil {
-			return nil, cutOff(following, err)
+			return nil, timeoutCause(following, err)
 		}
 		last = b
 		if seen != nil {
@@ -55,9 +55,9 @@ func (f *Farm) Wait(ctx context.Context, id [32]byte, seen func(*gavelv1.Build))
 	return Gather(ctx, f, last, EvidencePatience)
 }
 
-// cutOff returns context.Cause(ctx) if the deadline of ctx is past or within deadlineSlack, and err otherwise. The
+// timeoutCause returns context.Cause(ctx) if the deadline of ctx is past or within deadlineSlack, and err otherwise. The
 // slack is needed because the server may end a stream a moment before ctx itself expires.
-func cutOff(ctx context.Context, err error) error {
+func timeoutCause(ctx context.Context, err error) error {
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > deadlineSlack {
 		return err
 	}
@@ -65,7 +65,7 @@ func cutOff(ctx context.Context, err error) error {
 	return context.Cause(ctx)
 }
 
-// deadlineSlack is the margin that cutOff allows: a stream error that comes at most this long before the context's
+// deadlineSlack is the margin that timeoutCause allows: a stream error that comes at most this long before the context's
 // deadline counts as a timeout.
 const deadlineSlack = 100 * time.Millisecond
 
@@ -107,7 +107,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 	r := NewReport(b)
 	r.Overview = f.overviewOf(ctx, b)
 	if info, err := f.Info(ctx); err == nil { // ignore an error, because the rest of the report does not need Info
-		r.Doing = sinceWhen(b, info.FarmMillis)
+		r.Doing = describeProgress(b, info.FarmMillis)
 		r.Waiting = f.whyWaits(ctx, b, info)
 	}
 	return r, nil

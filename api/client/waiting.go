@@ -69,7 +69,7 @@ func WhyQueued(b *gavelv1.Build, info *gavelv1.InfoResponse, workers []*gavelv1.
 	}
 	byReason, free := map[string][]string{}, 0
 	for _, w := range serving {
-		if why := hindrance(b, w, accounts); why != "" {
+		if why := whyUnavailable(b, w, accounts); why != "" {
 			byReason[why] = append(byReason[why], w.Name)
 		} else {
 			free++
@@ -115,8 +115,8 @@ const (
 
 var hindrances = []string{isBusy, isLeased, hasNoStake, isDraining, isSick, isAbsent, isSuspended, isYours, hasNoImage, isRareKind}
 
-// hindrance returns the reason why a worker cannot take a build now, or "" if there is none.
-func hindrance(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account) string {
+// whyUnavailable returns the reason why a worker cannot take a build now, or "" if there is none.
+func whyUnavailable(b *gavelv1.Build, w *gavelv1.Worker, accounts []*gavelv1.Account) string {
 	offers := build.Worker{Platforms: w.Platforms}
 	operator, stake := "", int64(0)
 	for _, a := range accounts {

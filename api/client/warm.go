@@ -35,8 +35,8 @@ func CleanWarm(list []string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// warm checks o.Warm against the order's other options, and copies the directories into t.
-func (o *Order) warm(t *build.Terms, private bool) (err error) {
+// setWarmDirs checks o.Warm against the order's other options, and copies the directories into t.
+func (o *Order) setWarmDirs(t *build.Terms, private bool) (err error) {
 	switch {
 	case len(o.Warm) == 0:
 		return nil

@@ -219,11 +219,11 @@ func (f *Farm) AwaitIdle(ctx context.Context, w *Worker, seen func(part, may int
 		return err
 	}
 	for {
-		if err := f.awaitNone(ctx, func(part int) { seen(part, 0) }); err != nil || len(begun) == 0 {
+		if err := f.awaitNoAssignments(ctx, func(part int) { seen(part, 0) }); err != nil || len(begun) == 0 {
 			return err
 		}
 		seen(0, len(begun))
-		if err := f.awaitOver(ctx, begun[0]); err != nil {
+		if err := f.awaitSettledOrRequeued(ctx, begun[0]); err != nil {
 			return err
 		}
 		begun = begun[1:]
@@ -256,8 +256,8 @@ func mayDraw(w *Worker, pools []*gavelv1.Pool, running []*Listed) (ids [][32]byt
 	return ids
 }
 
-// awaitOver waits until a build has settled or is queued for another auction.
-func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
+// awaitSettledOrRequeued waits until a build has settled or is queued for another auction.
+func (f *Farm) awaitSettledOrRequeued(ctx context.Context, id [32]byte) error {
 	for b, err := range f.WatchBuild(ctx, id) {
 		if status.Code(err) == codes.NotFound { // the build ended long ago
 			return nil
@@ -272,9 +272,9 @@ func (f *Farm) awaitOver(ctx context.Context, id [32]byte) error {
 	return ctx.Err()
 }
 
-// awaitNone waits until no build needs the worker to which this connection's key belongs. It calls `seen` when the
+// awaitNoAssignments waits until no build needs the worker to which this connection's key belongs. It calls `seen` when the
 // number of such builds changes.
-func (f *Farm) awaitNone(ctx context.Context, seen func(builds int)) error {
+func (f *Farm) awaitNoAssignments(ctx context.Context, seen func(builds int)) error {
 	last := 0
 	for ctx.Err() == nil {
 		for a, err := range f.Work(ctx) {

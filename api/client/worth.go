@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// worth sets t.Value so that the requester's offer falls over time, if the order sets WorthPerMinute.
-func (o *Order) worth(t *build.Terms, pool *gavelv1.Pool) error {
+// setValueOfSpeed sets t.Value so that the requester's offer falls over time, if the order sets WorthPerMinute.
+func (o *Order) setValueOfSpeed(t *build.Terms, pool *gavelv1.Pool) error {
 	if o.WorthPerMinute == nil {
 		return nil
 	}

@@ -32,7 +32,7 @@ func TestFallingValueFollowsItsLine(t *testing.T) {
 func TestWorthNeedsAnAuction(t *testing.T) {
 	for lane, ok := range map[string]bool{"spot": true, "lease": true, "house": false, "batch": false, "lottery": false, "rate": false} {
 		terms := &build.Terms{Reserve: DefaultMaxPrice, TimeoutMillis: 600_000}
-		err := (&Order{WorthPerMinute: new(escrow.One)}).worth(terms, &gavelv1.Pool{Name: "p", Lane: lane})
+		err := (&Order{WorthPerMinute: new(escrow.One)}).setValueOfSpeed(terms, &gavelv1.Pool{Name: "p", Lane: lane})
 		if ok != (err == nil) || ok != (len(terms.Value.Steps) > 1) || !ok && !strings.Contains(err.Error(), "--worth-per-minute") {
 			t.Errorf("lane %s: %d steps, %v", lane, len(terms.Value.Steps), err)
 		}

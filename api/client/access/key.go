@@ -47,8 +47,8 @@ var maybeSecret = regexp.MustCompile(`^[^/]*[A-Za-z0-9+_=-]{24}[^/]*$|-----BEGIN
 // path.
 var maybeBody = regexp.MustCompile(`^["']?[A-Za-z0-9+/ ]{40,}={0,2}["']?$`)
 
-// secretRather reports whether text, which is not the name of an existing file, may be part of a private key.
-func secretRather(text string) bool {
+// looksLikeSecret reports whether text, which is not the name of an existing file, may be part of a private key.
+func looksLikeSecret(text string) bool {
 	if maybeSecret.MatchString(text) {
 		return true
 	}
@@ -71,10 +71,10 @@ func LoadKey(ctx context.Context, text string) (*Key, error) {
 		return parseLine(strings.Trim(text, `"'`))
 	}
 	if !strings.Contains(text, "://") {
-		if _, err := os.Stat(text); err != nil && secretRather(text) {
+		if _, err := os.Stat(text); err != nil && looksLikeSecret(text) {
 			return nil, errors.New("the key is neither a file nor a whole line printed by `gavel keys export`. The value is not shown here, because it may be secret")
 		}
-		if key, err := lineIn(text); key != nil || err != nil {
+		if key, err := readLineFile(text); key != nil || err != nil {
 			return key, err
 		}
 	}
@@ -99,8 +99,8 @@ func ClusterOfVariable() (id [32]byte) {
 	return id
 }
 
-// lineIn returns the key from a file that contains an exported key line. For other files it returns nil.
-func lineIn(path string) (*Key, error) {
+// readLineFile returns the key from a file that contains an exported key line. For other files it returns nil.
+func readLineFile(path string) (*Key, error) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return nil, nil // keys.Load says what is wrong

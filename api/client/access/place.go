@@ -47,7 +47,7 @@ func Locate(flag string) (*Place, error) {
 	p := &Place{Named: flag != "", Addresses: farmdir.Addresses(named)}
 	if named != "" && p.Addresses == nil {
 		p.Dir = farmdir.Dir(named)
-		if err := p.followWorker(); err != nil {
+		if err := p.resolveWorkerDir(); err != nil {
 			return nil, refusal.Because(err)
 		}
 		return p, nil

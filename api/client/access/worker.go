@@ -14,8 +14,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// followWorker points p at a worker's farm and key, if p.Dir is a worker's directory and not a farm's.
-func (p *Place) followWorker() error {
+// resolveWorkerDir points p at a worker's farm and key, if p.Dir is a worker's directory and not a farm's.
+func (p *Place) resolveWorkerDir() error {
 	dir, path := string(p.Dir), p.Dir.Node("worker.json")
 	if _, err := os.Stat(p.Dir.File()); !errors.Is(err, fs.ErrNotExist) { // a farm, or an error that reading the farm explains
 		return nil

@@ -164,7 +164,7 @@ func (s *Set) bring(ctx context.Context, dir string, locks []string, toolchain s
 		}
 		wanted, err := readers[family](ctx, s.web, dir, mine, path.Join(Root, family))
 		if err == nil {
-			err = s.include(ctx, family, wanted, o)
+			err = s.addWanted(ctx, family, wanted, o)
 		}
 		if err != nil {
 			return err
@@ -173,21 +173,21 @@ func (s *Set) bring(ctx context.Context, dir string, locks []string, toolchain s
 	if toolchain != "" {
 		wanted, err := golang.ToolchainFor(ctx, s.web.Arch(), toolchain, path.Join(Root, "go"))
 		if err == nil {
-			err = s.include(ctx, "go", wanted, o)
+			err = s.addWanted(ctx, "go", wanted, o)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return s.include(ctx, "git", s.git.Wanted(path.Join(Root, "git")), o)
+	return s.addWanted(ctx, "git", s.git.Wanted(path.Join(Root, "git")), o)
 }
 
-// include downloads the files that the lock files of one tool family need, and adds them to the set.
-func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, o Observer) error {
+// addWanted downloads the files that the lock files of one tool family need, and adds them to the set.
+func (s *Set) addWanted(ctx context.Context, family string, wanted *fetch.Wanted, o Observer) error {
 	for _, note := range wanted.Notes {
 		o.say("%s", note)
 	}
-	files, err := unique(wanted.Files)
+	files, err := dedupeFiles(wanted.Files)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, 
 		return err
 	}
 	if len(got) < len(files) {
-		o.say("%s", leftOut(files, got))
+		o.say("%s", omittedNotice(files, got))
 	}
 	commits, err := s.git.Add(ctx, s.web, wanted.Commits)
 	if err != nil {
@@ -218,13 +218,13 @@ func (s *Set) include(ctx context.Context, family string, wanted *fetch.Wanted, 
 	for p, content := range written {
 		s.add(family, p, cas.Of(content), func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil })
 	}
-	s.take(family, got, o)
+	s.addFetched(family, got, o)
 	return nil
 }
 
-// leftOut returns a message that names the optional files that Fetch did not return. got must be in the same order as
+// omittedNotice returns a message that names the optional files that Fetch did not return. got must be in the same order as
 // files.
-func leftOut(files []*fetch.File, got []fetch.Got) string {
+func omittedNotice(files []*fetch.File, got []fetch.Got) string {
 	var labels []string
 	for _, f := range files {
 		if len(got) > 0 && got[0].File == f {
@@ -236,9 +236,9 @@ func leftOut(files []*fetch.File, got []fetch.Got) string {
 	return fmt.Sprintf("the build does not get %s, because the download failed. The project's own packages compile without it", words.Paths(labels))
 }
 
-// unique removes duplicates of files that several lock files list. It returns an error if two files with different
+// dedupeFiles removes duplicates of files that several lock files list. It returns an error if two files with different
 // hashes would have the same path in the build.
-func unique(files []*fetch.File) ([]*fetch.File, error) {
+func dedupeFiles(files []*fetch.File) ([]*fetch.File, error) {
 	var out []*fetch.File
 	seen := map[string]*fetch.File{}
 	for _, f := range files {
@@ -255,8 +255,8 @@ func unique(files []*fetch.File) ([]*fetch.File, error) {
 	return out, nil
 }
 
-// take adds fetched files to the set, and reports the number and size of their packages to o.
-func (s *Set) take(family string, got []fetch.Got, o Observer) {
+// addFetched adds fetched files to the set, and reports the number and size of their packages to o.
+func (s *Set) addFetched(family string, got []fetch.Got, o Observer) {
 	var packages, fresh int
 	var size int64
 	var locks []string
@@ -332,7 +332,7 @@ func (s *Set) Upload(ctx context.Context, to cas.Uploader, report func(tree.Prog
 			if err != nil {
 				return nil, err
 			}
-			return &checked{cas.Verify(d, f), f}, nil
+			return &verifyingReader{cas.Verify(d, f), f}, nil
 		}}
 	}
 	missing, err := to.Missing(ctx, slices.Collect(maps.Keys(blobs)))
@@ -356,20 +356,20 @@ func (s *Set) Upload(ctx context.Context, to cas.Uploader, report func(tree.Prog
 		report(p)
 	})
 	if err != nil {
-		return root, totals, s.explain(err)
+		return root, totals, s.handleUploadError(err)
 	}
 	return root, totals, nil
 }
 
-// checked reads a cached file, and fails if the content does not match the file's digest.
-type checked struct {
+// verifyingReader reads a cached file, and fails if the content does not match the file's digest.
+type verifyingReader struct {
 	io.Reader
 	io.Closer
 }
 
-// explain returns the error to report for a failed upload. After a digest mismatch it also removes the damaged files
+// handleUploadError returns the error to report for a failed upload. After a digest mismatch it also removes the damaged files
 // from the cache, so that the next call downloads them again.
-func (s *Set) explain(err error) error {
+func (s *Set) handleUploadError(err error) error {
 	if !errors.Is(err, cas.ErrDigestMismatch) {
 		return fmt.Errorf("uploading packages: %w", err)
 	}

@@ -79,14 +79,14 @@ func Known() string {
 // go.sum for go build, and package-lock.json for sh -c 'npm ci && npm run build'. The lock files of Go and cargo are
 // also returned if the command's Makefile or script calls those tools.
 func Find(dir string, command []string) []string {
-	locks, _, _ := find(dir, command)
+	locks, _, _ := findLocks(dir, command)
 	return locks
 }
 
 // LeftOut returns a message that names the lock files that Find omits although the command may need them. It returns ""
 // if there are none.
 func LeftOut(dir string, command []string) string {
-	locks, maybe, unpinned := find(dir, command)
+	locks, maybe, unpinned := findLocks(dir, command)
 	var advice []string
 	if len(maybe) > 0 {
 		advice = append(advice, fmt.Sprintf("the build does not get the packages of %s, which its Makefile or script may want: if it does, give --lock %s", words.Paths(maybe), strings.Join(slices.Concat(locks, maybe), " --lock ")))
@@ -97,14 +97,14 @@ func LeftOut(dir string, command []string) string {
 	return strings.Join(advice, "; ")
 }
 
-// find returns the same lock files as Find, and two lists of files that Find omits. `maybe` has the lock files of other
+// findLocks returns the same lock files as Find, and two lists of files that Find omits. `maybe` has the lock files of other
 // tools that a Makefile or a script calls; these often serve other targets, such as documentation. `unpinned` has the
 // Meson wrap files that pin no hash or commit.
-func find(dir string, command []string) (locks, maybe, unpinned []string) {
-	programs := started(command, 0)
+func findLocks(dir string, command []string) (locks, maybe, unpinned []string) {
+	programs := startedPrograms(command, 0)
 	var inner []string
 	for _, program := range programs {
-		inner = append(inner, called(dir, program)...)
+		inner = append(inner, scriptWords(dir, program)...)
 	}
 	for _, t := range tools {
 		its := func(program string) bool { return slices.Contains(t.commands, path.Base(program)) }
@@ -140,9 +140,9 @@ func regularFiles(dir, pattern string) []string {
 	})
 }
 
-// called returns the words of the Makefile in dir if program is make, or of the script if program is a script in dir.
+// scriptWords returns the words of the Makefile in dir if program is make, or of the script if program is a script in dir.
 // It skips comments, and treats $(GO) as go.
-func called(dir, program string) (out []string) {
+func scriptWords(dir, program string) (out []string) {
 	names := []string{program}
 	if name := path.Base(program); name == "make" || name == "gmake" {
 		names = []string{"GNUmakefile", "makefile", "Makefile"}
@@ -165,8 +165,8 @@ func called(dir, program string) (out []string) {
 	return out
 }
 
-// needless reports whether a tool's arguments show that it installs nothing from its lock file.
-func needless(name string, args []string) bool {
+// installsNothing reports whether a tool's arguments show that it installs nothing from its lock file.
+func installsNothing(name string, args []string) bool {
 	switch name {
 	case "uv", "poetry":
 		return len(args) > 0 && slices.Contains([]string{"build", "pip", "venv", "export", "check"}, args[0])
@@ -177,8 +177,8 @@ func needless(name string, args []string) bool {
 	return false
 }
 
-// started returns the programs and scripts that a command starts, as far as its arguments show.
-func started(command []string, depth int) []string {
+// startedPrograms returns the programs and scripts that a command starts, as far as its arguments show.
+func startedPrograms(command []string, depth int) []string {
 	for len(command) > 0 && (strings.Contains(command[0], "=") && !strings.HasPrefix(command[0], "=") || strings.HasPrefix(command[0], "-")) {
 		command = command[1:] // a variable or an option of env
 	}
@@ -188,17 +188,17 @@ func started(command []string, depth int) []string {
 	name, rest := path.Base(command[0]), command[1:]
 	switch {
 	case slices.Contains([]string{"env", "time", "nice", "exec", "command", "corepack"}, name):
-		return started(rest, depth+1)
+		return startedPrograms(rest, depth+1)
 	case slices.Contains([]string{"sh", "bash", "dash", "busybox"}, name):
 		if at := slices.IndexFunc(rest, func(a string) bool { return strings.HasPrefix(a, "-") && strings.HasSuffix(a, "c") }); at >= 0 && at+1 < len(rest) {
-			return scripted(rest[at+1], depth+1)
+			return programsInScript(rest[at+1], depth+1)
 		}
-		return started(rest, depth+1)
-	case needless(name, rest):
+		return startedPrograms(rest, depth+1)
+	case installsNothing(name, rest):
 		return nil
 	case strings.HasPrefix(name, "python"):
 		if at := slices.Index(rest, "-m"); at >= 0 && at+1 < len(rest) {
-			return started(rest[at+1:], depth+1)
+			return startedPrograms(rest[at+1:], depth+1)
 		}
 	case strings.HasPrefix(name, "pip3."):
 		return []string{"pip3"}
@@ -206,8 +206,8 @@ func started(command []string, depth int) []string {
 	return command[:1]
 }
 
-// scripted returns the names of the programs that a shell script calls.
-func scripted(text string, depth int) (out []string) {
+// programsInScript returns the names of the programs that a shell script calls.
+func programsInScript(text string, depth int) (out []string) {
 	f, err := syntax.NewParser().Parse(strings.NewReader(text), "")
 	if err != nil {
 		return nil // the shell will say what is wrong
@@ -218,7 +218,7 @@ func scripted(text string, depth int) (out []string) {
 			for i, w := range call.Args {
 				args[i] = literal(w)
 			}
-			out = append(out, started(args, depth)...)
+			out = append(out, startedPrograms(args, depth)...)
 		}
 		return true
 	})

@@ -16,9 +16,8 @@ import (
 	"gavel/verify/diff"
 )
 
-// IsFarm reports whether dir is a farm's directory, or that of one of its nodes. It looks
-// for the files that gavel writes there, so it also finds a copy under another name, and a
-// farm that was stopped or is half made.
+// IsFarm reports whether dir is the directory of a farm, or of one of its nodes. It looks for the files that gavel
+// writes there, so it also recognises a renamed copy, a stopped farm and a partly created one.
 func IsFarm(dir string) bool {
 	d := Dir(dir)
 	var f File
@@ -39,11 +38,11 @@ func IsFarm(dir string) bool {
 	if regular(LockName) && regular(NodesLockName) { // these exist before the farm has keys
 		return true
 	}
-	return slices.ContainsFunc([]string{KeyAdmin, KeyCluster, KeyRequester}, func(name string) bool { return SecretAt(d.Key(name)) == secret.Key }) || nodeThere(dir)
+	return slices.ContainsFunc([]string{KeyAdmin, KeyCluster, KeyRequester}, func(name string) bool { return SecretAt(d.Key(name)) == secret.Key }) || isNodeDir(dir)
 }
 
-// nodeThere reports whether dir is the directory of a coordinator or a worker.
-func nodeThere(dir string) bool {
+// isNodeDir reports whether dir is the directory of a coordinator or a worker.
+func isNodeDir(dir string) bool {
 	return slices.ContainsFunc([]string{"journal.db", "evidence.db", "beacon-share.pem", "beacon-dealing.pem"}, func(name string) bool {
 		kind := SecretAt(filepath.Join(dir, name))
 		return kind == secret.Journal || kind == secret.Share
@@ -60,8 +59,8 @@ func readObject(path string, into any) bool {
 	return err == nil && json.Unmarshal(raw, into) == nil
 }
 
-// SecretAt returns which secret of gavel's a file has. For a file that cannot be read it
-// returns None.
+// SecretAt returns the kind of gavel secret, such as a private key, that the file at path contains. It returns
+// secret.None if the file cannot be read.
 func SecretAt(path string) secret.Kind {
 	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
 		return secret.None
@@ -82,8 +81,8 @@ func Head(path string) []byte {
 	return head[:n]
 }
 
-// CheckSources refuses to build a farm's directory, or a part of one such as keys/. Other
-// directories in a farm's directory are allowed.
+// CheckSources returns an error if the directory to build is a farm's directory, or a part of one such as keys/. Other
+// directories inside a farm's directory are allowed.
 func CheckSources(dir string) error {
 	real, err := filepath.Abs(dir)
 	if err == nil {
@@ -94,7 +93,7 @@ func CheckSources(dir string) error {
 	}
 	part := IsFarm(real)
 	for at := real; !part && at != filepath.Dir(at); at = filepath.Dir(at) {
-		own := slices.Contains([]string{"keys", "store"}, filepath.Base(at)) || nodeThere(at)
+		own := slices.Contains([]string{"keys", "store"}, filepath.Base(at)) || isNodeDir(at)
 		part = own && IsFarm(filepath.Dir(at))
 	}
 	if !part {

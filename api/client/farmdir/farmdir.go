@@ -1,6 +1,6 @@
-// Package farmdir knows the directory that gavel up makes for a farm: which file lies where,
-// what farm.json says, and how to recognise such a directory under any name. It never starts
-// a node and never changes a farm. docs/guides/operating/MACHINES.md lists the files.
+// Package farmdir describes the directory that gavel up creates for a farm: the paths of its files, the content of
+// farm.json, and how to recognise such a directory under any name. It never starts a node and never changes a farm.
+// docs/guides/operating/MACHINES.md lists the files.
 package farmdir
 
 import (
@@ -40,7 +40,7 @@ func (d Dir) Attestations(build string) string {
 	return filepath.Join(string(d), "attestations", build)
 }
 
-// Start returns the command that starts what the directory has: a whole farm, or one coordinator.
+// Start returns the command line that starts the farm, or the single coordinator, in this directory.
 func (d Dir) Start() string {
 	config := d.Node("coordinator.json")
 	if _, err := os.Stat(config); err == nil {
@@ -49,35 +49,35 @@ func (d Dir) Start() string {
 	return "gavel up --farm " + shellquote.Join(string(d))
 }
 
-// The files that a running farm holds locked.
+// These are the names of the lock files that a running farm holds.
 const (
 	LockName      = "lock"       // by gavel up
 	NodesLockName = "nodes.lock" // by the nodes
 )
 
-// The files in keys/ besides those of the nodes, which are named after them.
+// These are the names of the key files in keys/. That directory also has one key for each node, named after the node.
 const (
 	KeyAdmin        = "admin"
 	KeyCluster      = "cluster"
 	KeyClusterNext  = "cluster-next" // the cluster key after gavel keys rotate; the file may not exist
 	KeyRequester    = "requester"
 	KeyRequesterLog = "requester-log" // X25519, opens the logs
-	// Programs of the farm's own machine that have no key, such as Bazel, build with these on a
-	// private farm.
+	// KeyLocal and KeyLocalLog are the keys that a private farm uses for programs on its own machine that have no key, such
+	// as Bazel.
 	KeyLocal    = "local"
 	KeyLocalLog = "local-log" // X25519, opens the logs
 )
 
-// File is farm.json: where the farm is and who may use it.
+// File is the content of farm.json, which gives a farm's addresses, its nodes and its default requester.
 type File struct {
-	// Endpoints are HOST:PORT of the coordinators' gRPC.
+	// Endpoints are the gRPC addresses of the coordinators, as HOST:PORT.
 	Endpoints []string `json:"endpoints"`
 	// Secure says that the coordinators speak TLS with other machines, so a client must not accept
 	// plain text.
 	Secure bool `json:"secure,omitempty"`
-	// Nodes are the processes as `gavel up` started them last.
+	// Nodes lists the processes that `gavel up` started when it last ran.
 	Nodes []Node `json:"nodes"`
-	// Requester is the account that submits.
+	// Requester is the default account for submitting builds.
 	Requester Requester `json:"requester"`
 	// ClusterKey is the path of the cluster's public key.
 	ClusterKey string `json:"cluster_key"`
@@ -127,9 +127,9 @@ func (d Dir) Read() (*File, error) {
 	return f, nil
 }
 
-// Trust sets what a connection to this farm must find: the same cluster, and receipts signed
-// by the coordinators that the genesis names, or by their successors. A directory
-// with coordinators is on a machine of the farm, so the connection then uses no proxy.
+// Trust configures o to accept only this directory's farm: the cluster id must match the genesis, and receipts must be
+// signed by the coordinators that the genesis names, or by their successors. If the directory has coordinators, it is
+// on one of the farm's machines, so Trust also turns off the HTTP proxy.
 func (d Dir) Trust(o *api.Options) error {
 	raw, err := ReadFile(d.Genesis(), MaxGenesisBytes)
 	if err != nil {

@@ -28,7 +28,7 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	return raw, nil
 }
 
-// WriteJSON replaces a file in one step: a reader finds either the old file or the new one.
+// WriteJSON writes v to path as JSON, atomically: a reader finds either the old file or the new one.
 func WriteJSON(path string, v any) error {
 	raw, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -47,7 +47,7 @@ func WriteFile(path string, content []byte, mode fs.FileMode) error {
 	return nil
 }
 
-// These limits apply to files that the user names, because it may be the wrong file.
+// These constants limit the size of files that the user names, in case the user names the wrong file.
 const (
 	MaxPublicKeyBytes = 64 << 10
 	MaxGenesisBytes   = 64 << 20

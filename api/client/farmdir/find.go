@@ -12,8 +12,8 @@ import (
 // FarmVariable is the environment variable that names a farm, as --farm does.
 const FarmVariable = "GAVEL_FARM"
 
-// Named returns how --farm, else $GAVEL_FARM, names a farm, or else ./farm if a farm is there. It
-// returns "" if none of them does.
+// Named returns the farm's directory or addresses. It uses the value of the --farm flag, or else $GAVEL_FARM, or else
+// ./farm if a farm is there. It returns "" if none of them names a farm.
 func Named(flag string) string {
 	if flag != "" {
 		return flag
@@ -27,8 +27,8 @@ func Named(flag string) string {
 	return ""
 }
 
-// Addresses returns the addresses in a text of one or more HOST:PORT with commas between them. For
-// a farm's directory it returns nil, also if the directory's name looks like an address.
+// Addresses parses a comma-separated list of HOST:PORT. It returns nil if text is not such a list, or if text is the
+// name of an existing directory.
 func Addresses(text string) (all []string) {
 	if _, err := os.Stat(text); err == nil {
 		return nil
@@ -44,7 +44,7 @@ func Addresses(text string) (all []string) {
 	return all
 }
 
-// NoneNamed is the error if nothing names a farm.
+// NoneNamed returns the error for a user who has not named any farm.
 func NoneNamed() error {
 	return refusal.Malformed("no farm is named, and ./farm holds none: set --farm or GAVEL_FARM to the farm's directory or to its address, such as farm.example:7300. `gavel up` starts a farm in ./farm, and `gavel login` saves an address for later commands")
 }

@@ -12,15 +12,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxRostersBytes is enough for build.MaxRosters of the largest rosters.
+// maxRostersBytes limits the size of the file of rosters (lists of coordinators). It is enough for build.MaxRosters
+// rosters of the largest size.
 const maxRostersBytes = 32 << 20
 
-// Rosters is the file in which clients remember the farm's changes of members. It is missing until
-// the first change.
+// Rosters returns the path of the file in which clients save the farm's membership changes. The file does not exist
+// until the first change.
 func (d Dir) Rosters() string { return filepath.Join(string(d), "rosters.bin") }
 
-// Remembered returns the changes of members in d.Rosters, unchecked. A file that cannot be read counts
-// as none, because every coordinator tells them again.
+// Remembered returns the membership changes that are saved in d.Rosters, without verifying them. It returns none if the
+// file cannot be read, because every coordinator can supply them again.
 func (d Dir) Remembered() (chain build.Rosters) {
 	raw, err := ReadFile(d.Rosters(), maxRostersBytes)
 	if err != nil || wire.Decode(raw, &chain) != nil {
@@ -29,8 +30,8 @@ func (d Dir) Remembered() (chain build.Rosters) {
 	return chain
 }
 
-// Follow sets up a connection that follows the farm's changes of members, and remembers them in d for
-// the next connection. If failed is not nil, it is told when they cannot be written.
+// Follow configures o so that the connection tracks the farm's membership changes, and saves them in d for the next
+// connection. If failed is not nil, it is called when they cannot be written.
 func (d Dir) Follow(o *api.Options, failed func(error)) {
 	o.Follow, o.Rosters = true, d.Remembered()
 	o.Recoveries = func() []build.ID { return recoveryids.Accepted(string(d)) }
@@ -49,8 +50,8 @@ func (d Dir) Follow(o *api.Options, failed func(error)) {
 	}
 }
 
-// Advise adds to the error of a connection that Follow has set up what to do if d remembers changes of
-// members that the farm has lost.
+// Advise adds advice to the error of a connection that Follow has configured. It does so if the error may come from
+// saved membership changes that the farm has lost, as after a restore from an older copy.
 func (d Dir) Advise(err error) error {
 	var amongOthers interface{ MetStranger() } // the error of several servers, of which one was a stranger
 	if !errors.Is(err, api.ErrStranger) && !errors.As(err, &amongOthers) || len(d.Remembered()) == 0 {

@@ -17,21 +17,26 @@ import (
 
 const (
 	bazelKind = "Bazel"
-	// bazelDownloads has the files for the repository cache, in the build's copy of the workspace.
+	// bazelDownloads is the directory, in the build's copy of the workspace, that holds the files for Bazel's repository
+	// cache.
 	bazelDownloads = ".downloads"
-	// anyAddress lets Bazel 7 take a download from the cache without a record of its addresses. Vendored modules count only if
-	// bazel vendor had the same flag.
+	// anyAddress is the flag that lets Bazel 7 use a cached download without a record of its URLs. Vendored modules are
+	// used only if bazel vendor ran with the same flag.
 	anyAddress = "--repo_env=BAZEL_HTTP_RULES_URLS_AS_DEFAULT_CANONICAL_ID=0"
-	// Bazel's server runs beside the compilers, and has several threads for each processor.
+	// bazelGiB and bazelPids are the memory and process limits of a Bazel job. They are high because Bazel's server runs
+	// beside the compilers, and has several threads for each processor.
 	bazelGiB, bazelPids = 4, "4096"
 )
 
 var workspaceFiles = []string{"WORKSPACE.bazel", "WORKSPACE", "MODULE.bazel"}
 
-// bazelScript takes the targets, the JVM's flag, further lines and the output directory. The empty flags undo a .bazelrc that names a farm.
-// A build without an image does not see
-// Debian's /etc/bazel, and Debian's launcher finds no program for a .bazelversion.
-// Bazel removes JAVA_TOOL_OPTIONS from its own environment, and its actions get only the variables that flags name.
+// bazelScript is the format of the script that builds a Bazel workspace. Its arguments are the targets, the JVM's
+// memory flag, additional lines and the output directory.
+//
+// The empty flags override a .bazelrc that names a farm. The lines for Debian's Bazel are needed because a build
+// without an image cannot see /etc/bazel, and Debian's launcher finds no program for a .bazelversion. The JVM's flag is
+// passed explicitly because Bazel removes JAVA_TOOL_OPTIONS from its own environment, and its actions get only the
+// variables that flags name.
 const bazelScript = `targets="%s"
 ram=%s # the memory limit of the job
 bazel="bazel --batch --nohome_rc --host_jvm_args=$ram --output_user_root=/tmp/bazel --output_base=/tmp/bazel/base"
@@ -55,8 +60,9 @@ cd /tmp/bazel/base/execroot/*/
 grep . /tmp/files | sort -u | xargs -d '\n' cp -RL -t "$out"
 `
 
-// builtInRules takes the names of languages. It replaces the repositories with their rules, which Bazel 4 would download
-// although it has the rules built in. Debian's packages of those repositories are too new for its Bazel 4.
+// builtInRules is the format of a script that replaces repositories such as rules_cc with local stubs. Its argument
+// lists the languages. Bazel 4 would otherwise download these repositories, although it has the rules built in.
+// Debian's packages of those repositories are too new for Debian's Bazel 4.
 const builtInRules = `[ ! -x /usr/bin/bazel-4 ] || for l in %s; do # it needs no download for these rules
   mkdir -p /tmp/rules_$l/$l && touch /tmp/rules_$l/WORKSPACE /tmp/rules_$l/$l/BUILD
   for rule in binary import library proto_library runtime test toolchain toolchain_suite; do
@@ -66,9 +72,12 @@ const builtInRules = `[ ! -x /usr/bin/bazel-4 ] || for l in %s; do # it needs no
 done
 `
 
-// vendoredForDebian takes the directory of the vendored modules. Bazel reads a vendored registry only through MODULE.bazel.lock, and
-// Debian's Bazel 7.7 can neither write nor read that file. So the directory becomes the registry. That changes the modules'
-// addresses, and only a pinned module is then not fetched again.
+// vendoredForDebian is the format of a script that makes vendored modules work with Debian's Bazel 7.7. Its argument is
+// the vendor directory.
+//
+// Bazel reads a vendored registry only through MODULE.bazel.lock, which Debian's Bazel can neither write nor read. So
+// the script uses the vendor directory as the registry. That changes the modules' addresses, so the script also pins
+// each module, to stop Bazel from fetching it again.
 const vendoredForDebian = `if [ -d /usr/share/bazel/embedded_tools -a -d %[1]s/_registries ]; then # Debian's Bazel cannot read MODULE.bazel.lock
   flags="$flags --lockfile_mode=off $(printf -- '--registry=file://%%s ' "$PWD"/%[1]s/_registries/*)"
   ls %[1]s | sed -n 's/^@\(.*\)[.]marker$/pin("@@\1")/p' >>%[1]s/VENDOR.bazel
@@ -77,14 +86,15 @@ fi
 
 var vendorDir = regexp.MustCompile(`--vendor_dir[= ](\w[\w./-]*)`)
 
-// workspace is what the files of a Bazel workspace download.
+// workspace collects the downloads that the files of a Bazel workspace declare.
 type workspace struct {
 	*tree
 	constants map[string]literal
 	read      map[string]bool // files
 	defined   map[string]bool // repositories
 	fetch     []string
-	// The job lacks these repositories and modules, and what the macros of these repositories download.
+	// unpinned and modules list the repositories and the modules that the job will lack. macros lists the repositories
+	// whose macros may download further files, which the job will lack too.
 	unpinned, modules, macros []string
 }
 
@@ -151,7 +161,7 @@ func (w *workspace) vendorCommand(targets string) string {
 	return "bazel vendor -c opt " + targets
 }
 
-// readFile reads a file, and those of the workspace that it loads.
+// readFile reads a Starlark file, and recursively the workspace's files that it loads.
 func (w *workspace) readFile(name string) {
 	if w.read[name] || len(w.read) >= maxStarlarkFiles {
 		return
@@ -165,7 +175,7 @@ func (w *workspace) readFile(name string) {
 				repository = c.plain[1].first()
 			}
 		}
-		if repository += c.named["module_name"].first(); !plain(repository) {
+		if repository += c.named["module_name"].first(); !isSafePath(repository) {
 			repository = "one of " + name
 		}
 		w.defined[repository] = true
@@ -173,7 +183,7 @@ func (w *workspace) readFile(name string) {
 		case slices.Contains([]string{"load", "include", "use_extension"}, rule) && len(c.plain) > 0:
 			w.load(name, c.plain[0].first())
 		case downloadRule.MatchString(rule):
-			w.download(repository, c.named)
+			w.addDownload(repository, c.named)
 		case checkoutRule.MatchString(rule):
 			w.unpinned = append(w.unpinned, fmt.Sprintf("%s (%s)", repository, rule))
 		case rule == "bazel_dep":
@@ -187,22 +197,24 @@ var (
 	checkoutRule = regexp.MustCompile(`(git_repository|git_override|go_repository|maven_install|maven_jar)$`)
 )
 
-// load follows a label in the file from.
+// load handles a label that the file `from` loads. It reads a file of this workspace, and records the name of any other
+// repository.
 func (w *workspace) load(from, label string) {
 	repository, file, absolute := strings.Cut(label, "//")
 	if !absolute {
 		repository, file = "", path.Dir(from)+"/"+label
 	}
 	file = path.Join(".", strings.ReplaceAll(file, ":", "/"))
-	if repository = strings.TrimLeft(repository, "@"); repository == "" && plain(file) {
+	if repository = strings.TrimLeft(repository, "@"); repository == "" && isSafePath(file) {
 		w.readFile(file)
-	} else if repository != "bazel_tools" && plain(repository) {
+	} else if repository != "bazel_tools" && isSafePath(repository) {
 		w.macros = append(w.macros, repository)
 	}
 }
 
-// download puts a file where Bazel's repository cache has it, or notes why it cannot.
-func (w *workspace) download(repository string, args map[string]literal) {
+// addDownload adds a repository's archive to the files that the job fetches into Bazel's repository cache. If that is not
+// possible, it records the reason.
+func (w *workspace) addDownload(repository string, args map[string]literal) {
 	sum := strings.ToLower(args["sha256"].first())
 	if encoded, ok := strings.CutPrefix(args["integrity"].first(), "sha256-"); ok {
 		raw, _ := base64.StdEncoding.DecodeString(encoded) // a part has the wrong length
@@ -229,7 +241,8 @@ func (w *workspace) download(repository string, args map[string]literal) {
 
 var sha256Hex, targetName = regexp.MustCompile(`^[0-9a-f]{64}$`), regexp.MustCompile(`^[\w.+/-]+$`)
 
-// bazelTargets returns the programs of the top package, or else its libraries, or else everything.
+// bazelTargets returns the targets to build: the binaries of the top package, or else its libraries, or else //... for
+// everything.
 func (t *tree) bazelTargets() string {
 	byKind := map[string][]string{}
 	readStarlark(t.text(t.first("BUILD.bazel", "BUILD")), map[string]literal{}, func(c call) {

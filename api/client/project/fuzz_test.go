@@ -70,7 +70,7 @@ func FuzzLook(f *testing.F) {
 			}
 		}
 		for _, out := range p.Outputs {
-			if !plain(out) {
+			if !isSafePath(out) {
 				t.Errorf("%s: the output %q", name, out)
 			}
 		}

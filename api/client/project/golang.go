@@ -23,7 +23,7 @@ type goPackage struct {
 	tested bool
 }
 
-// goProject is what the files of a Go module or workspace say.
+// goProject holds the modules and packages that were found in a Go module or workspace.
 type goProject struct {
 	*tree
 	modules   map[string]*modfile.File // by directory
@@ -48,7 +48,7 @@ func lookGo(t *tree, file string) *Project {
 			if _, other := g.modules[at]; at != dir && (other || t.isFile(path.Join(at, "go.mod"))) {
 				return false
 			}
-			g.read(at, entries)
+			g.addPackage(at, entries)
 			return true
 		})
 	}
@@ -57,7 +57,7 @@ func lookGo(t *tree, file string) *Project {
 		return nil
 	}
 	p := &Project{Tools: []Tool{tool("go", g.version)}}
-	g.dependencies(p)
+	g.setLocks(p)
 	if g.toolchain != nil && len(p.Locks) == 0 { // go would want to download that version; with packages, gavel sets this anyway
 		p.Env = append(p.Env, "GOTOOLCHAIN=local")
 	}
@@ -122,9 +122,9 @@ func (g *goProject) needs(version string) {
 	}
 }
 
-// read adds the package of a directory, if it has one for this system. The first file that belongs
-// to it says its name, so most files are not read.
-func (g *goProject) read(dir string, entries []fs.DirEntry) {
+// addPackage adds the Go package in dir, if it has files for Linux. The first such file gives the package's name, so most
+// files are not read.
+func (g *goProject) addPackage(dir string, entries []fs.DirEntry) {
 	p := goPackage{dir: dir}
 	for _, e := range entries {
 		name := e.Name()
@@ -133,7 +133,7 @@ func (g *goProject) read(dir string, entries []fs.DirEntry) {
 			continue
 		}
 		text, err := g.head(path.Join(dir, name), maxHeadBytes)
-		if err != nil || !built("linux", name, text) {
+		if err != nil || !isBuiltFor("linux", name, text) {
 			continue
 		}
 		if test {
@@ -147,8 +147,9 @@ func (g *goProject) read(dir string, entries []fs.DirEntry) {
 	}
 }
 
-// built reports whether a file belongs to a build for a system, by its name and its constraints.
-func built(os, name string, text []byte) bool {
+// isBuiltFor reports whether a Go file is compiled for the given operating system, according to its name and its build
+// constraints.
+func isBuiltFor(os, name string, text []byte) bool {
 	c := build.Default
 	c.GOOS, c.CgoEnabled = os, true
 	c.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(string(text))), nil }
@@ -156,8 +157,9 @@ func built(os, name string, text []byte) bool {
 	return ok && err == nil
 }
 
-// dependencies finds out which file names them. None are needed if they are vendored.
-func (g *goProject) dependencies(p *Project) {
+// setLocks sets p.Locks to the file that lists the module's dependencies. No lock file is needed if the
+// dependencies are vendored.
+func (g *goProject) setLocks(p *Project) {
 	if g.isFile("vendor/modules.txt") {
 		return
 	}
@@ -173,7 +175,7 @@ func (g *goProject) dependencies(p *Project) {
 	}
 }
 
-// isLocal reports whether a module lies in this directory.
+// isLocal reports whether a required module's source is inside the project.
 func (g *goProject) isLocal(dir, module string) bool {
 	for _, m := range g.modules {
 		if m.Module != nil && m.Module.Mod.Path == module {
@@ -183,18 +185,18 @@ func (g *goProject) isLocal(dir, module string) bool {
 	return slices.ContainsFunc(g.modules[dir].Replace, func(r *modfile.Replace) bool { return r.Old.Path == module && r.New.Version == "" })
 }
 
-// aside are directories whose programs are not what a module is for.
-var aside = []string{"example", "examples", "doc", "docs", "test", "tests", "tools", "tool", "script", "scripts", "hack", "internal", "build", "ci"}
+// auxiliaryDirs lists the directories, such as examples and tools, whose programs are not the main products of a module.
+var auxiliaryDirs = []string{"example", "examples", "doc", "docs", "test", "tests", "tools", "tool", "script", "scripts", "hack", "internal", "build", "ci"}
 
-// programs returns the packages that are compiled: the one at the top of a module, and those in
-// cmd. If there are none, and no library at the top either, it returns those of other directories.
+// programs returns the main packages to build: the package at the top of a module, and those in cmd. If there are none,
+// and the top is not a library either, it returns the main packages of other directories.
 func (g *goProject) programs() []goPackage {
 	var first, others []goPackage
 	library := false
 	for _, p := range g.packages { // a directory comes before those below it
-		below := g.below(p.dir)
+		below := g.relativeToModule(p.dir)
 		library = library || below == "." && p.name != "main"
-		if p.name != "main" || slices.ContainsFunc(purpose(p.dir), func(name string) bool { return slices.Contains(aside, name) }) {
+		if p.name != "main" || slices.ContainsFunc(purposeDirs(p.dir), func(name string) bool { return slices.Contains(auxiliaryDirs, name) }) {
 			continue
 		}
 		switch {
@@ -203,7 +205,7 @@ func (g *goProject) programs() []goPackage {
 		case below != "cmd" && !strings.HasPrefix(below, "cmd/"):
 			others = append(others, p)
 		case !slices.ContainsFunc(first, func(above goPackage) bool {
-			return g.below(above.dir) != "." && strings.HasPrefix(p.dir, above.dir+"/")
+			return g.relativeToModule(above.dir) != "." && strings.HasPrefix(p.dir, above.dir+"/")
 		}):
 			first = append(first, p) // below another program are its own tools
 		}
@@ -214,9 +216,9 @@ func (g *goProject) programs() []goPackage {
 	return others
 }
 
-// purpose returns the names in a directory's path that say what a program there is for. One in cmd
-// may itself have any name.
-func purpose(dir string) []string {
+// purposeDirs returns the elements of a directory's path that hint at the purpose of a program there. It omits cmd and the
+// element after it, because a program in cmd may have any name.
+func purposeDirs(dir string) []string {
 	names := strings.Split(dir, "/")
 	if at := slices.Index(names, "cmd"); at >= 0 {
 		return slices.Delete(names, at, min(at+2, len(names)))
@@ -224,8 +226,8 @@ func purpose(dir string) []string {
 	return names
 }
 
-// below returns a directory relative to that of its module.
-func (g *goProject) below(dir string) string {
+// relativeToModule returns dir relative to the directory of its module.
+func (g *goProject) relativeToModule(dir string) string {
 	for at := dir; at != "."; at = path.Dir(at) {
 		if _, ok := g.modules[at]; !ok {
 			continue
@@ -238,19 +240,20 @@ func (g *goProject) below(dir string) string {
 	return dir
 }
 
-// majorVersion matches the end of a module's path that is no part of its name.
+// majorVersion matches the major version suffix of a module's path, such as /v2, which is not part of the program's
+// name.
 var majorVersion = regexp.MustCompile(`([/.]v[0-9]+)$`)
 
-// nameOf returns the name of a package's program.
-func (g *goProject) nameOf(p goPackage) string {
+// programName returns the name of a package's program.
+func (g *goProject) programName(p goPackage) string {
 	if m := g.modules[p.dir]; m != nil && m.Module != nil {
 		return path.Base(majorVersion.ReplaceAllString(m.Module.Mod.Path, ""))
 	}
 	return path.Base(p.dir)
 }
 
-// arg returns how a package is named on go's command line.
-func arg(dir string) string {
+// packageArg returns the argument that names the package in dir on the go command's command line.
+func packageArg(dir string) string {
 	if dir == "." {
 		return "."
 	}
@@ -262,33 +265,33 @@ func (g *goProject) command(p *Project) {
 	names := map[string]bool{}
 	var left []string
 	programs = slices.DeleteFunc(programs, func(m goPackage) bool {
-		name := g.nameOf(m)
-		twice := names[name] || !plain(name) || !plain(path.Join("x", m.dir))
+		name := g.programName(m)
+		twice := names[name] || !isSafePath(name) || !isSafePath(path.Join("x", m.dir))
 		names[name] = true
 		if twice {
-			left = append(left, arg(m.dir))
+			left = append(left, packageArg(m.dir))
 		}
 		return twice
 	})
-	p.without(left)
+	p.noteOmitted(left)
 	switch len(programs) {
 	case 0:
-		g.library(p)
+		g.setLibraryCommand(p)
 	case 1:
-		out := g.free(g.nameOf(programs[0]))
-		p.Command = []string{"go", "build", "-trimpath", "-o", out, arg(programs[0].dir)}
+		out := g.freeOutputPath(g.programName(programs[0]))
+		p.Command = []string{"go", "build", "-trimpath", "-o", out, packageArg(programs[0].dir)}
 		p.Outputs = []string{out}
 	default:
 		out := g.freeDir("bin", "programs")
 		p.Command = []string{"go", "build", "-trimpath", "-o", out + "/"}
-		p.Command = append(p.Command, g.named(programs)...)
+		p.Command = append(p.Command, g.programArgs(programs)...)
 		p.Outputs = []string{out}
 	}
 }
 
-// named returns how programs are named on go's command line: each, or ./cmd/... if these are many
-// and there are no others.
-func (g *goProject) named(programs []goPackage) (args []string) {
+// programArgs returns the arguments that name the programs on the go command's command line. It returns ./cmd/... instead of
+// a long list if the programs are exactly those in cmd.
+func (g *goProject) programArgs(programs []goPackage) (args []string) {
 	inCmd := 0
 	for _, p := range g.packages {
 		if p.name == "main" && strings.HasPrefix(p.dir, "cmd/") {
@@ -296,7 +299,7 @@ func (g *goProject) named(programs []goPackage) (args []string) {
 		}
 	}
 	for _, p := range programs {
-		args = append(args, arg(p.dir))
+		args = append(args, packageArg(p.dir))
 	}
 	if len(args) > maxNamed && inCmd == len(args) && !slices.ContainsFunc(args, func(a string) bool { return !strings.HasPrefix(a, "./cmd/") }) {
 		return []string{"./cmd/..."}
@@ -304,16 +307,16 @@ func (g *goProject) named(programs []goPackage) (args []string) {
 	return args
 }
 
-// without adds a note about packages that are left out.
-func (p *Project) without(left []string) {
+// noteOmitted adds a note about packages that are omitted because another package has the same name.
+func (p *Project) noteOmitted(left []string) {
 	if len(left) > 0 {
 		p.Notes = append(p.Notes, "left out, because another package has the same name: "+words.Paths(left))
 	}
 }
 
-// free returns a path at which go can write a program: where a directory is, it would write into
-// that, and it refuses to replace a file that is no program.
-func (g *goProject) free(name string) string {
+// freeOutputPath returns a path to which go build can write a program. It avoids an existing directory, because go would write
+// into it. It also avoids an existing file that is not a program, because go refuses to replace such a file.
+func (g *goProject) freeOutputPath(name string) string {
 	for _, out := range []string{name, "bin/" + name} {
 		head, err := g.head(out, 4)
 		if !g.exists(out) || err == nil && string(head) == "\x7fELF" {
@@ -323,29 +326,30 @@ func (g *goProject) free(name string) string {
 	return name + ".out"
 }
 
-// freeDir returns the first of the names that the project does not have, so that the result has
-// nothing else in it.
+// freeDir returns the first of the names that does not exist in the project, so that an output directory of that name
+// contains only build results.
 func (t *tree) freeDir(names ...string) string {
 	i := slices.IndexFunc(names, func(name string) bool { return !t.exists(name) })
 	return names[max(0, i)]
 }
 
-// library has the tests of a module without programs compiled: that fails where the library does
-// not compile, and leaves the same files on every machine. Running them would not.
-func (g *goProject) library(p *Project) {
+// setLibraryCommand sets the command for a module without programs. The command compiles the module's tests, but does not run
+// them. That fails if the library does not compile, and produces the same files on every machine, which running the
+// tests would not.
+func (g *goProject) setLibraryCommand(p *Project) {
 	var tested, left []string
 	names := map[string]bool{}
 	all := len(g.modules) == 1 && g.modules["."] != nil // of a workspace, ./... matches nothing
 	for _, of := range g.packages {
-		name := g.nameOf(of)
+		name := g.programName(of)
 		switch {
 		case !of.tested:
 		case names[name]: // go refuses to write two tests of one name
 			all = false
-			left = append(left, arg(of.dir))
+			left = append(left, packageArg(of.dir))
 		default:
 			names[name] = true
-			tested = append(tested, arg(of.dir))
+			tested = append(tested, packageArg(of.dir))
 		}
 	}
 	if len(tested) == 0 {
@@ -354,7 +358,7 @@ func (g *goProject) library(p *Project) {
 		p.Notes = append(p.Notes, "this module has neither programs nor tests, so the command checks that it compiles. packages.txt then lists its packages")
 		return
 	}
-	p.without(left)
+	p.noteOmitted(left)
 	if all && len(tested) > 1 {
 		tested = []string{"./..."}
 	}

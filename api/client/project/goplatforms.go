@@ -10,14 +10,15 @@ import (
 // platform is a target of the go command. variant is the value of a variable such as GOARM, or "" for an architecture without one.
 type platform struct{ os, arch, variant string }
 
-// ports are the architectures of each system, as go tool dist list has them.
+// ports maps each operating system to its architectures, as go tool dist list prints them.
 var ports = map[string]string{
 	"aix": "ppc64", "android": "386 amd64 arm arm64", "darwin": "amd64 arm64", "dragonfly": "amd64", "freebsd": "386 amd64 arm arm64", "illumos": "amd64",
 	"ios": "arm64", "js": "wasm", "linux": "386 amd64 arm arm64 loong64 mips mips64 mips64le mipsle ppc64 ppc64le riscv64 s390x",
 	"netbsd": "386 amd64 arm arm64", "openbsd": "386 amd64 arm arm64 riscv64", "plan9": "386 amd64 arm", "solaris": "amd64", "wasip1": "wasm", "windows": "386 amd64 arm64",
 }
 
-// variant is the variable that chooses among the kinds of an architecture, with GoReleaser's default.
+// variant holds the environment variable that selects a sub-architecture, such as GOARM, and GoReleaser's default value
+// for it.
 type variant struct{ variable, usual string }
 
 var variants = map[string]variant{
@@ -26,7 +27,7 @@ var variants = map[string]variant{
 	"ppc64": {"GOPPC64", "power8"}, "ppc64le": {"GOPPC64", "power8"}, "riscv64": {"GORISCV64", "rva20u64"},
 }
 
-// firstClass are the targets that go_first_class stands for.
+// firstClass lists the targets that GoReleaser's go_first_class selects.
 var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
 
 var variantName = regexp.MustCompile(`^[a-z0-9.,]{0,30}$`)
@@ -35,7 +36,8 @@ func (p platform) exists() bool {
 	return slices.Contains(strings.Fields(ports[p.os]), p.arch) && variantName.MatchString(p.variant)
 }
 
-// variable returns the variable that the job must set to the variant, or "" if that is Go's default. Go's default for arm depends on the machine.
+// variable returns the name of the environment variable that the job must set to select p's variant. It returns "" if
+// the variant is Go's default. For arm the variable is always needed, because Go's default depends on the machine.
 func (p platform) variable() string {
 	if v := variants[p.arch]; p.arch == "arm" || p.variant != v.usual {
 		return v.variable
@@ -43,7 +45,7 @@ func (p platform) variable() string {
 	return ""
 }
 
-// extension returns the end of a program's name.
+// extension returns the file name extension of a program for the platform, such as ".exe".
 func (p platform) extension() string {
 	switch {
 	case p.arch == "wasm":
@@ -54,20 +56,20 @@ func (p platform) extension() string {
 	return ""
 }
 
-// platformLists are the keys of GoReleaser that choose platforms.
+// platformLists holds the keys of GoReleaser's settings that select platforms.
 type platformLists struct {
 	Goos, Goarch                                               textList
 	Go386, Goamd64, Goarm, Goarm64, Gomips, Goppc64, Goriscv64 textList
 }
 
-// variantLists returns the lists of variants by their variables.
+// variantLists returns the lists of sub-architectures, keyed by their environment variables, such as GOARM.
 func (l *platformLists) variantLists() map[string]textList {
 	return map[string]textList{
 		"GO386": l.Go386, "GOAMD64": l.Goamd64, "GOARM": l.Goarm, "GOARM64": l.Goarm64, "GOMIPS": l.Gomips, "GOMIPS64": l.Gomips, "GOPPC64": l.Goppc64, "GORISCV64": l.Goriscv64,
 	}
 }
 
-// all returns the combinations of the lists that Go has.
+// all returns every combination of the lists' values that Go supports.
 func (l *platformLists) all() (found []platform) {
 	for _, os := range sortedKeys(ports) {
 		for _, arch := range strings.Fields(ports[os]) {
@@ -82,7 +84,7 @@ func (l *platformLists) all() (found []platform) {
 	return found
 }
 
-// matches reports whether a platform has all values of an entry of ignore.
+// matches reports whether a platform matches l, which is an entry of GoReleaser's ignore list.
 func (l *platformLists) matches(p platform) bool {
 	allows := func(list textList, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
 	var named textList
@@ -93,7 +95,8 @@ func (l *platformLists) matches(p platform) bool {
 	return allows(l.Goos, p.os) && allows(l.Goarch, p.arch) && ofVariant
 }
 
-// platforms returns the platforms of a build. Go need not have those that the build lists as targets.
+// platforms returns the platforms of a build. Platforms from the build's explicit targets are returned even if Go does
+// not support them.
 func (b *goBuild) platforms() (found []platform) {
 	for _, target := range b.Targets {
 		targets := []string{target}
@@ -122,7 +125,8 @@ func comparePlatforms(a, b platform) int {
 	return cmp.Or(cmp.Compare(later(a.os, "linux"), later(b.os, "linux")), cmp.Compare(later(a.arch, "amd64"), later(b.arch, "amd64")), cmp.Compare(a.variant, b.variant))
 }
 
-// matrixOf returns the matrix of a job for some platforms, which all need the same variable for their variant.
+// matrixOf returns the job matrix that covers exactly the given platforms. All of them must use the same environment
+// variable for their variant.
 func matrixOf(platforms []platform) (matrix []Variable, exclude [][]string) {
 	matrix = []Variable{{Name: "os"}, {Name: "arch"}}
 	if platforms[0].variable() != "" {
@@ -153,7 +157,8 @@ func matrixOf(platforms []platform) (matrix []Variable, exclude [][]string) {
 	return matrix, exclude
 }
 
-// casePattern returns the pattern of a shell's case that matches "$GOOS/$GOARCH/VARIANT" of some platforms, and of no other among all.
+// casePattern returns a shell case pattern for the word "$GOOS/$GOARCH/VARIANT". It matches the platforms in `some`,
+// and no other platform in `all`.
 func casePattern(some, all []platform) string {
 	var patterns []string
 	for _, p := range some {

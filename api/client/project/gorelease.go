@@ -21,17 +21,18 @@ type translation struct {
 	data   templateData
 }
 
-// release returns the jobs for the project's GoReleaser settings, or for the usual ones.
+// release returns the release jobs for the project's GoReleaser settings, or for default settings if the project has
+// none.
 func (g *goProject) release(p *Project) *Release {
 	x := &translation{goProject: g, Release: &Release{Tools: withTools(p.Tools, "git")}, file: g.first(goreleaserFiles...), out: g.releaseDir(p)}
 	if x.file != "" {
 		x.readConfig()
 	}
 	if x.config == nil {
-		x.config = x.usualConfig()
+		x.config = x.defaultConfig()
 	}
 	x.data = templateData{project: cmp.Or(x.config.ProjectName, g.projectName()), module: g.modulePath()}
-	x.packageJobs(x.followedBuilds())
+	x.packageJobs(x.supportedBuilds())
 	if x.config.Source.Enabled || len(x.Jobs) == 0 {
 		x.sourceJob()
 	}
@@ -52,8 +53,8 @@ func (x *translation) note(format string, args ...any) {
 	}
 }
 
-// leave notes a part of the settings that the jobs lack.
-func (x *translation) leave(format string, args ...any) {
+// noteOmitted adds a note about a part of GoReleaser's settings that the jobs omit.
+func (x *translation) noteOmitted(format string, args ...any) {
 	x.note("the jobs leave out "+format, args...)
 }
 
@@ -69,8 +70,8 @@ func (x *translation) readConfig() {
 	}
 	x.config = c
 	x.note("the jobs of the release follow %s as it is now. Gavel does not read that file again", x.file)
-	if keys := c.unfollowed(); len(keys) > 0 {
-		x.leave("these settings: %s", strings.Join(keys, ", "))
+	if keys := c.unsupportedKeys(); len(keys) > 0 {
+		x.noteOmitted("these settings: %s", strings.Join(keys, ", "))
 	}
 	if c.ProjectName == "" {
 		x.note("the files are named after the module, %s. GoReleaser takes the repository's name: if that is another, set project_name", x.projectName())
@@ -94,28 +95,28 @@ func (g *goProject) modulePath() string {
 // projectName returns the name of the module, or else of its first program.
 func (g *goProject) projectName() string {
 	for _, p := range append([]goPackage{{dir: "."}}, g.programs()...) {
-		if name := g.nameOf(p); fileName.MatchString(name) {
+		if name := g.programName(p); fileName.MatchString(name) {
 			return name
 		}
 	}
 	return "project"
 }
 
-// followedBuilds returns the builds that go build can make, with their defaults.
-func (x *translation) followedBuilds() (builds []*goBuild) {
+// supportedBuilds returns those of GoReleaser's builds that go build can make, with their defaults filled in.
+func (x *translation) supportedBuilds() (builds []*goBuild) {
 	for _, b := range x.config.Builds {
 		b.ID = cmp.Or(b.ID, x.data.project)
 		b.Dir = path.Clean(b.Dir)
 		switch {
 		case b.Skip == "true":
 		case cmp.Or(b.Builder, "go") != "go":
-			x.leave("the build %.100q, because it is not one of Go", b.ID)
+			x.noteOmitted("the build %.100q, because it is not one of Go", b.ID)
 		case strings.HasPrefix(b.Flags.Buildmode, "c-"):
-			x.leave("the build %.100q, because it makes a library for C", b.ID)
-		case b.Dir != "." && (!plain(b.Dir) || x.isFile(path.Join(b.Dir, "go.mod")) && x.modules[b.Dir] == nil):
-			x.leave("the build %.100q, because its dir is another module", b.ID)
+			x.noteOmitted("the build %.100q, because it makes a library for C", b.ID)
+		case b.Dir != "." && (!isSafePath(b.Dir) || x.isFile(path.Join(b.Dir, "go.mod")) && x.modules[b.Dir] == nil):
+			x.noteOmitted("the build %.100q, because its dir is another module", b.ID)
 		case b.Main == "" && !slices.ContainsFunc(x.packages, func(p goPackage) bool { return p.dir == b.Dir && p.name == "main" }):
-			x.leave("the build %.100q, because it names no program", b.ID)
+			x.noteOmitted("the build %.100q, because it names no program", b.ID)
 		default:
 			builds = append(builds, &b)
 		}
@@ -123,7 +124,7 @@ func (x *translation) followedBuilds() (builds []*goBuild) {
 	return builds
 }
 
-// group is one job: the platforms that have the same script, but for the names of their files.
+// group is a set of platforms that share one job, because their scripts differ only in the names of their files.
 type group struct {
 	script    *platformScript
 	platforms []platform
@@ -136,14 +137,14 @@ func (x *translation) packageJobs(builds []*goBuild) {
 	for _, b := range builds {
 		for _, p := range b.platforms() {
 			if !p.exists() {
-				x.leave("the target %.100q, because Go has no such platform", p.os+"_"+p.arch)
+				x.noteOmitted("the target %.100q, because Go has no such platform", p.os+"_"+p.arch)
 			} else if !slices.Contains(of[p], b) {
 				of[p] = append(of[p], b)
 			}
 		}
 	}
 	if len(of) > maxGoPlatforms {
-		x.leave("the programs, because they have more than %d platforms", maxGoPlatforms)
+		x.noteOmitted("the programs, because they have more than %d platforms", maxGoPlatforms)
 		return
 	}
 	var groups []*group
@@ -193,7 +194,8 @@ func (x *translation) jobOf(g *group) Job {
 	return j
 }
 
-// jobName names a further job after what its platforms share, as in package-windows.
+// jobName returns an unused name for a packaging job. Jobs after the first are named after the system or architecture
+// that their platforms share, as in package-windows.
 func (x *translation) jobName(matrix []Variable) string {
 	names := []string{packageJob}
 	for _, v := range slices.Backward(matrix[:2]) {
@@ -209,7 +211,8 @@ func (x *translation) jobName(matrix []Variable) string {
 	return fmt.Sprint(packageJob, "-", len(x.Jobs)+1)
 }
 
-// nameLines returns the lines that set the names of the files. subject is the word that tells the platforms apart.
+// nameLines returns the shell lines that set the variables with the output files' names. subject is the shell word on
+// which a case statement selects the platform.
 func (g *group) nameLines(subject string) []string {
 	var order []string
 	platforms := map[string][]platform{} // by the line that sets their names
@@ -245,7 +248,7 @@ func (x *translation) sourceJob() {
 	}
 	format := cmp.Or(source.Format, "tar.gz")
 	if !slices.Contains([]string{"tar", "tar.gz", "tgz", "zip"}, format) {
-		x.leave("the format %.100q of the source archive", format)
+		x.noteOmitted("the format %.100q of the source archive", format)
 		format = "tar.gz"
 	}
 	dir := x.out + "/" + sourceJob
@@ -256,22 +259,22 @@ func (x *translation) sourceJob() {
 	x.Jobs = append(x.Jobs, sourceArchiveJob(x.out, append(prologue(command), "mkdir -p "+dir, command+" HEAD")...))
 }
 
-// fillOrLeave returns the text of a template, or "" with a note.
+// fillOrLeave expands a template of GoReleaser's settings. If that fails, it adds a note and returns "".
 func (x *translation) fillOrLeave(d templateData, text string) string {
 	filled, err := d.fill(text)
 	if err != nil {
-		x.leave("%.200q, because %v", text, err)
+		x.noteOmitted("%.200q, because %v", text, err)
 	} else if strings.Contains(text, ".Date") || strings.Contains(text, ".Timestamp") {
 		x.note("the jobs take the commit's date for .Date and .Timestamp, because the day of the build would change the result. GoReleaser does the same with .CommitDate")
 	}
 	return filled
 }
 
-// fileNameOf returns the name that a template gives, or else the usual one.
+// fileNameOf expands a template for a file name. If that gives no valid name, it expands the default template `usual`.
 func (x *translation) fileNameOf(d templateData, text, usual string) string {
 	name := x.fillOrLeave(d, text)
 	if name != "" && (!isLocalPath(name) || strings.Contains(name, "/")) {
-		x.leave("%.200q, because that is not the name of a file", text)
+		x.noteOmitted("%.200q, because that is not the name of a file", text)
 		name = ""
 	}
 	if name == "" {

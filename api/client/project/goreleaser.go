@@ -9,11 +9,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// goreleaserFiles are the places of GoReleaser's settings, in the order in which it tries them.
+// goreleaserFiles lists the paths of GoReleaser's settings file, in the order in which GoReleaser tries them.
 var goreleaserFiles = []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
 
-// goreleaser is what gavel follows of those settings, in the spellings of versions 1 and 2. Each Rest has the other keys.
-// Source: https://goreleaser.com/customization/
+// goreleaser holds the GoReleaser settings that gavel supports, in the spellings of versions 1 and 2. Each field Rest
+// collects the unsupported keys. Source: https://goreleaser.com/customization/
 type goreleaser struct {
 	ProjectName string `yaml:"project_name"`
 	Env         []string
@@ -35,7 +35,7 @@ type goreleaser struct {
 	Rest map[string]any `yaml:",inline"`
 }
 
-// goBuild is one program, for several platforms.
+// goBuild is an entry of GoReleaser's builds: one program, built for several platforms.
 type goBuild struct {
 	ID, Dir, Main, Binary, Builder, Skip string
 	Platforms                            platformLists `yaml:",inline"`
@@ -56,7 +56,7 @@ type goFlags struct {
 	Buildmode                  string
 }
 
-// goArchive packs the programs of one platform.
+// goArchive is an entry of GoReleaser's archives, which says how the programs of each platform are packed.
 type goArchive struct {
 	IDs, Builds     []string
 	NameTemplate    string `yaml:"name_template"`
@@ -76,13 +76,13 @@ type formatOverride struct {
 	Format, Formats textList
 }
 
-// archivedFile is a pattern of further files in an archive.
+// archivedFile selects additional files for an archive, by a glob pattern.
 type archivedFile struct {
 	Src, Dst    string
 	StripParent bool `yaml:"strip_parent"`
 }
 
-// UnmarshalYAML also takes a pattern alone.
+// UnmarshalYAML implements yaml.Unmarshaler. It accepts a mapping, or a single string with the pattern.
 func (f *archivedFile) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
 		return n.Decode(&f.Src)
@@ -91,7 +91,7 @@ func (f *archivedFile) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*fields)(f))
 }
 
-// textList is a list of texts, or one text.
+// textList is a list of strings that YAML may also give as a single string.
 type textList []string
 
 // UnmarshalYAML implements yaml.Unmarshaler.
@@ -103,7 +103,7 @@ func (l *textList) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*[]string)(l))
 }
 
-// wordList is a list of texts, or a text with blanks between them.
+// wordList is a list of strings that YAML may also give as one space-separated string.
 type wordList []string
 
 // UnmarshalYAML implements yaml.Unmarshaler.
@@ -115,13 +115,14 @@ func (l *wordList) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*[]string)(l))
 }
 
-// harmlessKeys change no published file. A release's SHA256SUMS takes the place of checksum, and its archives have fixed times and owners.
+// harmlessKeys lists the GoReleaser keys that can be ignored without a note, because they change no published file. For
+// example, a release's SHA256SUMS replaces the key checksum, and its archives always have fixed times and owners.
 var harmlessKeys = []string{
 	"version", "dist", "changelog", "snapshot", "checksum", "git", "announce", "milestones", "metadata", "report_sizes", "retry", "force_token", "env_files",
 	"github_urls", "gitlab_urls", "gitea_urls", "id", "mod_timestamp", "no_unique_dist_dir", "no_main_check", "builds_info", "allow_different_binary_count", "rlcp",
 }
 
-// readGoreleaser reads the settings, and moves the older spellings to the newer ones.
+// readGoreleaser reads GoReleaser's settings, and converts older key names to the newer ones.
 func readGoreleaser(t *tree, file string) (*goreleaser, error) {
 	alone, c := &tree{files: t.files}, &goreleaser{} // an error in this file does not stop the developer's build
 	text := alone.text(file)
@@ -141,8 +142,8 @@ func readGoreleaser(t *tree, file string) (*goreleaser, error) {
 	return c, nil
 }
 
-// unfollowed returns the keys that the jobs do not follow, such as nfpms and builds.hooks.
-func (c *goreleaser) unfollowed() (keys []string) {
+// unsupportedKeys returns the keys of the settings that the jobs ignore, such as nfpms and builds.hooks.
+func (c *goreleaser) unsupportedKeys() (keys []string) {
 	add := func(prefix string, rest map[string]any) {
 		for key := range rest {
 			if !slices.Contains(harmlessKeys, key) && fileName.MatchString(key) {
@@ -165,7 +166,7 @@ func (c *goreleaser) unfollowed() (keys []string) {
 	return slices.Compact(keys)
 }
 
-// GoReleaser's defaults.
+// These are GoReleaser's default templates for linker flags and file names.
 const (
 	defaultLdflags    = "-s -w -X main.version={{.Version}} -X main.commit={{.Commit}} -X main.date={{.Date}} -X main.builtBy=goreleaser"
 	defaultNameEnd    = `_{{.Version}}_{{.Os}}_{{.Arch}}{{with .Arm}}v{{.}}{{end}}{{with .Mips}}_{{.}}{{end}}{{if ne .Amd64 "v1"}}{{.Amd64}}{{end}}`
@@ -193,13 +194,13 @@ func (a *goArchive) defaultName() string {
 	return "{{.ProjectName}}" + defaultNameEnd
 }
 
-// packs reports whether the archive has the program of a build.
+// packs reports whether the archive includes the program of build b.
 func (a *goArchive) packs(b *goBuild) bool {
 	ids := slices.Concat(a.IDs, a.Builds)
 	return !a.Meta && (len(ids) == 0 || slices.Contains(ids, b.ID))
 }
 
-// flagsFor returns the flags of the build, with those of a platform's override.
+// flagsFor returns the build's flags for a platform, with that platform's overrides applied.
 func (b *goBuild) flagsFor(p platform) goFlags {
 	for _, o := range b.Overrides {
 		if !slices.Contains(o.Platform.all(), p) {
@@ -218,7 +219,7 @@ func (b *goBuild) flagsFor(p platform) goFlags {
 	return b.Flags
 }
 
-// listOr returns list, or otherwise if that is empty.
+// listOr returns list, or `otherwise` if list is empty.
 func listOr[L ~[]E, E any](list, otherwise L) L {
 	if len(list) > 0 {
 		return list

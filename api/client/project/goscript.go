@@ -13,8 +13,8 @@ import (
 	"gavel/verify/diff"
 )
 
-// platformScript is what a job does for one platform. It builds all programs before it writes into the project's directory,
-// because Go would note in later programs that the checkout is modified.
+// platformScript holds the commands that a job runs for one platform. They build all programs before they write into
+// the project's directory, because Go would otherwise stamp later programs as built from a modified checkout.
 type platformScript struct {
 	names        []string // of the files, without their formats. The script has them in variables.
 	builds, pack []string
@@ -26,7 +26,7 @@ func (s *platformScript) commands() []string {
 
 func nameVariable(i int) string { return numbered("name", i) }
 
-// numbered returns name for the first of several things, and name2 for the second.
+// numbered returns name for i = 0, and name with the suffix 2, 3 and so on for later values of i.
 func numbered(name string, i int) string {
 	if i == 0 {
 		return name
@@ -34,7 +34,8 @@ func numbered(name string, i int) string {
 	return fmt.Sprint(name, i+1)
 }
 
-// addName returns the mark of the variable that has a new name.
+// addName adds a file name to the script, and returns the placeholder (see mark) for the shell variable that holds the
+// name.
 func (s *platformScript) addName(name string) string {
 	s.names = append(s.names, name)
 	return mark(nameVariable(len(s.names) - 1))
@@ -45,7 +46,8 @@ var packers = map[string]string{
 	"tar": diff.SteadyTar, "tar.gz": tarGzAlike, "tgz": tarGzAlike, "tar.xz": diff.SteadyTar + " -I 'xz -T1'", "txz": diff.SteadyTar + " -I 'xz -T1'",
 }
 
-// zipLines take the file. Go's official image has git, and no zip.
+// zipLines is the format of the shell lines that pack the working directory into a zip. Its argument is the zip's path.
+// The lines use git, because Go's official image has git but no zip program.
 const zipLines = `  # git writes a zip with the commit's time.
   export GIT_AUTHOR_DATE="@$SOURCE_DATE_EPOCH +0000" GIT_COMMITTER_DATE="@$SOURCE_DATE_EPOCH +0000"
   git init -q; git add -f .; git -c user.name=gavel -c user.email= commit -qm zip
@@ -56,19 +58,19 @@ func (x *translation) scriptFor(p platform, builds []*goBuild) *platformScript {
 	d.platform = p
 	for i, a := range listOr(x.config.Archives, []goArchive{{}}) {
 		if a.Meta {
-			x.leave("the archives without programs")
+			x.noteOmitted("the archives without programs")
 		}
 		packed := slices.DeleteFunc(slices.Clone(builds), func(b *goBuild) bool { return !a.packs(b) })
 		formats := slices.DeleteFunc(slices.Clone(a.formats(p.os)), func(format string) bool { return format == "none" })
 		if len(packed) > 0 && len(formats) > 0 {
-			x.archive(s, d, &a, packed, formats, numbered("/tmp/pack", i))
+			x.addArchive(s, d, &a, packed, formats, numbered("/tmp/pack", i))
 		}
 	}
 	return s
 }
 
-// archive adds the lines that build some programs in dir, and pack them.
-func (x *translation) archive(s *platformScript, d templateData, a *goArchive, builds []*goBuild, formats []string, dir string) {
+// addArchive adds to s the commands that build the given programs into dir and pack them.
+func (x *translation) addArchive(s *platformScript, d templateData, a *goArchive, builds []*goBuild, formats []string, dir string) {
 	named := d
 	named.replacements, named.env = a.Replacements, x.variables(d, nil)
 	named.binary = x.binaryOf(d, builds[0])
@@ -95,7 +97,7 @@ func (x *translation) archive(s *platformScript, d templateData, a *goArchive, b
 		case several:
 			s.addName("programs")
 			s.pack = append(s.pack, fmt.Sprintf(`for program in %s*; do cp "$program" "$out/$GOOS-$GOARCH-${program##*/}"; done`, shellWord(program)))
-			x.leave("the names of the programs of %.100q", b.Main)
+			x.noteOmitted("the names of the programs of %.100q", b.Main)
 		default:
 			loose := s.addName(x.fileNameOf(named, a.NameTemplate, a.defaultName()))
 			s.pack = append(s.pack, fmt.Sprintf("cp %s %s", shellWord(program), shellWord(mark("out")+"/"+loose+d.extension())))
@@ -114,7 +116,7 @@ func (x *translation) archive(s *platformScript, d templateData, a *goArchive, b
 
 func (x *translation) packLine(dir, name, format string) string {
 	if packers[format] == "" && format != "zip" {
-		x.leave("the format %.100q, and write tar.gz in its place", format)
+		x.noteOmitted("the format %.100q, and write tar.gz in its place", format)
 		format = "tar.gz"
 	}
 	if strings.HasSuffix(format, "xz") {
@@ -137,7 +139,7 @@ func (x *translation) binaryOf(d templateData, b *goBuild) string {
 	return "program"
 }
 
-// wrapOf returns the directory that has all files of an archive, or "".
+// wrapOf returns the top directory that contains all files of an archive (wrap_in_directory), or "".
 func (x *translation) wrapOf(d templateData, a *goArchive, name string) string {
 	if a.Wrap == "true" {
 		return name
@@ -148,12 +150,13 @@ func (x *translation) wrapOf(d templateData, a *goArchive, name string) string {
 	return ""
 }
 
-// ownVariables, as those of variants, are set by the job, or by gavel for the modules that it brings.
+// ownVariables lists the environment variables that GoReleaser's settings may not set, because the job sets them, or
+// gavel sets them for the downloaded modules. The same applies to the variables for variants, such as GOARM.
 var ownVariables = []string{"GOOS", "GOARCH", "GOPROXY", "GOSUMDB", "GONOPROXY", "GONOSUMDB", "GOPRIVATE", "GOTOOLCHAIN"}
 
 var variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 
-// variables returns the variables of the settings, and then those of a build.
+// variables returns the environment variables from GoReleaser's top-level settings, overridden by those of one build.
 func (x *translation) variables(d templateData, ofBuild []string) map[string]string {
 	d.env = map[string]string{}
 	for _, text := range slices.Concat(x.config.Env, ofBuild) {
@@ -206,7 +209,7 @@ func (x *translation) goBuildLine(d templateData, b *goBuild, program string) st
 	option("-asmflags", filled(f.Asmflags)...)
 	option("-gcflags", filled(f.Gcflags)...)
 	option("-tags", strings.Join(filled(f.Tags), ","))
-	option("-ldflags", strings.Join(filled(followable(d, listOr(f.Ldflags, textList{defaultLdflags}))), " "))
+	option("-ldflags", strings.Join(filled(splitFailingLdflags(d, listOr(f.Ldflags, textList{defaultLdflags}))), " "))
 	option("-buildmode", f.Buildmode)
 	line = append(line, "-o", shellWord(program), shellWord(cmp.Or(x.fillOrLeave(d, b.Main), ".")))
 	if b.Dir != "." {
@@ -215,8 +218,9 @@ func (x *translation) goBuildLine(d templateData, b *goBuild, program string) st
 	return strings.Join(line, " ")
 }
 
-// followable splits each list of ldflags that cannot be filled in, so that only the flag at fault is left out.
-func followable(d templateData, ldflags []string) (parts []string) {
+// splitFailingLdflags splits each ldflags string whose template cannot be expanded into single flags, so that only the flag at
+// fault is omitted.
+func splitFailingLdflags(d templateData, ldflags []string) (parts []string) {
 	for _, text := range ldflags {
 		if _, err := d.fill(text); err == nil {
 			parts = append(parts, text)
@@ -227,7 +231,7 @@ func followable(d templateData, ldflags []string) (parts []string) {
 	return parts
 }
 
-// shellPattern matches a pattern of files that a shell reads as GoReleaser does.
+// shellPattern matches the glob patterns that a shell expands in the same way as GoReleaser.
 var shellPattern = regexp.MustCompile(`^[\w.+*?[][\w.+*?/[\]-]*$`)
 
 // copyLines returns the commands that copy an archive's further files into dir.
@@ -244,7 +248,7 @@ func (x *translation) copyLines(d templateData, a *goArchive, dir string) (comma
 		switch {
 		case source == "":
 		case !strings.HasPrefix(to+"/", dir+"/"):
-			x.leave("the file %.100q, because its dst lies outside the archive", f.Src)
+			x.noteOmitted("the file %.100q, because its dst lies outside the archive", f.Src)
 		case f.StripParent:
 			commands = append(commands, fmt.Sprintf("mkdir -p %s && find %s -type f -exec cp -t %[1]s {} +", shellWord(to), source))
 		case f.Dst == "":
@@ -261,23 +265,24 @@ func (x *translation) copyLines(d templateData, a *goArchive, dir string) (comma
 	return commands
 }
 
-// sourceOf returns a pattern of files as a word of the script, or "" if it matches nothing. single says that it is one path.
+// sourceOf converts a glob pattern to a shell word, or returns "" if the pattern matches no file. single is true if the
+// pattern is one literal path.
 func (x *translation) sourceOf(pattern string) (word string, single bool) {
 	clean := path.Clean(pattern)
 	for _, everything := range []string{"/**/*", "/**"} {
 		clean = strings.TrimSuffix(clean, everything)
 	}
 	matches, _ := fs.Glob(x.files, clean) // a malformed pattern matches nothing
-	single = plain(clean) && x.exists(clean)
+	single = isSafePath(clean) && x.exists(clean)
 	if single {
 		matches = []string{clean}
 	}
 	switch {
 	case pattern == "", pattern == "none*": // GoReleaser's manual has this pattern for an archive without further files
 	case !single && (!shellPattern.MatchString(clean) || strings.Contains(clean, "**")):
-		x.leave("the files %.100q, because a shell has no such pattern. Add them to the jobs", pattern)
+		x.noteOmitted("the files %.100q, because a shell has no such pattern. Add them to the jobs", pattern)
 	case !slices.ContainsFunc(matches, x.isCommittable):
-		x.leave("the files %.100q, because the project has none that git does not ignore. If a hook makes them, add its command to the jobs", pattern)
+		x.noteOmitted("the files %.100q, because the project has none that git does not ignore. If a hook makes them, add its command to the jobs", pattern)
 	case single:
 		return shellWord(clean), true
 	default:

@@ -22,7 +22,7 @@ func mark(variable string) string { return markStart + variable + markEnd }
 
 var marks = regexp.MustCompile(markStart + `(\w+)` + markEnd)
 
-// lateValue is a value that only the build knows.
+// lateValue is a template value, such as the version, that is known only when the build runs.
 type lateValue struct {
 	variable string
 	line     string   // that sets the variable; it may use earlier ones
@@ -43,7 +43,7 @@ var lateValues = []lateValue{
 	{"SOURCE_DATE_EPOCH", "", []string{"CommitTimestamp", "Timestamp"}, [2]string{"1767323045", "1826025255"}},
 }
 
-// prologue returns the lines that set the late values which a script uses.
+// prologue returns the shell lines that define the build-time variables (see lateValue) that a script uses.
 func prologue(script string) (set []string) {
 	for _, v := range slices.Backward(lateValues) {
 		if v.line != "" && regexp.MustCompile(`\$\{?`+v.variable+`\b`).MatchString(script) {
@@ -54,7 +54,8 @@ func prologue(script string) (set []string) {
 	return set
 }
 
-// templateData is what a template can ask for, but for the late values.
+// templateData holds the values that GoReleaser's templates can use, except those that are known only at build time
+// (see lateValue).
 type templateData struct {
 	project, module, binary string
 	platform
@@ -62,10 +63,11 @@ type templateData struct {
 	env          map[string]string
 }
 
-// variantFields are the fields of a template that have a variant, by its variable.
+// variantFields maps the environment variable of each variant, such as GOARM, to the template field with its value.
 var variantFields = map[string]string{"GO386": "I386", "GOAMD64": "Amd64", "GOARM": "Arm", "GOARM64": "Arm64", "GOMIPS": "Mips", "GOMIPS64": "Mips", "GOPPC64": "Ppc64", "GORISCV64": "Riscv64"}
 
-// fields returns the template's fields. late replaces the marks in a value.
+// fields returns the values of the template's fields. `late` is applied to each value that may contain placeholders for
+// build-time values.
 func (d templateData) fields(late func(string) string) map[string]any {
 	env := maps.Clone(d.env)
 	for name, value := range env {
@@ -111,8 +113,8 @@ var templateFunctions = template.FuncMap{
 	},
 }
 
-// isBounded reports whether a part of a template ends soon, and makes no long text. It has no loop, no other template and no variable, and
-// calls none of the built-in functions that format.
+// isBounded reports whether a template node is sure to finish quickly and produce only short text. Such a node has no
+// loop, includes no other template, declares no variable, and calls none of the built-in formatting functions.
 func isBounded(node parse.Node) bool {
 	all := func(nodes ...parse.Node) bool {
 		return !slices.ContainsFunc(nodes, func(n parse.Node) bool { return !isBounded(n) })
@@ -138,7 +140,8 @@ func isBounded(node parse.Node) bool {
 
 var errTemplate = errors.New("gavel cannot follow the template")
 
-// fill returns the text of a template, with marks. It fails if the template computes with a late value, as incpatch would.
+// fill expands a template, with a placeholder (see mark) for each value that is known only at build time. It fails if
+// the template computes with such a value, as incpatch would.
 func (d templateData) fill(text string) (string, error) {
 	if text == "" {
 		return "", nil
@@ -170,7 +173,7 @@ func (d templateData) fill(text string) (string, error) {
 	return marked, nil
 }
 
-// sampler replaces each mark by one of its samples.
+// sampler returns a Replacer that replaces the placeholder of each build-time value by that value's sample number i.
 func sampler(i int) *strings.Replacer {
 	var pairs []string
 	for _, v := range lateValues {
@@ -181,7 +184,8 @@ func sampler(i int) *strings.Replacer {
 
 var nameWords = regexp.MustCompile(`[A-Za-z0-9]+`)
 
-// withPlatformMarks replaces the words that name the platform, so that one script serves several platforms.
+// withPlatformMarks replaces the words in text that name the platform by placeholders for shell variables, so that one
+// script serves several platforms.
 func (p platform) withPlatformMarks(text string) string {
 	return nameWords.ReplaceAllStringFunc(text, func(word string) string {
 		switch {
@@ -196,7 +200,7 @@ func (p platform) withPlatformMarks(text string) string {
 	})
 }
 
-// shellWord returns a text as one word of a script, with a variable for each mark.
+// shellWord quotes text as one shell word, and turns each placeholder (see mark) into a reference to its variable.
 func shellWord(text string) string {
 	if !marks.MatchString(text) {
 		return Line([]string{text})
@@ -218,5 +222,6 @@ func shellWord(text string) string {
 	}
 }
 
-// isLocalPath reports whether a text with marks is a path below a directory.
-func isLocalPath(text string) bool { return plain(marks.ReplaceAllString(text, "x")) }
+// isLocalPath reports whether text, which may contain placeholders, is a valid relative path that stays inside its
+// directory.
+func isLocalPath(text string) bool { return isSafePath(marks.ReplaceAllString(text, "x")) }

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// usualConfig returns the settings for a project that has none: its programs for the common platforms, in archives.
-func (x *translation) usualConfig() *goreleaser {
+// defaultConfig returns GoReleaser settings for a project that has none. They build its programs for the common
+// platforms, and pack them in archives.
+func (x *translation) defaultConfig() *goreleaser {
 	c := &goreleaser{Archives: make([]goArchive, 1)}
 	c.Archives[0].FormatOverrides = []formatOverride{{Goos: "windows", Formats: textList{"zip"}}}
 	lists, env := platformLists{Goos: textList{"linux", "darwin", "windows"}, Goarch: textList{"amd64", "arm64"}}, []string{"CGO_ENABLED=0"}
@@ -32,7 +33,7 @@ func (x *translation) usualConfig() *goreleaser {
 		x.note("a release has the programs for %s. Remove those from the matrix that the project does not support", strings.Join(lists.Goos, ", "))
 	}
 	for _, p := range programs[:min(len(programs), maxGoBuilds)] {
-		name := x.nameOf(p)
+		name := x.programName(p)
 		if !fileName.MatchString(name) || slices.ContainsFunc(c.Builds, func(b goBuild) bool { return b.Binary == name }) {
 			continue
 		}
@@ -40,7 +41,7 @@ func (x *translation) usualConfig() *goreleaser {
 		if variable := x.versionVariable(p.dir); variable != "" {
 			ldflags += " -X main." + variable + "={{.Version}}"
 		}
-		c.Builds = append(c.Builds, goBuild{Binary: name, Main: arg(p.dir), Platforms: lists, Flags: goFlags{Env: env, Flags: wordList{"-trimpath"}, Ldflags: textList{ldflags}}})
+		c.Builds = append(c.Builds, goBuild{Binary: name, Main: packageArg(p.dir), Platforms: lists, Flags: goFlags{Env: env, Flags: wordList{"-trimpath"}, Ldflags: textList{ldflags}}})
 	}
 	return c
 }
@@ -54,14 +55,15 @@ func (g *goProject) requires(module string) bool {
 	return false
 }
 
-// sources returns the syntax of the files of a package that belong to a build for a system. A long file is cut short.
+// sources parses those files of a package that are compiled for the given operating system. Only the beginning of a
+// long file is read.
 func (g *goProject) sources(dir, os string, mode parser.Mode) (files []*ast.File) {
 	for _, name := range g.match(dir, ".go") {
 		if g.parsed++; g.parsed > maxGoFiles || strings.HasSuffix(name, "_test.go") || !g.isFile(name) {
 			continue
 		}
 		text, err := g.head(name, maxHeadBytes)
-		if err != nil || !built(os, path.Base(name), text) {
+		if err != nil || !isBuiltFor(os, path.Base(name), text) {
 			continue
 		}
 		if syntax, _ := parser.ParseFile(token.NewFileSet(), name, text, mode); syntax != nil { // the part before an error is enough
@@ -71,11 +73,12 @@ func (g *goProject) sources(dir, os string, mode parser.Mode) (files []*ast.File
 	return files
 }
 
-// imports reports whether a build for a system imports one of some packages. Examples and tools do not count.
+// imports reports whether the project imports one of the given packages when it is built for the given operating
+// system. Examples and tools are ignored.
 func (g *goProject) imports(os string, packages ...string) bool {
 	g.parsed = 0
 	for _, p := range g.packages {
-		if slices.ContainsFunc(purpose(p.dir), func(name string) bool { return name != "internal" && slices.Contains(aside, name) }) {
+		if slices.ContainsFunc(purposeDirs(p.dir), func(name string) bool { return name != "internal" && slices.Contains(auxiliaryDirs, name) }) {
 			continue
 		}
 		for _, file := range g.sources(p.dir, os, parser.ImportsOnly) {
@@ -100,8 +103,8 @@ func (g *goProject) versionVariable(dir string) (found string) {
 			}
 			for _, spec := range group.Specs {
 				name := spec.(*ast.ValueSpec).Names[0].Name
-				ours := slices.Contains([]string{"", "app", "build", "git", "program", "release", strings.ToLower(g.nameOf(goPackage{dir: dir}))}, strings.TrimSuffix(strings.ToLower(name), "version"))
-				if ours && strings.HasSuffix(strings.ToLower(name), "version") && isText(spec.(*ast.ValueSpec)) && (found == "" || len(name) < len(found)) {
+				ours := slices.Contains([]string{"", "app", "build", "git", "program", "release", strings.ToLower(g.programName(goPackage{dir: dir}))}, strings.TrimSuffix(strings.ToLower(name), "version"))
+				if ours && strings.HasSuffix(strings.ToLower(name), "version") && isLinkerSettable(spec.(*ast.ValueSpec)) && (found == "" || len(name) < len(found)) {
 					found = name
 				}
 			}
@@ -110,8 +113,9 @@ func (g *goProject) versionVariable(dir string) (found string) {
 	return found
 }
 
-// isText reports whether the linker can set a variable: it is a string without a value, or with a constant one.
-func isText(spec *ast.ValueSpec) bool {
+// isLinkerSettable reports whether the linker's -X flag can set a variable. It must be a string that is uninitialised, or
+// initialised with a literal.
+func isLinkerSettable(spec *ast.ValueSpec) bool {
 	if len(spec.Values) == 0 {
 		kind, ok := spec.Type.(*ast.Ident)
 		return ok && kind.Name == "string"

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Image is what a farm says about one of its images.
+// Image holds the names and the source of an image in a farm's store.
 type Image struct {
 	Names  []string
 	Source string // as it was given to gavel image add
 }
 
-// official are the images of Docker's library by their names, with the programs that they have. The
-// tag is the version of the first one. slim and alpine variants have only the first few.
+// official maps the names of Docker's official images to the programs that they contain. An image's tag is the version
+// of its first program. The slim and alpine variants have only the programs in `always`.
 var official = map[string]struct {
 	always, usually []string
 }{
@@ -28,9 +28,9 @@ var official = map[string]struct {
 	"eclipse-temurin": {[]string{"javac"}, nil},
 }
 
-// has returns the programs that an image has, with their versions as far as they are known. It
-// says only what the image's source or a name says.
-func (i *Image) has() map[string]string {
+// programVersions returns the programs that an image has, with their versions where known. It infers them only from the image's
+// source and names.
+func (i *Image) programVersions() map[string]string {
 	found := map[string]string{}
 	if rest, ok := strings.CutPrefix(i.Source, "debootstrap:"); ok {
 		suite, query, _ := strings.Cut(rest, "?")
@@ -73,14 +73,14 @@ func (i *Image) has() map[string]string {
 	return found
 }
 
-// ImageFor returns the name of the first image that has all tools, as far as its source or a name
-// says so. It returns "" if there is none.
+// ImageFor returns the name of the first image that has all of the project's tools, judging by the image's source and
+// names. It returns "" if there is none.
 func (p *Project) ImageFor(images []Image) string {
 	for _, i := range images {
 		if len(i.Names) == 0 {
 			continue
 		}
-		has := i.has()
+		has := i.programVersions()
 		lacks := slices.ContainsFunc(p.Tools, func(t Tool) bool {
 			version, ok := has[t.Program]
 			return !ok || version != "" && older(version, t.Version)
@@ -92,8 +92,8 @@ func (p *Project) ImageFor(images []Image) string {
 	return ""
 }
 
-// Proposal returns the source of an image that has all tools, for gavel image add, and a name that
-// no other image has. It prefers an official image, because anybody can get that for a rebuild.
+// Proposal suggests an image that has all of the project's tools. It returns the image's source for gavel image add,
+// and a name that no other image has. It prefers an official image, because anybody can get that for a rebuild.
 func (p *Project) Proposal(images []Image) (name, source string) {
 	name = p.officialImage()
 	if name == "" {
@@ -102,8 +102,8 @@ func (p *Project) Proposal(images []Image) (name, source string) {
 	return freeName(name, images), "docker://docker.io/library/" + name
 }
 
-// DebianProposal is Proposal for a machine that reaches no registry. It chooses the oldest suite of Debian with all
-// versions, or else the newest.
+// DebianProposal is like Proposal, for a machine that cannot reach an image registry. It proposes the oldest Debian
+// suite in which all tools are new enough, or else the newest suite.
 func (p *Project) DebianProposal(images []Image) (name, source string) {
 	var include []string
 	for _, t := range p.Tools {
@@ -153,7 +153,7 @@ func (p *Project) officialImage() string {
 	return ""
 }
 
-// tag returns the tag of an official image for the lowest version of its first program.
+// tag returns the tag of the official image that provides at least the given version of its main program.
 func tag(repository, version string) string {
 	parts := strings.Split(numbers.FindString(version), ".")
 	switch repository {

@@ -10,8 +10,8 @@ import (
 	"gavel/api/client/internal/jvm"
 )
 
-// What Maven and Gradle download lies in these directories of the project, because gavel does not
-// bring it yet.
+// These are the directories in the project that hold the downloads of Maven and Gradle. The user must fill them,
+// because gavel cannot fetch these packages.
 const (
 	mavenRepository = ".m2"
 	gradleHome      = ".gradle-home"
@@ -19,12 +19,13 @@ const (
 
 const (
 	javaKind = "Java"
-	// javaGiB is the memory of a job of Maven or Gradle. The job states it, so that it stands beside the JVM's flag.
+	// javaGiB is the memory limit of a Maven or Gradle job. The job states the limit explicitly, so that users see it
+	// beside the JVM's memory flag.
 	javaGiB    = 2
 	maxRAMNote = "a JVM cannot see the job's memory limit, so -XX:MaxRAM repeats it: change both together"
 )
 
-// pom is what gavel needs of a pom.xml.
+// pom holds the fields of a pom.xml that gavel needs.
 type pom struct {
 	ArtifactID string   `xml:"artifactId"`
 	Version    string   `xml:"version"`
@@ -41,8 +42,8 @@ type pom struct {
 	} `xml:"properties"`
 }
 
-// lookJava tells the limit to all JVMs of the build, such as Gradle's daemon and forked tests. Each takes at most a
-// quarter of it as its heap, as in a container.
+// lookJava detects how a Maven or Gradle project is built. It passes the memory limit to all JVMs of the build, such as
+// Gradle's daemon and forked tests. Each JVM then takes at most a quarter of the limit as its heap, as in a container.
 func lookJava(t *tree, file string) *Project {
 	look := lookGradle
 	if file == "pom.xml" {
@@ -96,14 +97,15 @@ func (t *tree) pom(name string) (p pom) {
 	return p
 }
 
-// archives returns what Maven leaves for a pom.xml and its modules. A * stands for the version in a name.
+// archives returns the paths of the archives that Maven builds for a pom.xml and its modules. A * replaces the version
+// in each name.
 func (t *tree) archives(dir string, p pom, depth int) (all []string) {
 	if depth > maxScripts {
 		return nil
 	}
 	for _, m := range p.Modules {
 		at := path.Join(dir, strings.TrimSpace(m))
-		if plain(at) {
+		if isSafePath(at) {
 			all = append(all, t.archives(at, t.pom(path.Join(at, "pom.xml")), depth+1)...)
 		}
 	}
@@ -124,7 +126,7 @@ func (t *tree) archives(dir string, p pom, depth int) (all []string) {
 	if strings.Contains(name, "${") { // what a property says can come from anywhere
 		return append(all, path.Join(dir, "target"))
 	}
-	if out := path.Join(dir, "target", name+"."+ending); plain(out) && p.ArtifactID != "" {
+	if out := path.Join(dir, "target", name+"."+ending); isSafePath(out) && p.ArtifactID != "" {
 		if at := strings.LastIndex(name, version); version != "" && at >= 0 {
 			out = path.Join(dir, "target", name[:at]+"*"+name[at+len(version):]+"."+ending)
 		}
@@ -133,7 +135,7 @@ func (t *tree) archives(dir string, p pom, depth int) (all []string) {
 	return all
 }
 
-// included matches the lines of settings.gradle that name the parts of a project.
+// included matches the quoted names of subprojects in the include lines of settings.gradle.
 var included = regexp.MustCompile(`['"]:?([A-Za-z0-9_.:-]+)['"]`)
 
 func lookGradle(t *tree, file string) *Project {
@@ -152,7 +154,7 @@ func lookGradle(t *tree, file string) *Project {
 			continue
 		}
 		for _, m := range included.FindAllStringSubmatch(line, -1) {
-			if dir := strings.ReplaceAll(m[1], ":", "/"); plain(dir) && t.first(dir+"/build.gradle", dir+"/build.gradle.kts") != "" {
+			if dir := strings.ReplaceAll(m[1], ":", "/"); isSafePath(dir) && t.first(dir+"/build.gradle", dir+"/build.gradle.kts") != "" {
 				p.Outputs = append(p.Outputs, dir+"/build/libs")
 			}
 		}

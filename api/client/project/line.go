@@ -8,8 +8,8 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Submit returns the arguments of gavel submit for the directory dir. image is "" for the tools of
-// the machine that builds. A lock file is named only if submit does not find it by the command.
+// Submit returns the arguments of gavel submit that build the directory dir. An empty image selects the tools of the
+// machine that builds. The arguments name a lock file only if gavel submit cannot infer it from the command.
 func (p *Project) Submit(dir, image string) []string {
 	var args []string
 	if image != "" {

@@ -15,10 +15,10 @@ import (
 // machinePath returns where builds without an image find programs.
 func machinePath() string { return hostgo.Path(sandbox.SearchPath) }
 
-// flagsOfVersion are the arguments by which programs print their version, other than --version.
+// flagsOfVersion maps the programs that do not support --version to the arguments that make them print their version.
 var flagsOfVersion = map[string][]string{"go": {"version"}, "javac": {"-version"}, "mvn": {"-version"}}
 
-// Lacks is a tool that builds without an image do not have on this machine.
+// Lacks describes a tool that builds on this machine cannot use unless they run in an image.
 type Lacks struct {
 	Tool
 	Hidden string // a directory that builds do not see, where this machine has the tool or its settings
@@ -29,7 +29,7 @@ type Lacks struct {
 func (p *Project) OnMachine(ctx context.Context) (lacking []Lacks) {
 	for _, t := range p.Tools {
 		l := Lacks{Tool: t}
-		at := find(t.Program)
+		at := findProgram(t.Program)
 		if at == "" {
 			if elsewhere, err := exec.LookPath(t.Program); err == nil {
 				l.Hidden = filepath.Dir(elsewhere)
@@ -37,8 +37,8 @@ func (p *Project) OnMachine(ctx context.Context) (lacking []Lacks) {
 			lacking = append(lacking, l)
 			continue
 		}
-		if _, err := os.Stat(settings[t.Program]); err == nil {
-			l.Hidden = settings[t.Program]
+		if _, err := os.Stat(hiddenConfigDirs[t.Program]); err == nil {
+			l.Hidden = hiddenConfigDirs[t.Program]
 		} else if has := versionOf(ctx, t, at); older(has, t.Version) {
 			l.Has = has
 		}
@@ -49,11 +49,11 @@ func (p *Project) OnMachine(ctx context.Context) (lacking []Lacks) {
 	return lacking
 }
 
-// settings are directories without which a program does not start, and which builds do not see.
-var settings = map[string]string{"mvn": "/etc/maven"}
+// hiddenConfigDirs maps programs to configuration directories that they need in order to start, but that builds cannot see.
+var hiddenConfigDirs = map[string]string{"mvn": "/etc/maven"}
 
-// find returns the path of a program that builds see, or "".
-func find(program string) string {
+// findProgram returns the path at which a build without an image finds a program, or "".
+func findProgram(program string) string {
 	if slices.Contains(modules, program) {
 		found, _ := filepath.Glob("/usr/lib/python3/dist-packages/" + program) // a constant pattern
 		return strings.Join(found, "")
@@ -67,8 +67,8 @@ func find(program string) string {
 	return ""
 }
 
-// versionOf asks a program of this machine for its version. It runs outside of the project, whose
-// files could otherwise choose another version. If any will do, it is not asked.
+// versionOf runs a program of this machine to get its version. It runs the program outside the project, whose files
+// could otherwise select another version. It returns "" without running the program if t accepts any version.
 func versionOf(ctx context.Context, t Tool, at string) string {
 	if t.Version == "" {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// makefile is what the text of a Makefile shows without running anything.
+// makefile holds the variables and rules that can be read from a Makefile's text without running anything.
 type makefile struct {
 	*tree
 	vars    map[string]string
@@ -38,9 +38,9 @@ func readMakefile(t *tree, text string) *makefile {
 	return m
 }
 
-// outputs returns the files that make leaves when it is given no target.
+// outputs returns the files that make produces when it is run without a target.
 func (m *makefile) outputs() []string {
-	return within(m.made(cmp.Or(m.expand(m.vars[".DEFAULT_GOAL"]), m.first)))
+	return outermostPaths(m.productsOf(cmp.Or(m.expand(m.vars[".DEFAULT_GOAL"]), m.first)))
 }
 
 func lookMake(t *tree, file string) *Project {
@@ -62,8 +62,8 @@ func lookMake(t *tree, file string) *Project {
 	return p
 }
 
-// parse reads variables and rules. Conditions are not decided: both branches count, the first
-// value of a variable too.
+// parse reads the variables and rules of a Makefile. It does not evaluate conditionals, so the lines of both branches
+// are read.
 func (m *makefile) parse(text string) {
 	m.text = strings.ReplaceAll(text, "\\\n", " ")
 	var now []*rule
@@ -84,7 +84,7 @@ func (m *makefile) parse(text string) {
 			continue
 		}
 		if makeRule.MatchString(line) {
-			now = m.rule(line)
+			now = m.addRule(line)
 		}
 	}
 }
@@ -102,8 +102,8 @@ func (m *makefile) set(name, how, value string) {
 	}
 }
 
-// rule notes a line of targets, and returns the rules that the recipe below it is for.
-func (m *makefile) rule(line string) (now []*rule) {
+// addRule records a rule line, and returns the rules to which the recipe lines below it belong.
+func (m *makefile) addRule(line string) (now []*rule) {
 	head, tail, _ := strings.Cut(line, ":")
 	needs, recipe, _ := strings.Cut(strings.TrimPrefix(tail, ":"), ";")
 	needs, _, _ = strings.Cut(needs, "|")
@@ -150,41 +150,41 @@ func (m *makefile) expand(text string) string {
 	return text
 }
 
-// actions are targets that are no files, whether or not the Makefile says so.
+// actions lists the usual names of targets that are not files, even if the Makefile does not declare them .PHONY.
 var actions = []string{"all", "build", "default", "compile", "release", "dist", "install", "test", "check", "clean", "help", "run"}
 
-// made returns the files that are there when make has made a target, without those on the way.
-func (m *makefile) made(target string) (files []string) {
+// productsOf returns the files that make produces for a target, without intermediate files.
+func (m *makefile) productsOf(target string) (files []string) {
 	if m.visited++; m.visited > maxEntries || target == "" || strings.Contains(target, "$") {
 		return nil
 	}
 	r := m.rules[target]
-	if m.isMade(target, r) {
+	if m.isFileTarget(target, r) {
 		return []string{path.Clean(target)}
 	}
 	if r == nil {
 		return nil
 	}
-	files = writtenBy(m.shell(target, r))
+	files = writtenBy(m.expandRecipe(target, r))
 	if len(files) > 0 {
 		return files
 	}
 	for _, need := range strings.Fields(m.expand(strings.Join(r.needs, " "))) {
-		files = append(files, m.made(need)...)
+		files = append(files, m.productsOf(need)...)
 	}
 	return files
 }
 
-// isMade reports whether a target is a file that its rule makes: a recipe that does not name its
-// target only does something.
-func (m *makefile) isMade(target string, r *rule) bool {
+// isFileTarget reports whether a target is a file that its rule creates. A recipe that does not mention its target is assumed
+// to create no such file.
+func (m *makefile) isFileTarget(target string, r *rule) bool {
 	switch {
-	case !plain(target), slices.Contains(m.phony, target), r != nil && slices.Contains(actions, target):
+	case !isSafePath(target), slices.Contains(m.phony, target), r != nil && slices.Contains(actions, target):
 		return false
 	case r == nil, r.recipe == "":
-		return m.implicit(target)
+		return m.hasImplicitRule(target)
 	}
-	recipe, target := m.shell(target, r), path.Clean(target)
+	recipe, target := m.expandRecipe(target, r), path.Clean(target)
 	written := writtenBy(recipe)
 	named := slices.ContainsFunc(append(strings.Fields(recipe), written...), func(word string) bool { return path.Clean(word) == target })
 	if !named && slices.ContainsFunc(written, func(file string) bool { return strings.HasSuffix(file, "/"+target) }) {
@@ -193,8 +193,8 @@ func (m *makefile) isMade(target string, r *rule) bool {
 	return strings.Contains(recipe, path.Base(target))
 }
 
-// shell returns a recipe as the shell gets it.
-func (m *makefile) shell(target string, r *rule) string {
+// expandRecipe returns a rule's recipe as the shell would receive it, with make's variables expanded.
+func (m *makefile) expandRecipe(target string, r *rule) string {
 	var out strings.Builder
 	for line := range strings.Lines(r.recipe) {
 		out.WriteString(strings.TrimLeft(line, "@-+ \t"))
@@ -207,9 +207,9 @@ func (m *makefile) shell(target string, r *rule) string {
 	return m.expand(strings.NewReplacer("$@", target, "$<", first, "$^", strings.Join(needs, " "), "$$", "$").Replace(out.String()))
 }
 
-// implicit reports whether make knows how to make a file without a rule that names it: from a
-// source of the same name, or by a rule with %.
-func (m *makefile) implicit(target string) bool {
+// hasImplicitRule reports whether make can build a file without an explicit rule: from a source file of the same name, or by a
+// pattern rule with %.
+func (m *makefile) hasImplicitRule(target string) bool {
 	for _, ending := range []string{".c", ".cc", ".cpp", ".C", ".sh", ".o"} {
 		if m.isFile(path.Clean(target) + ending) {
 			return true
@@ -221,7 +221,7 @@ func (m *makefile) implicit(target string) bool {
 	})
 }
 
-// toolWords are what recipes call each tool.
+// toolWords maps each tool to a pattern that matches its use in a Makefile.
 var toolWords = map[string]*regexp.Regexp{
 	"cc":         regexp.MustCompile(`\$[({]CC[)}]|(?m:^\t\W*(?:gcc|cc|clang)\s)`),
 	"c++":        regexp.MustCompile(`\$[({]CXX[)}]|(?m:^\t\W*(?:g\+\+|c\+\+|clang\+\+)\s)`),
@@ -235,7 +235,8 @@ var toolWords = map[string]*regexp.Regexp{
 	"pkg-config": regexp.MustCompile(`\bpkg-config\s`),
 }
 
-// tools returns what the recipes run, and the compilers of sources that make compiles by itself.
+// tools returns the tools that the recipes run, and the compilers that make's built-in rules need for the project's
+// sources.
 func (m *makefile) tools() []Tool {
 	var names []string
 	for _, name := range sortedKeys(toolWords) {

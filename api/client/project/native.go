@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// installDir is where projects of C and C++ are installed, so that the result has what they are
-// for, and no object files.
+// installDir returns the directory into which a C or C++ project is installed. Using that directory as the output gives
+// the project's products without its object files.
 func (t *tree) installDir() string { return t.freeDir("out", "installed") }
 
 // compilers returns the compilers for the sources in some usual directories.
@@ -31,16 +31,16 @@ func (t *tree) compilers() []Tool {
 	return tools(slices.Compact(found)...)
 }
 
-// wants adds a note about libraries that a project looks for, because their packages have names
-// that the project does not say.
-func (p *Project) wants(file string, libraries []string) {
+// noteLibraries adds a note that lists the libraries that a project looks for. Gavel cannot add them to an image, because the
+// project does not name their packages.
+func (p *Project) noteLibraries(file string, libraries []string) {
 	slices.Sort(libraries)
 	if libraries = slices.Compact(libraries); len(libraries) > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("%s looks for %s: if the build needs them, the image must have their packages for developers", file, strings.Join(libraries, ", ")))
 	}
 }
 
-// cmakeLists is what the CMakeLists.txt of a project say.
+// cmakeLists collects the targets and settings from a project's CMakeLists.txt files.
 type cmakeLists struct {
 	*tree
 	vars      map[string]string
@@ -58,15 +58,15 @@ type cmakeLists struct {
 	cpack, cpackSource bool   // it includes CPack, and has settings for its source archive
 }
 
-// cmakeCommand matches a command of CMake with its arguments, which have no parentheses in the
-// commands that matter here.
+// cmakeCommand matches a CMake command and its arguments. It assumes that the arguments have no parentheses, which is
+// true of the commands that matter here.
 var cmakeCommand = regexp.MustCompile(`(?m)\b([A-Za-z_]+)\s*\(([^()]*)\)`)
 
 var cmakeComment = regexp.MustCompile(`(?m)#.*$`)
 
 func lookCMake(t *tree, file string) *Project {
 	c := &cmakeLists{tree: t, vars: map[string]string{"CMAKE_BINARY_DIR": "", "PROJECT_BINARY_DIR": ""}}
-	c.lists(".")
+	c.readLists(".")
 	out := t.freeDir("build", "cmake-build")
 	steps := []string{"cmake -B " + out + " -DCMAKE_BUILD_TYPE=Release", `cmake --build ` + out + ` -j "$(nproc)"`}
 	p := &Project{Tools: tools("cmake", "make", "cc")}
@@ -98,12 +98,12 @@ func lookCMake(t *tree, file string) *Project {
 		}
 	}
 	p.Command = []string{"sh", "-c", strings.Join(steps, " && ")}
-	p.wants(file, c.wanted)
+	p.noteLibraries(file, c.wanted)
 	return p
 }
 
-// lists reads the CMakeLists.txt of a directory, and those that it names.
-func (c *cmakeLists) lists(dir string) {
+// readLists reads the CMakeLists.txt in dir, and those in the subdirectories that it adds.
+func (c *cmakeLists) readLists(dir string) {
 	if c.read++; c.read > maxDirs {
 		return
 	}
@@ -119,7 +119,7 @@ func (c *cmakeLists) lists(dir string) {
 	}
 }
 
-// cmakeVariable matches a variable's value.
+// cmakeVariable matches a variable reference such as ${NAME}.
 var cmakeVariable = regexp.MustCompile(`\$\{([A-Za-z0-9_]+)\}`)
 
 func (c *cmakeLists) expand(text string) string {
@@ -146,8 +146,8 @@ func (c *cmakeLists) command(dir, name string, args []string) {
 			c.vars[args[0]] = args[1]
 		}
 	case "add_subdirectory":
-		if at := path.Join(dir, args[0]); plain(at) && at != dir {
-			c.lists(at)
+		if at := path.Join(dir, args[0]); isSafePath(at) && at != dir {
+			c.readLists(at)
 		}
 	case "install":
 		c.installs = true
@@ -162,14 +162,14 @@ func (c *cmakeLists) command(dir, name string, args []string) {
 		}
 	case "add_executable":
 		if !hasAny(args, "IMPORTED", "ALIAS", "EXCLUDE_FROM_ALL") {
-			c.targets = c.target(c.targets, dir, "CMAKE_RUNTIME_OUTPUT_DIRECTORY", args[0])
+			c.targets = c.appendTarget(c.targets, dir, "CMAKE_RUNTIME_OUTPUT_DIRECTORY", args[0])
 		}
 	case "add_library":
 		if !hasAny(args, "IMPORTED", "ALIAS", "EXCLUDE_FROM_ALL", "INTERFACE", "OBJECT") {
 			if hasAny(args, "SHARED", "MODULE") {
-				c.libraries = c.target(c.libraries, dir, "CMAKE_LIBRARY_OUTPUT_DIRECTORY", "lib"+args[0]+".so")
+				c.libraries = c.appendTarget(c.libraries, dir, "CMAKE_LIBRARY_OUTPUT_DIRECTORY", "lib"+args[0]+".so")
 			} else {
-				c.libraries = c.target(c.libraries, dir, "CMAKE_ARCHIVE_OUTPUT_DIRECTORY", "lib"+args[0]+".a")
+				c.libraries = c.appendTarget(c.libraries, dir, "CMAKE_ARCHIVE_OUTPUT_DIRECTORY", "lib"+args[0]+".a")
 			}
 		}
 	}
@@ -179,13 +179,13 @@ func hasAny(list []string, words ...string) bool {
 	return slices.ContainsFunc(list, func(s string) bool { return slices.Contains(words, s) })
 }
 
-// target adds a file that CMake makes, relative to the directory of the build. A variable may name
-// another place than the usual one, which is that of its CMakeLists.txt.
-func (c *cmakeLists) target(list []string, dir, variable, name string) []string {
+// appendTarget appends to list the path of a file that CMake builds, relative to the build directory. The file is in dir, the
+// directory of its CMakeLists.txt, unless `variable` names another directory.
+func (c *cmakeLists) appendTarget(list []string, dir, variable, name string) []string {
 	if place, ok := c.vars[variable]; ok {
 		dir = strings.TrimPrefix(place, "/") // the variable for the directory of the build is empty
 	}
-	if at := path.Join(dir, name); plain(at) && !strings.Contains(at, "$") {
+	if at := path.Join(dir, name); isSafePath(at) && !strings.Contains(at, "$") {
 		return append(list, at)
 	}
 	return list
@@ -214,7 +214,7 @@ func lookMeson(t *tree, file string) *Project {
 		tested = tested || mesonTest.MatchString(text)
 		for _, m := range mesonTarget.FindAllStringSubmatch(text, -1) {
 			shared = shared || m[1] != "executable" && m[1] != "static_library"
-			if at := path.Join(dir, m[2]); m[1] == "executable" && plain(at) {
+			if at := path.Join(dir, m[2]); m[1] == "executable" && isSafePath(at) {
 				programs = append(programs, at)
 			}
 		}
@@ -222,7 +222,7 @@ func lookMeson(t *tree, file string) *Project {
 			wanted = append(wanted, m[1])
 		}
 		for _, m := range mesonSubdir.FindAllStringSubmatch(text, -1) {
-			if at := path.Join(dir, m[1]); plain(at) && at != dir {
+			if at := path.Join(dir, m[1]); isSafePath(at) && at != dir {
 				read(at)
 			}
 		}
@@ -245,7 +245,7 @@ func lookMeson(t *tree, file string) *Project {
 		}
 	}
 	p.Command = []string{"sh", "-c", strings.Join(steps, " && ")}
-	p.wants(file, wanted)
+	p.noteLibraries(file, wanted)
 	return p
 }
 
@@ -261,7 +261,7 @@ func mesonCompilers(text string) (found []Tool) {
 	return found
 }
 
-// configured replaces those of configure's placeholders that are parts of file names.
+// configured substitutes the configure placeholders, such as @EXEEXT@, that occur in file names.
 var configured = strings.NewReplacer("@EXEEXT@", "", "@OBJEXT@", "o", "@srcdir@", ".", "@top_srcdir@", ".")
 
 func lookConfigure(t *tree, file string) *Project {

@@ -9,13 +9,14 @@ import (
 	"gavel/verify/diff"
 )
 
-// ownLibraries lets an installed program find the project's libraries, wherever the archive is unpacked.
+// ownLibraries is the rpath that lets an installed program find the project's libraries, wherever the archive is
+// unpacked.
 const ownLibraries = "$ORIGIN/../lib"
 
 const installNote = "the archive has the installed tree. Its programs start where it is unpacked, and `tar -C / --strip-components=1 -xf FILE` installs it"
 
-// installing returns a release with one archive, whose steps install into packDir.
-func installing(p *Project, name, out string, steps ...string) *Release {
+// installRelease returns a release with one archive. steps must install the project into packDir.
+func installRelease(p *Project, name, out string, steps ...string) *Release {
 	return &Release{Jobs: []Job{binaryJob(name, out, steps...)}, Tools: p.Tools, Notes: []string{installNote}}
 }
 
@@ -25,7 +26,7 @@ func (c *cmakeLists) release(p *Project) *Release {
 	if c.shared { // CMake fails to set a search path in a static program
 		configure += " -DCMAKE_INSTALL_RPATH='" + ownLibraries + "'"
 	}
-	r := installing(p, c.name, out, configure, `cmake --build /tmp/build -j "$(nproc)"`, "DESTDIR="+packDir+" cmake --install /tmp/build")
+	r := installRelease(p, c.name, out, configure, `cmake --build /tmp/build -j "$(nproc)"`, "DESTDIR="+packDir+" cmake --install /tmp/build")
 	if c.cpack {
 		r.Notes = append(r.Notes, "the jobs make none of CPack's binary packages, such as .deb and .rpm")
 	}
@@ -38,14 +39,14 @@ func (c *cmakeLists) release(p *Project) *Release {
 
 var mesonName = regexp.MustCompile(`\bproject\s*\(\s*'([^']+)'`)
 
-// mesonRelease takes whether the project has a library.
+// mesonRelease returns the release jobs of a Meson project. shared says whether the project has a shared library.
 func mesonRelease(t *tree, p *Project, shared bool) *Release {
 	out := t.releaseDir(p)
 	setup := "meson setup --buildtype=release --prefix=/usr/local --libdir=lib /tmp/build"
 	if shared {
 		setup = "LDFLAGS='-Wl,-rpath," + ownLibraries + "' " + setup
 	}
-	r := installing(p, firstGroup(mesonName, t.text("meson.build")), out, setup, "meson install -C /tmp/build --destdir "+packDir)
+	r := installRelease(p, firstGroup(mesonName, t.text("meson.build")), out, setup, "meson install -C /tmp/build --destdir "+packDir)
 	steps := []string{"meson setup /tmp/build", "meson dist -C /tmp/build --no-tests --allow-dirty --formats gztar", "mv /tmp/build/meson-dist /tmp/made"}
 	r.Jobs = append(r.Jobs, sourceArchiveJob(out, append(steps, repackLines(out+"/"+sourceJob)...)...))
 	r.Tools = withTools(r.Tools, "git")
@@ -57,7 +58,8 @@ var (
 	usesLibtool  = regexp.MustCompile(`LT_INIT|PROG_LIBTOOL|ltmain\.sh`)
 )
 
-// configureRelease takes the steps before ./configure, and whether the Makefile knows DESTDIR.
+// configureRelease returns the release jobs of a project with a configure script. prepare lists the steps before
+// ./configure, and destdir says whether the Makefile supports DESTDIR.
 func configureRelease(t *tree, p *Project, file string, prepare []string, destdir bool) *Release {
 	out, text := t.releaseDir(p), t.text(file)
 	steps := append(prepare[:len(prepare):len(prepare)], "./configure")
@@ -69,7 +71,7 @@ func configureRelease(t *tree, p *Project, file string, prepare []string, destdi
 	if usesLibtool.MatchString(text) {
 		build = append([]string{"export LD_RUN_PATH='" + ownLibraries + "'"}, build...)
 	}
-	r := installing(p, strings.ToLower(firstGroup(autoconfName, text)), out, build...)
+	r := installRelease(p, strings.ToLower(firstGroup(autoconfName, text)), out, build...)
 	if t.isFile("Makefile.am") {
 		r.Jobs = append(r.Jobs, sourceArchiveJob(out, append(steps,
 			fmt.Sprintf(`TAR_OPTIONS="%s" make dist`, strings.TrimPrefix(diff.SteadyTar, "tar ")),
@@ -80,7 +82,7 @@ func configureRelease(t *tree, p *Project, file string, prepare []string, destdi
 	return r
 }
 
-// release is for a Makefile of C or C++ whose target install knows DESTDIR.
+// release returns the release jobs of a C or C++ project whose Makefile has an install target that supports DESTDIR.
 func (m *makefile) release(p *Project) *Release {
 	steps := []string{"make", "make install DESTDIR=" + packDir}
 	if strings.Contains(m.text, "-shared") {
@@ -90,7 +92,7 @@ func (m *makefile) release(p *Project) *Release {
 	if made := m.outputs(); len(made) > 0 {
 		name, _, _ = strings.Cut(path.Base(made[0]), ".")
 	}
-	return installing(p, name, m.releaseDir(p), steps...)
+	return installRelease(p, name, m.releaseDir(p), steps...)
 }
 
 // firstGroup returns what the first group of a pattern matches in a text, or "".

@@ -13,7 +13,7 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// manifest is what gavel needs of a package.json.
+// manifest holds the fields of a package.json that gavel needs.
 type manifest struct {
 	Name            string            `json:"name"`
 	Version         string            `json:"version"`
@@ -31,7 +31,7 @@ type manifest struct {
 	PackageManager  any               `json:"packageManager"`
 }
 
-// nodeProject is a package.json with the files beside it.
+// nodeProject is a Node project: its package.json and the files in the same directory.
 type nodeProject struct {
 	*tree
 	manifest
@@ -73,16 +73,16 @@ func lookNode(t *tree, file string) *Project {
 	var steps []string
 	if len(n.Dependencies)+len(n.DevDependencies) > 0 || n.Workspaces != nil {
 		steps = []string{install}
-		n.locks(p, manager, lock)
+		n.setLocks(p, manager, lock)
 	}
 	switch {
 	case n.Scripts["build"] != "":
 		steps = append(steps, manager+" run build")
 		p.Outputs, p.Tree = n.writtenByScript("build"), true
 		if len(p.Outputs) == 0 {
-			p.Outputs = n.published()
+			p.Outputs = n.publishedOutput()
 		}
-		n.remark(p)
+		n.noteNondeterminism(p)
 		if n.isPublished() {
 			n.release(p, steps)
 		}
@@ -94,7 +94,7 @@ func lookNode(t *tree, file string) *Project {
 		}
 	case n.isPublished():
 		p.weak = true
-		if !n.packs() {
+		if !n.hasPackScripts() {
 			steps = nil
 			p.Locks, p.unfit = nil, nil
 		}
@@ -121,8 +121,8 @@ func lookNode(t *tree, file string) *Project {
 
 func (n *nodeProject) isPublished() bool { return !n.Private && n.Name != "" && n.Version != "" }
 
-// release packs the project after the steps of its build, as npm would publish it. The job builds again, because
-// the package may have more than the outputs that gavel has found.
+// release sets p.Release to a job that runs the build steps, and then packs the project as npm would publish it. The
+// job builds again because the package may contain more than the outputs that gavel has found.
 func (n *nodeProject) release(p *Project, steps []string) {
 	out := n.freeDir("packed", "npm-package")
 	script := lines(slices.Concat(steps, []string{"mkdir -p " + out, "npm pack --pack-destination " + out})...)
@@ -158,8 +158,8 @@ func (n *nodeProject) manager() (name, lock string) {
 	return name, lock
 }
 
-// locks adds the lock file, or says why gavel cannot fetch the packages.
-func (n *nodeProject) locks(p *Project, manager, lock string) {
+// setLocks sets p.Locks to the lock file, or sets p.unfit to the reason why gavel cannot fetch the packages.
+func (n *nodeProject) setLocks(p *Project, manager, lock string) {
 	// No command of npm helps with bun and Yarn 2 or newer. It does not know their versions, and it
 	// rewrites every yarn.lock in the format of Yarn 1.
 	const cannot = "gavel cannot fetch the packages that %s names%s: run %s in the project, which leaves %[1]s as it is. " +
@@ -172,25 +172,25 @@ func (n *nodeProject) locks(p *Project, manager, lock string) {
 			"install --package-lock-only --prefix .` in the project first to write the lock file")
 	case manager == "bun":
 		p.unfit = fmt.Errorf(cannot, lock, "", "`bun install --frozen-lockfile`")
-	case lock == "yarn.lock" && n.ofYarn2(): // by default it writes no node_modules
+	case lock == "yarn.lock" && n.usesYarn2(): // by default it writes no node_modules
 		p.unfit = fmt.Errorf(cannot, lock, ", because it was written by Yarn 2 or newer", "`YARN_NODE_LINKER=node-modules yarn install --immutable`")
 	default:
 		p.Locks = []string{lock}
 	}
 }
 
-// ofYarn2 reports whether yarn.lock is of Yarn 2 or newer.
-func (n *nodeProject) ofYarn2() bool {
+// usesYarn2 reports whether yarn.lock was written by Yarn 2 or newer.
+func (n *nodeProject) usesYarn2() bool {
 	head, err := n.head("yarn.lock", 4<<10)
 	return err == nil && bytes.Contains(head, []byte("__metadata:"))
 }
 
-// packs reports whether npm pack runs scripts of the project, which may need its packages.
-func (n *nodeProject) packs() bool {
+// hasPackScripts reports whether npm pack runs scripts of the project, which may need its packages.
+func (n *nodeProject) hasPackScripts() bool {
 	return slices.ContainsFunc([]string{"prepack", "prepare", "postpack"}, func(s string) bool { return n.Scripts[s] != "" })
 }
 
-// bundler is a program that writes a directory which its command line need not name.
+// bundler describes a build tool whose output directory need not appear on its command line.
 type bundler struct {
 	verb   string // its first argument; empty for any
 	writes string
@@ -233,7 +233,7 @@ var bundlers = map[string][]bundler{
 	"@vercel/ncc":      {{"build", "dist", "", nil}},
 }
 
-// writtenByScript returns what a script of package.json writes, with the scripts that it runs.
+// writtenByScript returns the paths that a script of package.json writes, including those of the scripts that it runs.
 func (n *nodeProject) writtenByScript(name string) (all []string) {
 	text := n.Scripts[name]
 	if n.followed++; n.followed > maxScripts || text == "" {
@@ -243,15 +243,15 @@ func (n *nodeProject) writtenByScript(name string) (all []string) {
 		all = append(all, n.writtenByScript(before)...)
 	}
 	s := readScript(text)
-	all = append(all, s.left()...)
+	all = append(all, s.outputs()...)
 	for _, words := range s.calls {
 		all = append(all, n.writtenByCall(words)...)
 	}
-	return within(all)
+	return outermostPaths(all)
 }
 
-// within removes paths that lie in others of the list.
-func within(list []string) (out []string) {
+// outermostPaths returns the sorted paths of list, without those that are inside another path of the list.
+func outermostPaths(list []string) (out []string) {
 	list = slices.Clone(list)
 	slices.Sort(list)
 	for _, p := range slices.Compact(list) {
@@ -262,7 +262,7 @@ func within(list []string) (out []string) {
 	return out
 }
 
-// runners start other programs or scripts, which their arguments name.
+// runners lists the programs that only start another program or script, which their arguments name.
 var runners = []string{"npx", "cross-env", "env", "dotenv", "node", "bunx", "pnpx"}
 
 func (n *nodeProject) writtenByCall(words []string) (all []string) {
@@ -292,21 +292,21 @@ func (n *nodeProject) writtenByCall(words []string) (all []string) {
 		}
 		return all
 	case "tsc", "vue-tsc":
-		return n.compiled(args)
+		return n.tscOutput(args)
 	}
-	if dir := target(args); dir != "" {
+	if dir := outputDirArg(args); dir != "" {
 		return []string{dir}
 	}
 	for _, b := range bundlers[name] {
 		if b.verb == "" || slices.Contains(args, b.verb) {
-			return n.bundled(b)
+			return n.bundlerOutput(b)
 		}
 	}
 	return nil
 }
 
-// target returns the directory that a command of Node names as its output.
-func target(args []string) string {
+// outputDirArg returns the output directory that a Node tool's arguments name, or "".
+func outputDirArg(args []string) string {
 	for i, a := range args {
 		option, value, has := strings.Cut(a, "=")
 		if !slices.Contains([]string{"-d", "--outdir", "--outDir", "--out-dir", "--dist-dir"}, option) {
@@ -315,22 +315,22 @@ func target(args []string) string {
 		if !has && i+1 < len(args) {
 			value = args[i+1]
 		}
-		if value = path.Clean(value); plain(value) {
+		if value = path.Clean(value); isSafePath(value) {
 			return value
 		}
 	}
 	return ""
 }
 
-// bundled returns the directory that a bundler writes, which its settings may name.
-func (n *nodeProject) bundled(b bundler) []string {
+// bundlerOutput returns the directory that a bundler writes: the one that its configuration file names, or else its default.
+func (n *nodeProject) bundlerOutput(b bundler) []string {
 	if b.config != "" {
 		for _, e := range n.list(".") {
 			if ok, _ := path.Match(b.config, e.Name()); !ok {
 				continue
 			}
 			for _, m := range b.key.FindAllStringSubmatch(n.text(e.Name()), -1) {
-				if dir := path.Clean(m[1]); plain(dir) {
+				if dir := path.Clean(m[1]); isSafePath(dir) {
 					return []string{strings.Split(dir, "/")[0]}
 				}
 			}
@@ -342,9 +342,9 @@ func (n *nodeProject) bundled(b bundler) []string {
 	return []string{b.writes}
 }
 
-// compiled returns the directory into which TypeScript's compiler writes.
-func (n *nodeProject) compiled(args []string) []string {
-	if dir := target(args); dir != "" {
+// tscOutput returns the directory into which TypeScript's compiler writes.
+func (n *nodeProject) tscOutput(args []string) []string {
+	if dir := outputDirArg(args); dir != "" {
 		return []string{dir}
 	}
 	if slices.Contains(args, "--noEmit") {
@@ -375,7 +375,7 @@ func (n *nodeProject) compiled(args []string) []string {
 			return nil
 		}
 		if out := settings.CompilerOptions.OutDir; out != "" {
-			if dir := path.Join(path.Dir(config), out); plain(dir) {
+			if dir := path.Join(path.Dir(config), out); isSafePath(dir) {
 				return []string{dir}
 			}
 			return nil
@@ -391,15 +391,15 @@ func (n *nodeProject) compiled(args []string) []string {
 	return nil
 }
 
-// published returns the directory that package.json promises and the project does not have, or
-// that git ignores: then the build must write it.
-func (n *nodeProject) published() []string {
+// publishedOutput infers the build's output directory from the entry points in package.json. It returns an entry point's top
+// directory if that is missing or ignored by git, because the build must then write it.
+func (n *nodeProject) publishedOutput() []string {
 	ignored := n.text(".gitignore")
 	for _, field := range []any{n.Main, n.Module, n.Types, n.Bin, n.Exports} {
 		for _, name := range texts(field) {
 			dir, _, below := strings.Cut(path.Clean(name), "/")
 			listed := slices.ContainsFunc(strings.Split(ignored, "\n"), func(line string) bool { return strings.Trim(line, "/ \t") == dir })
-			if below && plain(dir) && (listed || !n.exists(dir)) {
+			if below && isSafePath(dir) && (listed || !n.exists(dir)) {
 				return []string{dir}
 			}
 		}
@@ -407,7 +407,7 @@ func (n *nodeProject) published() []string {
 	return nil
 }
 
-// texts returns all texts in a value of JSON.
+// texts returns all strings in a decoded JSON value.
 func texts(v any) (all []string) {
 	switch v := v.(type) {
 	case string:
@@ -424,8 +424,8 @@ func texts(v any) (all []string) {
 	return all
 }
 
-// remark says what makes results differ from one build to the next.
-func (n *nodeProject) remark(p *Project) {
+// noteNondeterminism adds a note if the build's result will differ each time, because Next.js writes a random build id.
+func (n *nodeProject) noteNondeterminism(p *Project) {
 	if !slices.Contains(p.Outputs, ".next") {
 		return
 	}

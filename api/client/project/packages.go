@@ -15,19 +15,18 @@ type Tool struct {
 	Version string `json:"version"` // the lowest that will do; empty for any
 }
 
-// packaged says which Debian packages have a program. An image whose source names the first has the
-// program. The others are what debootstrap does not install by itself: recommended and virtual
-// packages.
+// packaged lists the Debian packages that provide a program. An image has the program if its source names the first
+// package. The other packages are recommended or virtual dependencies, which debootstrap does not install by itself.
 type packaged struct {
 	packages []string
 	versions [3]string // in the suites; empty where it does not matter
 }
 
-// suites are Debian's releases, the oldest first, as of December 2026. The versions in testing only
-// grow.
+// suites lists Debian's releases as of December 2026, oldest first. The versions in testing can only increase after
+// that date.
 var suites = [3]string{"bookworm", "trixie", "testing"}
 
-// firstSuite is the oldest that images are proposed from: the stable one.
+// firstSuite is the index in suites of the stable release, the oldest from which images are normally proposed.
 const firstSuite = 1
 
 var programs = map[string]packaged{
@@ -64,8 +63,9 @@ var programs = map[string]packaged{
 	"gradle":         {[]string{"gradle"}, [3]string{"4.4", "4.4", "4.7"}},
 }
 
-// brings are the packages that others depend on, as far as programs has them.
-var brings = map[string][]string{
+// packageDeps maps Debian packages to their dependencies. It lists only the dependencies that matter for the table
+// `programs`.
+var packageDeps = map[string][]string{
 	"build-essential": {"gcc", "g++", "make", "libc6-dev"},
 	"bazel-bootstrap": {"build-essential", "default-jdk-headless", "python3"},
 	"golang":          {"golang-go"},
@@ -84,7 +84,7 @@ func tool(program, version string) Tool {
 	return Tool{Program: program, Package: programs[program].packages[0], Version: version}
 }
 
-// modules are those of Python that programs has. They make wheels.
+// modules lists the entries of `programs` that are Python modules and not executables. They are used to build wheels.
 var modules = []string{"setuptools", "setuptools_scm", "wheel", "hatchling", "flit_core", "poetry", "pdm", "maturin", "mesonpy"}
 
 func tools(names ...string) (all []Tool) {
@@ -94,23 +94,23 @@ func tools(names ...string) (all []Tool) {
 	return all
 }
 
-// closure returns packages with those that they bring.
+// closure returns the given Debian packages and all their known dependencies.
 func closure(packages []string) map[string]bool {
 	all := map[string]bool{}
 	for queue := slices.Clone(packages); len(queue) > 0; queue = queue[1:] {
 		if name := queue[0]; !all[name] {
 			all[name] = true
-			queue = append(queue, brings[name]...)
+			queue = append(queue, packageDeps[name]...)
 		}
 	}
 	return all
 }
 
-// numbers matches a version in what a program prints, in a tag or in a requirement.
+// numbers matches a version number in a program's output, in an image tag or in a requirement.
 var numbers = regexp.MustCompile(`[0-9]+(\.[0-9]+)*`)
 
-// older reports whether version a is older than b, as far as both say it: 1.26 is not older than
-// 1.26.8, because it can be any 1.26. No version is older than every other.
+// older reports whether version a is older than version b. It compares only the components that both have, so 1.26 is
+// not older than 1.26.8. An empty version counts as 0.
 func older(a, b string) bool {
 	x, y := strings.Split(numbers.FindString(a), "."), strings.Split(numbers.FindString(b), ".")
 	for i := range min(len(x), len(y)) {

@@ -13,7 +13,7 @@ import (
 	"gavel/api/refusal"
 )
 
-// Project is how a directory is built.
+// Project describes how a directory is built.
 type Project struct {
 	Kind    string   `json:"kind"`           // such as Go
 	File    string   `json:"file"`           // that shows it, such as go.mod
@@ -25,25 +25,26 @@ type Project struct {
 	Notes   []string `json:"notes"`          // what people should know before they submit it
 	Others  []string `json:"others"`         // files for other ways to build the directory
 	Test    *Test    `json:"test,omitempty"` // nil if the files show no tests
-	// Fetch are downloads that the project pins by their digests, as --fetch takes them.
+	// Fetch lists the downloads that the project pins by their digests, in the format of --fetch.
 	Fetch []string `json:"fetch,omitempty"`
-	// Tree says that the names of the result's files need their directories, as those of a site do.
+	// Tree says that the result's directory structure matters, as for a web site, so its files cannot be published under
+	// their base names alone.
 	Tree bool `json:"tree,omitempty"`
-	// Release is nil if the project publishes the Outputs themselves.
+	// Release describes the jobs that make the files to publish. It is nil if the project publishes Outputs directly.
 	Release *Release `json:"release,omitempty"`
 
-	// weak says that the files name tools, such as for formatting, but not what is built.
+	// weak says that the detected files only configure tools, such as a formatter, and do not show what is built.
 	weak bool
-	// unlocked says that the build does not need what the lock file for its command names.
+	// unlocked says that the build does not need the packages in the lock file that gavel would infer from its command.
 	unlocked bool
-	// unfit says why the project cannot be built as it is, and what to do first.
+	// unfit is the reason why the project cannot be built as it is, with advice on what to do first.
 	unfit error
 }
 
-// debianControl describes a Debian package.
+// debianControl is the path of the file that describes a Debian source package.
 const debianControl = "debian/control"
 
-// kind is one way in which directories are built.
+// kind is one kind of project, such as Go or CMake, with the files by which it is recognised.
 type kind struct {
 	name  string
 	files []string // any of them makes a directory one of this kind
@@ -67,9 +68,9 @@ var kinds = []kind{
 	{"Debian", []string{debianControl}, lookDebian},
 }
 
-// Look finds out how the directory dir is built. outputs replace those that it would find; without
-// them it returns an error if the files do not show what the command writes. All its errors mean
-// that dir must be changed, or that the caller must say more.
+// Look detects how the directory dir is built. If outputs are given, they replace the detected outputs. Otherwise Look
+// returns an error if the files do not show what the command writes. Every error means that the user must change dir,
+// or give more information.
 func Look(dir string, outputs ...string) (*Project, error) {
 	root, err := os.OpenRoot(dir) // so that no link leads to files that are not uploaded
 	if errors.Is(err, fs.ErrNotExist) {
@@ -127,7 +128,7 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 	}
 	p, err := best.complete(from, others, outputs)
 	if err == nil && p.Kind != javaKind { // its directories have equal names, but their archives do not
-		p.Tree = p.Tree || nested(p.Outputs, (&tree{files: files}).text(from))
+		p.Tree = p.Tree || needsTree(p.Outputs, (&tree{files: files}).text(from))
 	}
 	if err == nil && p.Release != nil {
 		p.Release.adviseIgnoring(&tree{files: files})
@@ -135,8 +136,9 @@ func look(files fs.FS, outputs []string) (*Project, error) {
 	return p, err
 }
 
-// nested reports whether two outputs have the same name, or the text names a directory inside an output.
-func nested(outputs []string, text string) bool {
+// needsTree reports whether the outputs' directory structure matters: two outputs have the same base name, or text names a
+// directory inside an output.
+func needsTree(outputs []string, text string) bool {
 	names := map[string]bool{}
 	for _, out := range outputs {
 		inside, err := regexp.Compile(`\b` + regexp.QuoteMeta(path.Clean(out)) + `/[^\s/]+/`) // a name need not be UTF-8
@@ -148,7 +150,8 @@ func nested(outputs []string, text string) bool {
 	return false
 }
 
-// complete returns the project if it can be submitted.
+// complete fills in the remaining fields of a detected project, and returns the project. It returns an error if the
+// project cannot be submitted.
 func (p *Project) complete(from string, others, outputs []string) (*Project, error) {
 	if p.unfit != nil {
 		return nil, p.unfit

@@ -12,19 +12,19 @@ import (
 func lookPython(t *tree, _ string) *Project {
 	settings := t.toml("pyproject.toml")
 	if settings["build-system"] != nil || settings["project"] != nil || t.isFile("setup.py") || t.isFile("setup.cfg") && strings.Contains(t.text("setup.cfg"), "[metadata]") {
-		p := wheel(t, settings)
+		p := wheelProject(t, settings)
 		p.Release = distributions(t, p, settings.table("build-system"))
 		return p
 	}
 	if t.isFile("requirements.txt") {
-		return installed(t)
+		return requirementsProject(t)
 	}
 	return nil // a pyproject.toml with the settings of other tools only
 }
 
-// wheel returns how a package is packed. pip would fetch the tools for that each time; builds have
-// no network, so they come with the image.
-func wheel(t *tree, settings table) *Project {
+// wheelProject returns the Project that builds a Python package's wheel. The build tools must be in the image, because builds
+// have no network from which pip could fetch them.
+func wheelProject(t *tree, settings table) *Project {
 	out := t.freeDir("dist", "wheels")
 	p := &Project{
 		Command: []string{"pip", "wheel", "--no-deps", "--no-build-isolation", "--wheel-dir", out, "."},
@@ -68,13 +68,15 @@ const buildTools = "requirements-build.txt"
 // backendName matches the module of a build backend, and the object in it (PEP 517).
 var backendName = regexp.MustCompile(`^([\w.]+)(?::([\w.]+))?$`)
 
-// steadyBackends make the same sdist on each day.
+// steadyBackends lists the Python build backends whose sdist does not depend on the date of the build.
 var steadyBackends = []string{"flit_core", "hatchling", "poetry"}
 
-// selfDatingBackends give the members of an archive a fixed date, unless SOURCE_DATE_EPOCH replaces it. Publishers seldom set that variable.
+// selfDatingBackends lists the Python build backends that give an archive's files a fixed date unless SOURCE_DATE_EPOCH
+// is set. Publishers seldom set that variable.
 var selfDatingBackends = []string{"hatchling", "poetry"}
 
-// distributions returns the job that makes the sdist and the wheel. It calls the backend itself, so the image needs no module build.
+// distributions returns the release job that builds the sdist and the wheel. The job calls the build backend directly,
+// so the image does not need Python's module "build".
 func distributions(t *tree, p *Project, system table) *Release {
 	backend := backendName.FindStringSubmatch(cmp.Or(system.text("build-backend"), "setuptools.build_meta"))
 	if backend == nil {
@@ -89,7 +91,7 @@ func distributions(t *tree, p *Project, system table) *Release {
 		r.Notes = []string{"Python's official image has no build backend. To use that image, pin the backend with " +
 			"`pip-compile --generate-hashes --allow-unsafe --only-build-deps --all-build-deps --output-file " + buildTools + "`, and run gavel init again"}
 	}
-	search = append(search, slices.DeleteFunc(system.texts("backend-path"), func(dir string) bool { return !plain(dir) })...)
+	search = append(search, slices.DeleteFunc(system.texts("backend-path"), func(dir string) bool { return !isSafePath(dir) })...)
 	if len(search) > 0 {
 		steps = append(steps, "export PYTHONPATH="+Line([]string{strings.Join(search, ":")}))
 	}
@@ -113,7 +115,7 @@ func distributions(t *tree, p *Project, system table) *Release {
 // buildRequirement matches a package's name and its versions, without extras and markers.
 var buildRequirement = regexp.MustCompile(`^\s*([\w.-]+)\s*(?:\[[^]]*\])?\s*\(?([^;]*)`)
 
-// moduleOfPackage has the packages whose module has another name.
+// moduleOfPackage maps Python packages to their modules, where the names differ.
 var moduleOfPackage = map[string]string{"poetry_core": "poetry", "pdm_backend": "pdm", "meson_python": "mesonpy"}
 
 // moduleVersion returns the version of the package that has installed a module's directory, or "".
@@ -143,7 +145,7 @@ func lowest(requirement string) string {
 
 var requirementName = regexp.MustCompile(`^[A-Za-z0-9]`)
 
-// hashedRequirements is the file that stands in for a requirements.txt without hashes.
+// hashedRequirements is the name of the file that is used instead of a requirements.txt that has no hashes.
 const hashedRequirements = "requirements-hashes.txt"
 
 // requirements reports whether a file names any package, and whether one of them has no hash.
@@ -156,8 +158,8 @@ func (t *tree) requirements(file string) (some, bare bool) {
 	return some, bare
 }
 
-// installed returns how the packages of a requirements.txt are installed into a directory.
-func installed(t *tree) *Project {
+// requirementsProject returns the Project that installs the packages of a requirements.txt into a directory.
+func requirementsProject(t *tree) *Project {
 	out, file := t.freeDir("site-packages", "installed"), "requirements.txt"
 	some, bare := t.requirements(file)
 	if bare && t.isFile(hashedRequirements) {
@@ -181,10 +183,11 @@ func installed(t *tree) *Project {
 	return p
 }
 
-// lookDebian points at the command for Debian's packages.
+// lookDebian recognises the source of a Debian package, and returns a Project whose error refers the user to gavel
+// rebuild deb.
 func lookDebian(t *tree, file string) *Project {
 	for line := range strings.Lines(t.text(file)) {
-		if name, ok := strings.CutPrefix(line, "Source:"); ok && plain(strings.TrimSpace(name)) {
+		if name, ok := strings.CutPrefix(line, "Source:"); ok && isSafePath(strings.TrimSpace(name)) {
 			name = strings.TrimSpace(name)
 			return &Project{weak: true, unfit: fmt.Errorf("this directory is the source of the Debian package %s, so use `gavel rebuild deb --local %s`, which builds the package as the Debian archive did", name, name)}
 		}

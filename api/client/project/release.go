@@ -8,7 +8,8 @@ import (
 	"gavel/verify/diff"
 )
 
-// Release is how the files are made that a project publishes. Command makes what a developer needs.
+// Release describes how to make the files that a project publishes. In contrast, Project.Command makes the files that a
+// developer needs.
 type Release struct {
 	Jobs  []Job    `json:"jobs"`
 	Tools []Tool   `json:"tools"`           // that these jobs and the project's others run
@@ -16,7 +17,7 @@ type Release struct {
 	Notes []string `json:"notes,omitempty"` // what the jobs leave out, or do differently from the project's own files
 }
 
-// Job is a job of a release. It has the project's variables and limits.
+// Job is one job of a release. It inherits the project's environment variables and limits.
 type Job struct {
 	// Name is BuildJob if the job replaces the one that runs the project's Command.
 	Name    string   `json:"name"`
@@ -24,11 +25,13 @@ type Job struct {
 	Outputs []string `json:"outputs"`
 	Env     []string `json:"env,omitempty"`
 	Needs   []string `json:"needs,omitempty"`
-	// Manual says that a run leaves the job out, because it takes long or needs a commit.
+	// Manual says that gavel run skips the job unless it is named, because the job takes long or needs a commit.
 	Manual bool `json:"manual,omitempty"`
-	// Optional says that only some such projects publish the job's outputs, so a release lacks them unless the maintainer adds the job.
+	// Optional says that a release omits the job unless the maintainer adds it, because only some projects of this kind
+	// publish the job's outputs.
 	Optional bool `json:"optional,omitempty"`
-	// Matrix makes a job for each combination of values. Each entry of Exclude has the first values of combinations to leave out.
+	// Matrix expands the job into one job for each combination of its values. Each entry of Exclude omits the combinations
+	// that begin with its values.
 	Matrix  []Variable `json:"matrix,omitempty"`
 	Exclude [][]string `json:"exclude,omitempty"`
 }
@@ -47,16 +50,17 @@ const (
 	sourceJob  = "source"
 )
 
-// tarGzAlike packs a .tar.gz that has the same bytes on every machine and day. Without -n, gzip may store the time.
+// tarGzAlike is the command that packs a reproducible .tar.gz, with the same bytes on every machine and day. Without
+// -n, gzip may store the time.
 const tarGzAlike = diff.SteadyTar + " -I 'gzip -n'"
 
-// setVersion sets $version to the tag without its directory and its v.
+// setVersion is the shell line that sets $version to the git tag, without the tag's directory and its leading v.
 const setVersion = `version=$(basename "${GAVEL_GIT_DESCRIBE:-dev}" | sed s/^v//)`
 
-// lines returns a script with a command in each line.
+// lines joins commands into a script, one per line.
 func lines(commands ...string) string { return strings.Join(commands, "\n") + "\n" }
 
-// releaseDir is the directory for the files of a release. It is not among the project's own files or its outputs.
+// releaseDir returns the name of the directory for a release's files. It avoids the project's own files and outputs.
 func (t *tree) releaseDir(p *Project) string {
 	names := slices.DeleteFunc([]string{"dist", "packages", "released"}, func(name string) bool {
 		return slices.ContainsFunc(p.Outputs, func(out string) bool { return strings.HasPrefix(out+"/", name+"/") })
@@ -71,7 +75,7 @@ func (r *Release) adviseIgnoring(t *tree) {
 	}
 }
 
-// packDir is where the steps of binaryJob leave the files of the archive.
+// packDir is the directory in which the steps of binaryJob must put the files for the archive.
 const packDir = `"/tmp/pack/$name"`
 
 // binaryJob returns a job whose steps fill packDir, which becomes NAME-VERSION-linux-ARCH.tar.gz in the directory out.
@@ -91,7 +95,8 @@ func packLine(out string) string {
 	return fmt.Sprintf(`%s -cf "%s/$name.tar.gz" -C /tmp/pack "$name"`, tarGzAlike, out)
 }
 
-// repackLines pack the archive in /tmp/made again, into the directory out. They are for tools that store the time of the build.
+// repackLines returns the shell lines that repack the archive in /tmp/made reproducibly, into the directory out. They
+// are needed for tools that store the time of the build in their archives.
 func repackLines(out string) []string {
 	return []string{
 		"# That archive has the time of the build, so it is packed again.",
@@ -112,7 +117,7 @@ func (t *tree) documents() (names []string) {
 	for _, e := range t.list(".") {
 		for _, prefix := range []string{"license", "readme", "changelog"} {
 			named := strings.HasPrefix(e.Name(), prefix) || strings.HasPrefix(e.Name(), strings.ToUpper(prefix))
-			if named && plain(e.Name()) {
+			if named && isSafePath(e.Name()) {
 				names = append(names, e.Name())
 			}
 		}
@@ -120,7 +125,7 @@ func (t *tree) documents() (names []string) {
 	return names
 }
 
-// withTools returns a list of tools with further programs.
+// withTools returns a copy of `have` with the programs in `more` added.
 func withTools(have []Tool, more ...string) []Tool {
 	all := slices.Clone(have)
 	for _, name := range more {

@@ -11,8 +11,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// table is a part of a TOML file. Its functions return the zero value for what is missing or of
-// another type, so that one odd key does not hide the others.
+// table is a table of a TOML file. Its methods return the zero value for a key that is missing or has another type, so
+// that one odd key does not hide the others.
 type table map[string]any
 
 func (t table) table(key string) table {
@@ -35,7 +35,7 @@ func (t table) texts(key string) (all []string) {
 	return all
 }
 
-// tables returns the parts that [[key]] begins.
+// tables returns the array of tables that [[key]] declares.
 func (t table) tables(key string) (all []table) {
 	list, _ := t[key].([]any)
 	for _, v := range list {
@@ -46,7 +46,7 @@ func (t table) tables(key string) (all []table) {
 	return all
 }
 
-// toml reads a TOML file. Without the file it returns nothing.
+// toml parses a TOML file. It returns an empty table if the file does not exist.
 func (t *tree) toml(name string) table {
 	out := map[string]any{}
 	if err := toml.Unmarshal([]byte(t.text(name)), &out); err != nil {
@@ -59,7 +59,7 @@ func (t *tree) toml(name string) table {
 	return out
 }
 
-// crates is what the Cargo.toml files of a package or workspace say.
+// crates collects the programs and libraries from the Cargo.toml files of a package or workspace.
 type crates struct {
 	*tree
 	root     table
@@ -73,7 +73,7 @@ type crates struct {
 func lookRust(t *tree, file string) *Project {
 	c := &crates{tree: t, root: t.toml(file)}
 	if c.root["package"] != nil && len(c.root.table("workspace").texts("default-members")) == 0 {
-		c.crate(".", c.root) // cargo builds the package at the top alone
+		c.addCrate(".", c.root) // cargo builds the package at the top alone
 	} else {
 		c.members()
 	}
@@ -99,20 +99,20 @@ func lookRust(t *tree, file string) *Project {
 		names = c.library
 		p.Notes = append(p.Notes, "this is a library without programs, so the result is the compiled library")
 	}
-	release := c.release()
+	release := c.outputDir()
 	for _, name := range names {
 		p.Outputs = append(p.Outputs, path.Join(release, name))
 	}
 	slices.Sort(p.Outputs)
 	p.Outputs = slices.Compact(p.Outputs)
-	p.Release = c.published(p)
+	p.Release = c.releaseJobs(p)
 	return p
 }
 
-// config reads Cargo's settings, whose file has two names.
+// config reads the project's cargo settings, from .cargo/config.toml or .cargo/config.
 func (c *crates) config() table { return c.toml(c.first(".cargo/config.toml", ".cargo/config")) }
 
-// vendored reports whether the crates that others wrote lie in this directory.
+// vendored reports whether the project's cargo settings take third-party crates from a directory inside the project.
 func (c *crates) vendored() bool {
 	for _, source := range c.config().table("source") {
 		if s, ok := source.(map[string]any); ok && fs.ValidPath(path.Clean(table(s).text("directory"))) && c.isDir(path.Clean(table(s).text("directory"))) {
@@ -122,14 +122,14 @@ func (c *crates) vendored() bool {
 	return false
 }
 
-// release returns the directory in which cargo leaves the result.
-func (c *crates) release() string {
+// outputDir returns the directory in which cargo build --release puts its results.
+func (c *crates) outputDir() string {
 	b := c.config().table("build")
 	dir := "target"
-	if own := path.Clean(b.text("target-dir")); own != "." && plain(own) {
+	if own := path.Clean(b.text("target-dir")); own != "." && isSafePath(own) {
 		dir = own
 	}
-	if triple := b.text("target"); plain(triple) {
+	if triple := b.text("target"); isSafePath(triple) {
 		dir = path.Join(dir, strings.TrimSuffix(triple, ".json"))
 	}
 	return path.Join(dir, "release")
@@ -144,11 +144,12 @@ func (c *crates) members() {
 	}
 	all := c.manifests(patterns)
 	for _, dir := range slices.Sorted(maps.Keys(all)) {
-		c.crate(dir, all[dir])
+		c.addCrate(dir, all[dir])
 	}
 }
 
-// manifests returns the Cargo.toml of each member that some patterns name, by its directory.
+// manifests returns the Cargo.toml of each workspace member that matches one of the patterns, keyed by the member's
+// directory.
 func (c *crates) manifests(patterns []string) map[string]table {
 	all := map[string]table{}
 	for _, pattern := range patterns {
@@ -165,8 +166,8 @@ func (c *crates) manifests(patterns []string) map[string]table {
 	return all
 }
 
-// crate adds what one package leaves.
-func (c *crates) crate(dir string, t table) {
+// addCrate adds the programs and libraries that one package builds.
+func (c *crates) addCrate(dir string, t table) {
 	pkg := t.table("package")
 	name := pkg.text("name")
 	for _, v := range []string{pkg.text("rust-version"), c.root.table("workspace").table("package").text("rust-version"), editions[pkg.text("edition")]} {
@@ -197,19 +198,19 @@ func (c *crates) crate(dir string, t table) {
 		}
 	}
 	for _, b := range bins {
-		if plain(b) {
+		if isSafePath(b) {
 			c.programs = append(c.programs, b)
 		}
 	}
 	if lib := t.table("lib"); c.isFile(path.Join(dir, "src/lib.rs")) || lib.text("path") != "" {
-		c.libraries(name, lib)
+		c.addLibraries(name, lib)
 	}
 }
 
-// editions are the first versions that know each edition.
+// editions maps each Rust edition to the first version of Rust that supports it.
 var editions = map[string]string{"2021": "1.56", "2024": "1.85"}
 
-// bins returns the programs that cargo finds by itself.
+// bins returns the names of the programs that cargo discovers automatically, in src/main.rs and src/bin.
 func (c *crates) bins(dir, name string, find bool) (names []string) {
 	if c.isFile(path.Join(dir, "src/main.rs")) {
 		names = append(names, name)
@@ -227,12 +228,12 @@ func (c *crates) bins(dir, name string, find bool) (names []string) {
 	return names
 }
 
-// libraries adds the files that a library leaves, by its types.
-func (c *crates) libraries(name string, lib table) {
+// addLibraries adds the files that a library builds, one for each of its crate types.
+func (c *crates) addLibraries(name string, lib table) {
 	if own := lib.text("name"); own != "" {
 		name = own
 	}
-	if name = strings.ReplaceAll(name, "-", "_"); !plain(name) {
+	if name = strings.ReplaceAll(name, "-", "_"); !isSafePath(name) {
 		return
 	}
 	types := lib.texts("crate-type")

@@ -6,16 +6,17 @@ import (
 	"slices"
 )
 
-// excludeLockfileSince is the first cargo that packs a crate without asking the registry for its dependencies.
+// excludeLockfileSince is the first version of cargo that can pack a crate without asking the registry about its
+// dependencies.
 const excludeLockfileSince = "1.87"
 
-// unlockedLibrary returns the project of a library that needs other crates and has no lock file, as most libraries have none. Nothing pins
-// what it would be compiled with, so it is only packed.
+// unlockedLibrary returns the Project for a library that has dependencies but no lock file, as is usual for libraries.
+// Nothing pins its dependencies, so the library is only packed, not compiled.
 func (c *crates) unlockedLibrary() *Project {
 	if older(c.version, excludeLockfileSince) {
 		c.version = excludeLockfileSince
 	}
-	selection, packed := c.packed()
+	selection, packed := c.packageSelection()
 	p := &Project{
 		Command: append([]string{"cargo", "package", "--no-verify", "--exclude-lockfile", "--allow-dirty", "--target-dir", "target"}, selection...),
 		Tools:   []Tool{tool("cargo", c.version)},
@@ -27,14 +28,15 @@ func (c *crates) unlockedLibrary() *Project {
 	if len(packed) == 0 {
 		c.fail("Cargo.toml has no package that cargo can pack, and there is no Cargo.lock: run `cargo fetch` in the project first to create that file")
 	}
-	p.Release = c.published(p, "--exclude-lockfile")
+	p.Release = c.releaseJobs(p, "--exclude-lockfile")
 	p.Release.Notes = []string{"`gavel run crate` packs the crates of a release, after a commit"}
 	return p
 }
 
-// packed returns the flags that select the crates of a release, and the names of their files. Siblings are packed in one run, because cargo
-// otherwise looks for a sibling's new version in the registry.
-func (c *crates) packed() (flags, files []string) {
+// packageSelection returns the cargo flags that select the crates of a release, and the names of their files. The crates of a
+// workspace are packed in one run, because cargo otherwise looks in the registry for the new version of a sibling
+// crate.
+func (c *crates) packageSelection() (flags, files []string) {
 	var excluded []string
 	all := c.manifests(c.root.table("workspace").texts("members"))
 	if c.root["package"] != nil {
@@ -43,11 +45,11 @@ func (c *crates) packed() (flags, files []string) {
 	for _, dir := range slices.Sorted(maps.Keys(all)) {
 		pkg := all[dir].table("package")
 		switch name, version := pkg.text("name"), c.inherited(pkg, "version"); {
-		case !plain(name):
+		case !isSafePath(name):
 		case len(all) > 1 && !c.publishable(all[dir]):
 			excluded = append(excluded, "--exclude", name)
 		default:
-			if file := name + "-" + cmp.Or(version.text("version"), "0.0.0") + ".crate"; plain(file) {
+			if file := name + "-" + cmp.Or(version.text("version"), "0.0.0") + ".crate"; isSafePath(file) {
 				files = append(files, file)
 			}
 		}
@@ -61,7 +63,8 @@ func (c *crates) packed() (flags, files []string) {
 	return append([]string{"--workspace"}, excluded...), files
 }
 
-// inherited returns the table that has a package's value for a key: its own, or that of the workspace.
+// inherited returns the table that holds a package's value for a key: the package's own table, or the workspace's if
+// the value is inherited.
 func (c *crates) inherited(pkg table, key string) table {
 	if pkg.table(key)["workspace"] == true {
 		return c.root.table("workspace").table("package")
@@ -69,7 +72,8 @@ func (c *crates) inherited(pkg table, key string) table {
 	return pkg
 }
 
-// publishable reports whether a manifest allows publishing, and gives each sibling that it needs a version.
+// publishable reports whether a crate can be published: its manifest must allow publishing, and must give a version for
+// each path dependency.
 func (c *crates) publishable(t table) bool {
 	for _, key := range []string{"dependencies", "build-dependencies"} {
 		for name := range t.table(key) {
@@ -81,7 +85,8 @@ func (c *crates) publishable(t table) bool {
 	return c.inherited(t.table("package"), "publish")["publish"] != false
 }
 
-// dependency returns the table of a dependency, which may be the workspace's. It is nil if the manifest has only a version.
+// dependency returns the table that declares a dependency, from the workspace if the dependency is inherited. It
+// returns nil if the manifest gives only a version string.
 func (c *crates) dependency(all table, name string) table {
 	if all.table(name)["workspace"] == true {
 		return c.root.table("workspace").table("dependencies").table(name)
@@ -89,10 +94,11 @@ func (c *crates) dependency(all table, name string) table {
 	return all.table(name)
 }
 
-// published returns the archive of the programs, or else the crates.
-func (c *crates) published(p *Project, flags ...string) *Release {
+// releaseJobs returns the release jobs of a Rust project. They publish an archive of its programs, or its crates if it
+// has no programs.
+func (c *crates) releaseJobs(p *Project, flags ...string) *Release {
 	out := c.releaseDir(p)
-	selection, _ := c.packed()
+	selection, _ := c.packageSelection()
 	pack, crates := Line(slices.Concat([]string{"cargo", "package", "--no-verify", "--target-dir", "/tmp/target"}, flags, selection)), out+"/crate"
 	crate := Job{Name: "crate", Outputs: []string{crates}, Script: lines(pack, "mkdir -p "+crates, "cp /tmp/target/package/*.crate "+crates)}
 	crate.Manual = true // cargo refuses files that are not committed

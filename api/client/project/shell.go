@@ -8,7 +8,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// script is what the text of a shell script shows of the files that it writes.
+// script holds the result of statically analysing a shell script for the files that it writes.
 type script struct {
 	vars    map[string]string // variables with a value that the text shows
 	dir     string            // where the script is now
@@ -19,12 +19,12 @@ type script struct {
 	calls   [][]string        // words of each command; "" for a word that the text does not show
 }
 
-// writtenBy returns the files that a script leaves: those that it writes and that no later command
-// of it reads.
-func writtenBy(text string) []string { return readScript(text).left() }
+// writtenBy returns the final outputs of a script: the files that it writes and that none of its later commands reads.
+func writtenBy(text string) []string { return readScript(text).outputs() }
 
-// left returns a directory that the script made instead of the files in it, if there can be others.
-func (s *script) left() []string {
+// outputs returns the script's final outputs. If the script may write files that its text does not show, outputs returns
+// the directories that the script made in place of the known files in them.
+func (s *script) outputs() []string {
 	if len(s.written) == 0 {
 		return s.dirs
 	}
@@ -37,7 +37,7 @@ func (s *script) left() []string {
 			all = append(all, dir)
 		}
 	}
-	return within(all)
+	return outermostPaths(all)
 }
 
 func readScript(text string) *script {
@@ -71,7 +71,7 @@ func readScript(text string) *script {
 	return s
 }
 
-// statement notes what one statement does, without those inside of it.
+// statement records the effects of one statement, without those of its nested statements.
 func (s *script) statement(stmt *syntax.Stmt) {
 	if c, ok := stmt.Cmd.(*syntax.CallExpr); ok {
 		for _, a := range c.Assigns {
@@ -84,7 +84,7 @@ func (s *script) statement(stmt *syntax.Stmt) {
 			words = append(words, s.word(w))
 		}
 		if len(words) > 0 {
-			s.call(words)
+			s.recordCall(words)
 		}
 	}
 	if c, ok := stmt.Cmd.(*syntax.DeclClause); ok { // export and local
@@ -96,12 +96,12 @@ func (s *script) statement(stmt *syntax.Stmt) {
 	}
 	for _, r := range stmt.Redirs {
 		if slices.Contains([]syntax.RedirOperator{syntax.RdrOut, syntax.AppOut, syntax.RdrClob, syntax.RdrAll, syntax.AppAll}, r.Op) {
-			s.writes(s.word(r.Word))
+			s.recordWrite(s.word(r.Word))
 		}
 	}
 }
 
-// word returns a word as the shell would expand it, or "" if the text does not show that.
+// word returns a word as the shell would expand it, or "" if the value cannot be determined from the script's text.
 func (s *script) word(w *syntax.Word) string {
 	if w == nil {
 		return ""
@@ -145,10 +145,10 @@ func (s *script) parts(parts []syntax.WordPart) (out string, ok bool) {
 	return out, true
 }
 
-// writes notes a file that is written.
-func (s *script) writes(name string) {
+// recordWrite records that the script writes a file.
+func (s *script) recordWrite(name string) {
 	at := path.Join(s.dir, name)
-	if name == "" || s.lost || path.IsAbs(name) || strings.ContainsAny(name, "*?[") || !plain(at) {
+	if name == "" || s.lost || path.IsAbs(name) || strings.ContainsAny(name, "*?[") || !isSafePath(at) {
 		return
 	}
 	if !slices.Contains(s.written, at) {
@@ -156,15 +156,15 @@ func (s *script) writes(name string) {
 	}
 }
 
-// looking are commands that change nothing about which files are the result.
-var looking = []string{
+// neutralCommands lists the commands that do not affect which files are a script's outputs.
+var neutralCommands = []string{
 	"chmod", "chown", "strip", "ls", "test", "[", "file", "du", "touch", "echo", "printf", "sha256sum", "stat", "true", "size", "set", "grep", "sed", "find", "shopt", "ps",
 }
 
-// outputOptions name what a command writes.
+// outputOptions lists the command-line options whose value is a command's output path.
 var outputOptions = []string{"-o", "--output", "--outfile", "--out-file", "--out", "--outdir", "--out-dir", "--outDir", "--dist-dir", "--destdir"}
 
-// arguments returns those that are no options, and the one that an option names as the output.
+// arguments returns the arguments that are not options, and the output path if one of outputOptions names it.
 func arguments(args []string) (others []string, target string) {
 	for i := 0; i < len(args); i++ {
 		option, value, has := strings.Cut(args[i], "=")
@@ -182,8 +182,9 @@ func arguments(args []string) (others []string, target string) {
 	return others, target
 }
 
-// reads notes that a command reads a file or directory, so that this is only a step to the result.
-func (s *script) reads(name string) {
+// recordRead records that a command reads a file or directory. The path then counts as an intermediate file and not as an
+// output.
+func (s *script) recordRead(name string) {
 	if name != "" && !path.IsAbs(name) {
 		at := path.Join(s.dir, name)
 		s.written = slices.DeleteFunc(s.written, func(w string) bool { return w == at || strings.HasPrefix(w, at+"/") })
@@ -191,47 +192,47 @@ func (s *script) reads(name string) {
 	}
 }
 
-// call notes what one command does.
-func (s *script) call(words []string) {
+// recordCall records the files that one command reads and writes.
+func (s *script) recordCall(words []string) {
 	s.calls = append(s.calls, words)
 	name := path.Base(words[0])
 	others, target := arguments(words[1:])
 	switch name {
 	case "env", "exec", "nice", "time", "command":
 		if len(words) > 1 {
-			s.call(words[1:])
+			s.recordCall(words[1:])
 		}
 	case "cd", "pushd":
-		s.enter(words)
+		s.changeDir(words)
 	case "mkdir":
 		for _, dir := range others {
-			if at := path.Join(s.dir, dir); plain(at) && !path.IsAbs(dir) {
+			if at := path.Join(s.dir, dir); isSafePath(at) && !path.IsAbs(dir) {
 				s.dirs = append(s.dirs, at)
 			}
 		}
 	case "cp", "mv", "install", "ln":
-		s.copies(others, name)
+		s.recordCopy(others, name)
 	case "tar", "zip", "ar":
-		s.packs(name, words[1:], others)
+		s.recordArchive(name, words[1:], others)
 	case "tee":
 		for _, to := range others {
-			s.writes(to)
+			s.recordWrite(to)
 		}
 	default:
-		if slices.Contains(looking, name) {
+		if slices.Contains(neutralCommands, name) {
 			return
 		}
 		for _, a := range others {
-			s.reads(a)
+			s.recordRead(a)
 		}
-		s.writes(target)
+		s.recordWrite(target)
 		s.opaque = s.opaque || target == "" && name != "rm"
 	}
 }
 
-// copies notes what cp and its like do: with several sources, or a slash at the end, the last
-// argument is a directory.
-func (s *script) copies(args []string, name string) {
+// recordCopy records the files that cp or a similar command reads and writes. The last argument is a directory if there are
+// several sources, or if it ends with a slash.
+func (s *script) recordCopy(args []string, name string) {
 	if len(args) < 2 {
 		return
 	}
@@ -239,21 +240,21 @@ func (s *script) copies(args []string, name string) {
 	from := args[:len(args)-1]
 	for _, f := range from {
 		if name != "ln" {
-			s.reads(f)
+			s.recordRead(f)
 		}
 	}
 	at := path.Join(s.dir, to)
 	if slices.Contains(s.dirs, at) || strings.HasSuffix(to, "/") || len(from) > 1 {
 		for _, f := range from {
-			s.writes(path.Join(to, path.Base(f)))
+			s.recordWrite(path.Join(to, path.Base(f)))
 		}
 		return
 	}
-	s.writes(to)
+	s.recordWrite(to)
 }
 
-// packs notes the archive that a command writes, and that what is in it is no result of its own.
-func (s *script) packs(name string, args, plainArgs []string) {
+// recordArchive records the archive that tar, zip or ar writes. The packed files then count as intermediate files.
+func (s *script) recordArchive(name string, args, plainArgs []string) {
 	writes := name == "zip"
 	for i, a := range args {
 		switch {
@@ -272,14 +273,14 @@ func (s *script) packs(name string, args, plainArgs []string) {
 	}
 	for i, a := range plainArgs {
 		if i != archive {
-			s.reads(a)
+			s.recordRead(a)
 		}
 	}
-	s.writes(plainArgs[archive])
+	s.recordWrite(plainArgs[archive])
 }
 
-// enter follows cd. The directory of the script itself is the top.
-func (s *script) enter(words []string) {
+// changeDir tracks a cd command. The script's own directory is taken to be the project's top directory.
+func (s *script) changeDir(words []string) {
 	if len(words) < 2 {
 		s.lost = true
 		return
@@ -294,7 +295,7 @@ func (s *script) enter(words []string) {
 	}
 }
 
-// lookScript reads a script build.sh.
+// lookScript detects the outputs and the tools of a project that is built by build.sh.
 func lookScript(t *tree, file string) *Project {
 	text := t.text(file)
 	p := &Project{Command: []string{"sh", file}, Outputs: writtenBy(text)}

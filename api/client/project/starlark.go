@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// starlarkToken matches a comment, a string, a word, a line's end or any other sign.
+// starlarkToken matches one Starlark token: a comment, a string, a word, a line end or any other character.
 var starlarkToken = regexp.MustCompile(`#.*|"""(?s:.*?)"""|'''(?s:.*?)'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\w+|[=!<>]=|\n|\S`)
 
-// literal is the value of an expression: one string, or those of a list and an empty one. It is nil if only Bazel can
-// compute the value.
+// literal is the value of a Starlark expression. A string has one element. A list has its strings, followed by an empty
+// string. A literal is nil if only Bazel can compute the value.
 type literal []string
 
 func (v literal) first() string { return append(v[:len(v):len(v)], "")[0] }
 
-// call is a call of a function, with the arguments that are strings or lists of them.
+// call is a Starlark function call, with the values of those arguments that are strings or lists of strings.
 type call struct {
 	function string
 	head     string // the first token of the arguments
@@ -24,7 +24,8 @@ type call struct {
 	named    map[string]literal
 }
 
-// starlark finds the calls in a file of Bazel, and runs none. It knows constants, +, % and format.
+// starlark is a minimal parser that finds the function calls in a Bazel file without running them. It evaluates only
+// constants, +, % and format.
 type starlark struct {
 	tokens    []string // that are left
 	constants map[string]literal
@@ -57,8 +58,8 @@ func (s *starlark) next() string {
 	return token
 }
 
-// take skips the tokens if they come next.
-func (s *starlark) take(tokens ...string) bool {
+// accept consumes the given tokens if they come next, and reports whether they did.
+func (s *starlark) accept(tokens ...string) bool {
 	found := slices.Equal(s.tokens[:min(len(tokens), len(s.tokens))], tokens)
 	if found {
 		s.tokens = s.tokens[len(tokens):]
@@ -66,11 +67,12 @@ func (s *starlark) take(tokens ...string) bool {
 	return found
 }
 
-// items reads expressions up to the token end. Those of the form NAME = VALUE go into named.
+// items parses expressions up to the token `end`. It stores those of the form NAME = VALUE in named, and returns the
+// others.
 func (s *starlark) items(end, separator string, named map[string]literal) (plain []literal) {
 	s.depth++
-	for len(s.tokens) > 0 && !s.take(end) {
-		if s.take(separator) {
+	for len(s.tokens) > 0 && !s.accept(end) {
+		if s.accept(separator) {
 			continue
 		}
 		var name string
@@ -92,10 +94,10 @@ func (s *starlark) items(end, separator string, named map[string]literal) (plain
 	return plain
 }
 
-// sum reads strings that + joins.
+// sum parses terms that are joined by +, and concatenates their strings.
 func (s *starlark) sum() literal {
 	value := s.term()
-	for s.take("+") {
+	for s.accept("+") {
 		if right := s.term(); len(value) == 1 && len(right) == 1 {
 			value = bounded(value[0] + right[0])
 		} else {
@@ -105,13 +107,13 @@ func (s *starlark) sum() literal {
 	return value
 }
 
-// term reads an operand, and fills in its fields if it is a pattern.
+// term parses an operand, and applies a following % or .format to it.
 func (s *starlark) term() literal {
 	value := s.operand()
-	if s.take("%") {
+	if s.accept("%") {
 		return fill(value, percentField, s.operand(), nil)
 	}
-	if s.depth < maxStarlarkDepth && s.take(".", "format", "(") {
+	if s.depth < maxStarlarkDepth && s.accept(".", "format", "(") {
 		named := map[string]literal{}
 		return fill(value, braceField, flatten(s.items(")", ",", named)), named)
 	}
@@ -133,7 +135,7 @@ func (s *starlark) operand() literal {
 		if len(token) > 1 && !strings.Contains(token, `\`) {
 			return bounded(strings.Trim(token, token[:1]))
 		}
-	case s.take("("):
+	case s.accept("("):
 		c := call{function: token, head: s.peek(), named: map[string]literal{}}
 		c.plain = s.items(")", ",", c.named)
 		s.visit(c)
@@ -163,7 +165,7 @@ func bounded(text string) literal {
 
 var percentField, braceField = regexp.MustCompile(`%.`), regexp.MustCompile(`\{[^{}]*\}`)
 
-// fill replaces the fields of a pattern by the arguments.
+// fill substitutes the arguments for the fields of a Starlark format string.
 func fill(pattern literal, field *regexp.Regexp, plain literal, named map[string]literal) literal {
 	used, size, known := 0, 0, len(pattern) == 1
 	filled := field.ReplaceAllStringFunc(pattern.first(), func(f string) string {

@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
-// Test is how a project's tests are run, with the variables, locks and tools of its build.
+// Test describes how a project's tests are run. They use the environment variables, lock files and tools of the
+// project's build.
 type Test struct {
 	Command []string `json:"command"`           // builds what the tests need, and runs them
 	Reports []string `json:"reports,omitempty"` // JUnit files that Command writes
 }
 
-// shellTest returns a test of steps for a shell.
+// shellTest returns a Test that runs the steps and then `last` in a shell.
 func shellTest(steps []string, last string, reports ...string) *Test {
 	return &Test{Command: []string{"sh", "-c", strings.Join(append(slices.Clone(steps), last), " && ")}, Reports: reports}
 }
 
-// test runs the tests of all modules, if a package has any.
+// test returns a Test that runs go test in all modules, or nil if no package has tests.
 func (g *goProject) test() *Test {
 	if !slices.ContainsFunc(g.packages, func(p goPackage) bool { return p.tested }) {
 		return nil
@@ -31,10 +32,11 @@ func (g *goProject) test() *Test {
 	return &Test{Command: command}
 }
 
-// test runs the target test or check. It follows the steps of the build, because few Makefiles say what their tests need.
+// test returns a Test that runs make test or make check, or nil if there is no such target. The Test runs the build's
+// steps first, because few Makefiles declare what their tests need.
 func (m *makefile) test(steps ...string) *Test {
 	for _, target := range []string{"test", "check"} {
-		if r := m.rules[target]; r != nil && (slices.Contains(m.phony, target) || !m.isMade(target, r)) {
+		if r := m.rules[target]; r != nil && (slices.Contains(m.phony, target) || !m.isFileTarget(target, r)) {
 			return shellTest(steps, "make "+target)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// tree is the directory of a project. It keeps the first error, so that the functions that read a
-// project can ask for many files that may not be there.
+// tree gives read access to a project's directory. It stores the first error instead of returning it, so that callers
+// can simply ask for many files that may not exist.
 type tree struct {
 	files fs.FS
 	dirs  int // searched so far
@@ -41,7 +41,7 @@ func (t *tree) isDir(name string) bool {
 
 func (t *tree) exists(name string) bool { return t.isFile(name) || t.isDir(name) }
 
-// first returns the first of the files that is there, or "".
+// first returns the first of the named files that exists, or "".
 func (t *tree) first(names ...string) string {
 	if i := slices.IndexFunc(names, t.isFile); i >= 0 {
 		return names[i]
@@ -49,7 +49,7 @@ func (t *tree) first(names ...string) string {
 	return ""
 }
 
-// text returns the text of a file however it was saved, or "" if there is no such file.
+// text returns a file's text with its encoding normalised, or "" if there is no such file.
 func (t *tree) text(name string) string {
 	if !t.isFile(name) {
 		return "" // opening a pipe would wait for whoever writes to it
@@ -82,7 +82,7 @@ func (t *tree) head(name string, most int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, most))
 }
 
-// list returns the entries of a directory by name, or nothing if it cannot be read.
+// list returns the entries of a directory, sorted by name, or nil if it cannot be read.
 func (t *tree) list(dir string) []fs.DirEntry {
 	f, err := t.files.Open(dir)
 	if err != nil {
@@ -108,8 +108,8 @@ func (t *tree) match(dir string, endings ...string) (names []string) {
 	return names
 }
 
-// walk calls visit for dir and every directory below it, until it returns false for one: then
-// that directory is not entered. Directories that tools do not search are left out.
+// walk calls visit for dir and every directory below it. If visit returns false, walk skips that directory's
+// subdirectories. It also skips directories that build tools do not search, such as vendor and testdata.
 func (t *tree) walk(dir string, visit func(dir string, entries []fs.DirEntry) bool) {
 	if t.dirs++; t.dirs > maxDirs {
 		return
@@ -126,12 +126,12 @@ func (t *tree) walk(dir string, visit func(dir string, entries []fs.DirEntry) bo
 	}
 }
 
-// fileName matches a name that needs no quotes in a shell, and that a release page keeps.
+// fileName matches a file name that needs no quotes in a shell, and that release hosting sites do not rename.
 var fileName = regexp.MustCompile(`^\w[\w.+-]{0,99}$`)
 
-// plain reports whether a name from a project's file can stand in a command line and in a path:
-// it is short, and people see all of it.
-func plain(name string) bool {
+// isSafePath reports whether a name from a project's file is safe to use in a command line and as a path. It must be a short
+// relative path of printable characters that does not look like an option.
+func isSafePath(name string) bool {
 	return name != "" && len(name) < 200 && !strings.HasPrefix(name, "-") && fs.ValidPath(name) && name != "." &&
 		strings.IndexFunc(name, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar || r == '\\' }) < 0
 }

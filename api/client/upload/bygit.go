@@ -17,7 +17,7 @@ import (
 	"gavel/verify/attest"
 )
 
-// lfsPointer begins a file that stands for one of Git LFS. It has at most maxPointerBytes.
+// lfsPointer is the first line of a Git LFS pointer file. Such a file has at most maxPointerBytes bytes.
 const (
 	lfsPointer      = "version https://git-lfs.github.com/spec/v1"
 	maxPointerBytes = 1024
@@ -27,8 +27,9 @@ func isPointer(head []byte) bool {
 	return len(head) <= maxPointerBytes && bytes.HasPrefix(head, []byte(lfsPointer)) && bytes.Contains(head, []byte("\noid sha256:"))
 }
 
-// openCheckout asks git about a directory. Without Git or a source only messages depend on the
-// answer, so then a directory that git cannot read counts as no checkout.
+// openCheckout returns git's information about the directory, or nil if it is not a checkout. An error from git is
+// returned only if o.Git is set or the action has a source. Otherwise only messages depend on the information, so the
+// directory is treated as no checkout.
 func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
 	if o.Whole {
 		return nil, nil
@@ -46,10 +47,10 @@ func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
 	return c, nil
 }
 
-// leaveToGit reports whether a path stays behind because git ignores it. A line of IgnoreName can ask
-// for it. Without byGit an ignored path is only noted.
-func (s *selection) leaveToGit(p string, isDir bool, at level) bool {
-	if _, listed := s.checkout.Lookup(p); listed || s.checkout == nil || s.asked(p, at) {
+// skipIfGitIgnored reports whether a path is left out because git ignores it. A "!" line in .gavelignore can include the path
+// anyway. If s.byGit is false, an ignored path is only recorded, and is still uploaded.
+func (s *selection) skipIfGitIgnored(p string, isDir bool, at level) bool {
+	if _, listed := s.checkout.Lookup(p); listed || s.checkout == nil || s.isReincluded(p, at) {
 		return false
 	}
 	if _, above := s.checkout.Lookup(path.Dir(p)); (above || path.Dir(p) == ".") && path.Base(p) != gitDirectory && !s.isOutput(p) {
@@ -61,12 +62,12 @@ func (s *selection) leaveToGit(p string, isDir bool, at level) bool {
 	return s.byGit
 }
 
-// asked reports whether a line of IgnoreName asks for a path, or for a directory above it.
-func (s *selection) asked(p string, at level) bool { return at.asked || at.ours.Asked(p) }
+// isReincluded reports whether a "!" line in .gavelignore explicitly includes a path, or a directory above it.
+func (s *selection) isReincluded(p string, at level) bool { return at.asked || at.ours.Asked(p) }
 
-// likeEveryClone undoes the line ends that the user's settings gave the files, and adds a small .git
-// for each repository.
-func (s *selection) likeEveryClone(ctx context.Context, entries []tree.Entry, epoch int64) ([]tree.Entry, error) {
+// normaliseCheckout makes the entries the same for every clone of a commit. It undoes the line-end conversion of the
+// user's git settings, and adds a small .git directory for each repository.
+func (s *selection) normaliseCheckout(ctx context.Context, entries []tree.Entry, epoch int64) ([]tree.Entry, error) {
 	sizes := map[string]int64{}
 	for i := range entries {
 		e := &entries[i]
@@ -105,10 +106,12 @@ func (s *selection) likeEveryClone(ctx context.Context, entries []tree.Entry, ep
 	return entries, nil
 }
 
-// describeVariable has the answer of git describe for a build whose image has no git, or whose inputs have no .git.
+// describeVariable is the environment variable that holds the output of git describe. It serves builds whose image has
+// no git, or whose inputs have no .git.
 const describeVariable = "GAVEL_GIT_DESCRIBE"
 
-// setCommitVariables tells the build of its commit, unless the user or the image has set the same variables.
+// setCommitVariables sets the environment variables that give the build its commit's time and description. It keeps the
+// values that the user or the image has already set.
 func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) error {
 	if c == nil || c.Commit == "" {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"gavel/cas/tree"
 )
 
-// Complete takes the files, links and directories of a commit, and returns them with what Upload adds to a scanned
-// directory: Made, Added and the directories above outputs. It sets Action.Anew. Dir must have the commit's scripts.
-// instead says where the added files are.
+// Complete returns the entries of a commit, plus the entries that Upload adds to a scanned directory: Made, Added, and
+// the parent directories of outputs. It also sets Action.Anew. Dir must contain the commit's scripts. `instead` maps
+// the added files to their local paths.
 func (o *Inputs) Complete(committed []tree.Entry) (all []tree.Entry, instead map[string]tree.Instead, err error) {
 	s := &selection{outputs: map[string]bool{}}
 	for _, p := range o.Action.Declared() {
@@ -21,7 +21,7 @@ func (o *Inputs) Complete(committed []tree.Entry) (all []tree.Entry, instead map
 		}
 	}
 	all, _ = o.addOutputDirs(o.replaceProducts(s, all))
-	all, err = o.add(s, all)
+	all, err = o.insertAdded(s, all)
 	o.Action.Anew = slices.ContainsFunc(all, func(e tree.Entry) bool { return s.isOutput(e.Path) })
 	return all, s.instead, err
 }

@@ -13,28 +13,28 @@ import (
 	"gavel/verify/diff"
 )
 
-// reportExcluded lists the files that were not uploaded. If strangers build, it also lists uploaded files that
-// look secret.
+// reportExcluded tells the user which files were not uploaded. If `strangers` is true, other people's machines run the
+// build, and it also warns of uploaded files that look secret.
 func (s *selection) reportExcluded(say func(format string, args ...any), strangers bool) {
 	for _, list := range [][]string{s.farms, s.keys, s.keepable, s.proofs, s.exposed, s.special, s.links, s.copied} {
 		slices.Sort(list) // the scan finds them in any order
 	}
 	// Files of tests come last, because only the first paths are shown.
-	slices.SortStableFunc(s.exposed, func(a, b string) int { return tests(a) - tests(b) })
+	slices.SortStableFunc(s.exposed, func(a, b string) int { return testFileRank(a) - testFileRank(b) })
 	for _, doubt := range s.doubts[:min(len(s.doubts), words.ShownPaths)] {
 		say("%s", doubt)
 	}
 	if more := len(s.doubts) - words.ShownPaths; more > 0 {
 		say("%d more lines or names of %s files are unclear in similar ways", more, IgnoreName)
 	}
-	if out := s.leftOut(); out != "" {
+	if out := s.describeOmitted(); out != "" {
 		say("not uploaded: %s", out)
 	}
 	if len(s.credentials) > 0 {
 		say("git's credentials in these files stay on this machine: %s", words.Paths(s.credentials))
 	}
 	if len(s.trimmed) > 0 {
-		slices.SortStableFunc(s.trimmed, func(a, b string) int { return samples(a) - samples(b) })
+		slices.SortStableFunc(s.trimmed, func(a, b string) int { return sampleHookRank(a) - sampleHookRank(b) })
 		say("these files of git directories are changed or left out, because they may have credentials: %s. To upload one as it is, add a line such as this to %s: !/%s",
 			words.Paths(s.trimmed), IgnoreName, pathOr(s.trimmed[0], "PATH"))
 	}
@@ -52,8 +52,9 @@ func (s *selection) reportExcluded(say func(format string, args ...any), strange
 	}
 }
 
-// tellOfGit names the files that git ignores, and those that the checkout lacks.
-func (s *selection) tellOfGit(say func(format string, args ...any), entries []tree.Entry) {
+// reportGitFindings tells the user about the files that git ignores, and about Git LFS files and submodules that the checkout
+// has not fetched.
+func (s *selection) reportGitFindings(say func(format string, args ...any), entries []tree.Entry) {
 	// An ignored path may stay behind for another reason, and git does not list an empty directory either.
 	ignored := slices.DeleteFunc(slices.Sorted(slices.Values(s.ignored)), func(p string) bool {
 		if s.byGit {
@@ -83,8 +84,8 @@ func (s *selection) tellOfGit(say func(format string, args ...any), entries []tr
 	}
 }
 
-// whyGitFails says why git will not find the history in the upload of a checkout, or "". Of a subdirectory it
-// speaks only if the command or a file calls git.
+// whyGitFails returns the reason why git will not find the repository's history in the uploaded checkout, or "". For a
+// subdirectory of a checkout, it gives a reason only if the command or a file calls git.
 func (s *selection) whyGitFails(command []string) string {
 	if s.checkout == nil || s.byGit || s.commit {
 		return ""
@@ -113,9 +114,9 @@ func isEmptyDir(dir string) bool {
 	return err == nil && len(inside) == 0
 }
 
-// tests returns 1 for a file that belongs to tests, because secrets there are rarely real, and
-// else 0.
-func tests(p string) int {
+// testFileRank returns 1 for a file that belongs to tests, and 0 for any other file. It sorts test files last in warnings,
+// because secrets in them are rarely real.
+func testFileRank(p string) int {
 	parts := strings.Split(strings.ToLower(p), "/")
 	if slices.ContainsFunc(parts[:len(parts)-1], func(d string) bool {
 		return slices.Contains([]string{"testdata", "test", "tests", "__tests__", "fixtures", "examples"}, d)
@@ -125,16 +126,17 @@ func tests(p string) int {
 	return 0
 }
 
-// samples returns 1 for a sample of a hook, which few builds miss, and else 0.
-func samples(p string) int {
+// sampleHookRank returns 1 for a sample git hook, and 0 for any other file. It sorts samples last in messages, because few
+// builds need them.
+func sampleHookRank(p string) int {
 	if strings.HasSuffix(p, ".sample") {
 		return 1
 	}
 	return 0
 }
 
-// pathOr returns a path as it is written in IgnoreName, or word if the path has special
-// characters.
+// pathOr returns p if it can be written literally in .gavelignore. If p has special characters, it returns the
+// placeholder `word`.
 func pathOr(p, word string) string {
 	if strings.ContainsAny(p, `*?[\`) || diff.QuoteWhole(p) != p {
 		return word
@@ -149,8 +151,8 @@ func (s *selection) advice() string {
 	return "To leave such files out, name them in " + IgnoreName
 }
 
-// leftOut lists what was not uploaded, by kind. It returns "" if there is nothing.
-func (s *selection) leftOut() string {
+// describeOmitted returns a list of the paths that were not uploaded, grouped by reason. It returns "" if there are none.
+func (s *selection) describeOmitted() string {
 	var kinds []string
 	if len(s.farms) > 0 {
 		kinds = append(kinds, words.Paths(s.farms)+" (a farm's directory)")

@@ -14,27 +14,28 @@ import (
 var (
 	// gitHead matches the content of a git directory's HEAD.
 	gitHead = regexp.MustCompile(`^(?:ref:\s*refs/\S+|[0-9a-f]{40,64})\s*$`)
-	// gitData matches the files of a git directory that have its history, its references and the
-	// state of its work tree. Git writes no URL into them.
+	// gitData matches the files of a git directory that hold its history, its references and the state of its work tree.
+	// They are safe to upload, because git writes no URL into them.
 	gitData = regexp.MustCompile(`^(?:(?:ORIG_|MERGE_|CHERRY_PICK_|REVERT_|REBASE_)?HEAD|index|sharedindex\.\w+|packed-refs|shallow|commondir|gitdir|` +
 		`(?:objects|refs|reftable|lfs/objects|annex/objects)(?:/.*)?|info|info/(?:exclude|attributes|sparse-checkout|grafts)|modules)$`)
 )
 
-// place says where a directory is among the repositories of the upload. Paths are in the upload.
-type place struct {
+// repoLocation says in which git directory and work tree a directory of the upload lies. Its paths are relative to the
+// upload's root.
+type repoLocation struct {
 	gitDir   string // the git directory that it is or is in, or ""
 	workTree string // the nearest directory above that has a .git, or the top
 }
 
-// placeOf returns the place of a directory.
-func (g *gitFiles) placeOf(dir string) place {
+// locationOf returns the git directory and the work tree in which dir lies.
+func (g *gitFiles) locationOf(dir string) repoLocation {
 	at, known := g.places[dir]
 	if known {
 		return at
 	}
-	at = place{workTree: "."}
+	at = repoLocation{workTree: "."}
 	if dir != "." {
-		at = g.placeOf(path.Dir(dir))
+		at = g.locationOf(path.Dir(dir))
 	}
 	local := filepath.Join(g.top, dir)
 	switch {
@@ -42,13 +43,14 @@ func (g *gitFiles) placeOf(dir string) place {
 	case isGitDir(local):
 		at.gitDir = dir
 	case exists(local, gitDirectory): // also a work tree inside a bare repository
-		at = place{workTree: dir}
+		at = repoLocation{workTree: dir}
 	}
 	g.places[dir] = at
 	return at
 }
 
-// isGitDir recognises the directory of a repository, a submodule or a linked work tree, under any name.
+// isGitDir reports whether dir is the git directory of a repository, a submodule or a linked work tree, whatever its
+// name.
 func isGitDir(dir string) bool {
 	if strings.EqualFold(filepath.Base(dir), gitDirectory) {
 		return true
@@ -62,7 +64,7 @@ func exists(dir, name string) bool {
 	return err == nil
 }
 
-// below returns the path of p in dir.
+// below returns p relative to dir, which must contain p.
 func below(dir, p string) string {
 	if dir == "." {
 		return p
@@ -70,15 +72,15 @@ func below(dir, p string) string {
 	return strings.TrimPrefix(p, dir+"/")
 }
 
-// inGitDir returns the path of a file in its git directory, or "" if it is in none.
+// inGitDir returns p relative to the git directory that contains it, or "" if p is in no git directory.
 func (g *gitFiles) inGitDir(p string) string {
-	if dir := g.placeOf(path.Dir(p)).gitDir; dir != "" {
+	if dir := g.locationOf(path.Dir(p)).gitDir; dir != "" {
 		return below(dir, p)
 	}
 	return ""
 }
 
-// underDotGit reports whether a part of p is .git. No commit can have such a path.
+// underDotGit reports whether any element of p is .git. No commit can have such a path.
 func underDotGit(p string) bool {
 	return strings.Contains("/"+strings.ToLower(p)+"/", "/"+gitDirectory+"/")
 }

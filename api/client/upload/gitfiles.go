@@ -19,19 +19,19 @@ import (
 	"gavel/cas/tree"
 )
 
-// maxGitConfigBytes limits a configuration of git. One with 10,000 branches has 1 MB.
+// maxGitConfigBytes limits the size of a git configuration file. A configuration with 10,000 branches has 1 MB.
 const maxGitConfigBytes = 16 << 20
 
-// gitFiles keeps git's credentials out of the inputs. Of a git directory only a list of files is
-// uploaded, and of its configuration only a list of settings. Any other file is left out if it is
-// a configuration or a store with credentials, or if a configuration includes it. The user's files
-// are only read: a replacement lies in a temporary directory.
+// gitFiles keeps git's credentials out of the inputs. From a git directory it uploads only allowlisted files, and from
+// that directory's configuration only allowlisted settings. It omits any other file that is a git configuration or
+// credential store with credentials, or that a configuration includes. It never modifies the user's files, and writes
+// replacements to a temporary directory.
 type gitFiles struct {
 	*selection
-	// exact says that the inputs may not differ from the directory, so credentials are refused.
+	// exact says that the inputs must equal the directory. Credentials then cause an error, because they cannot be removed.
 	exact bool
 
-	places   map[string]place           // by directory
+	places   map[string]repoLocation    // by directory
 	indexes  map[string]map[string]bool // the files that git tracks, by work tree
 	configs  map[string][]byte          // what is needed of each configuration; absent if it is not understood
 	included map[string]bool            // files that a configuration includes
@@ -45,14 +45,14 @@ func (s *selection) withoutGitCredentials(entries []tree.Entry, exact bool) ([]t
 		return nil, err
 	}
 	g := &gitFiles{
-		selection: s, exact: exact, places: map[string]place{}, indexes: map[string]map[string]bool{},
+		selection: s, exact: exact, places: map[string]repoLocation{}, indexes: map[string]map[string]bool{},
 		configs: map[string][]byte{}, included: map[string]bool{}, stores: map[string]bool{},
 	}
 	g.readConfigs(entries)
 	kept := entries[:0]
 	for _, e := range entries {
 		if e.Type != tree.Dir {
-			content, v := g.judge(e)
+			content, v := g.classify(e)
 			if v != asItIs {
 				s.exposed = slices.DeleteFunc(s.exposed, func(p string) bool { return p == e.Path })
 			}
@@ -79,8 +79,8 @@ func (s *selection) withoutGitCredentials(entries []tree.Entry, exact bool) ([]t
 
 func isConfig(inGitDir string) bool { return inGitDir == "config" || inGitDir == "config.worktree" }
 
-// readConfigs reads every configuration that can name a file of the upload: those among the
-// entries, and those of the repositories around them.
+// readConfigs reads every git configuration that can refer to a file of the upload: those among the entries, and those
+// of the repositories that contain the directory.
 func (g *gitFiles) readConfigs(entries []tree.Entry) {
 	for dir := g.top; ; dir = filepath.Dir(dir) {
 		g.readConfig(filepath.Join(dir, gitDirectory, "config"), dir)
@@ -92,14 +92,15 @@ func (g *gitFiles) readConfigs(entries []tree.Entry) {
 		if e.Type == tree.Dir || !isConfig(g.inGitDir(e.Path)) && !g.gitLike[e.Path] && !gitconfig.Named(e.Path) {
 			continue
 		}
-		if settings, ok := g.readConfig(filepath.Join(g.top, e.Path), filepath.Join(g.top, g.placeOf(path.Dir(e.Path)).workTree)); ok {
+		if settings, ok := g.readConfig(filepath.Join(g.top, e.Path), filepath.Join(g.top, g.locationOf(path.Dir(e.Path)).workTree)); ok {
 			g.configs[e.Path] = gitconfig.Needed(settings)
 		}
 	}
 }
 
-// readConfig returns the settings of a file and of those files of the upload that it always
-// includes. It records the files that they name. workTree is the directory in which git runs.
+// readConfig returns the settings of a git configuration file, plus the settings of the uploaded files that it includes
+// unconditionally. It records the included files and the credential files that the settings name. workTree is the
+// directory in which git runs.
 func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setting, ok bool) {
 	seen := map[string]bool{} // files can include each other
 	var read func(file string) ([]gitconfig.Setting, bool)
@@ -127,7 +128,7 @@ func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setti
 			if inside {
 				g.included[p] = true
 			}
-			more, _ := read(expand(name, filepath.Dir(file)))
+			more, _ := read(absolutePath(name, filepath.Dir(file)))
 			if inside && always {
 				all = append(all, more...)
 			}
@@ -140,7 +141,7 @@ func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setti
 	return read(file)
 }
 
-// unreadable stands for the content of a file that cannot be read. It is no configuration.
+// unreadable is the placeholder content for a file that cannot be read. It does not parse as a git configuration.
 var unreadable = []byte("?")
 
 // readSmall returns the content of a regular file, or unreadable.
@@ -155,8 +156,9 @@ func readSmall(file string) []byte {
 	return content
 }
 
-// expand returns the absolute path of a file that a configuration names.
-func expand(name, from string) string {
+// absolutePath returns the absolute path of a file that a git configuration names. A relative name is resolved against
+// `from`.
+func absolutePath(name, from string) string {
 	if rest, ok := strings.CutPrefix(name, "~/"); ok {
 		home, _ := os.UserHomeDir() // git on Windows takes it if HOME is not set
 		return cmp.Or(os.Getenv("HOME"), home) + "/" + rest
@@ -167,35 +169,36 @@ func expand(name, from string) string {
 	return from + "/" + name // not joined, because ".." after a link means the parent of the link's target
 }
 
-// locate returns the path in the upload of a file that a configuration names.
+// locate returns the path, relative to the upload's root, of a file that a git configuration names. inside is false if
+// the file is not in the upload.
 func (g *gitFiles) locate(name, from string) (p string, inside bool) {
 	if name == "" {
 		return "", false
 	}
-	real, err := filepath.EvalSymlinks(expand(name, from))
+	real, err := filepath.EvalSymlinks(absolutePath(name, from))
 	if err == nil {
 		p, err = filepath.Rel(g.top, real)
 	}
 	return filepath.ToSlash(p), err == nil && filepath.IsLocal(p)
 }
 
-// verdict says what is uploaded of a file.
-type verdict int
+// disposition says whether a file is uploaded unchanged, replaced, or omitted.
+type disposition int
 
 const (
-	asItIs verdict = iota
+	asItIs disposition = iota
 	replaced
 	omitted
 )
 
-// judge decides about a file or a link, and records what the user is told. content is that of a
-// replaced file.
-func (g *gitFiles) judge(e tree.Entry) (content []byte, v verdict) {
+// classify decides whether a file or a symlink is uploaded unchanged, replaced or omitted, and records the reason for the
+// user. content is the replacement, if there is one.
+func (g *gitFiles) classify(e tree.Entry) (content []byte, v disposition) {
 	p, inside := e.Path, g.inGitDir(e.Path)
 	named := g.included[p] || g.stores[p]
 	switch {
 	case path.Base(p) == gitDirectory:
-		return g.pointer(e)
+		return g.rewriteGitPointer(e)
 	case gitData.MatchString(inside) && path.Base(p) != "http-alternates" && !named:
 		return nil, asItIs
 	case inside == "" && (e.Type != tree.File || !named && !g.gitLike[p] && !gitconfig.Named(p)):
@@ -244,9 +247,9 @@ func (g *gitFiles) judge(e tree.Entry) (content []byte, v verdict) {
 	return nil, omitted
 }
 
-// pointer handles a file .git, which names the git directory of a work tree. An absolute path into
-// the upload becomes relative, so that git finds the directory in the build.
-func (g *gitFiles) pointer(e tree.Entry) (content []byte, v verdict) {
+// rewriteGitPointer handles a .git file, which names the git directory of a work tree. It makes an absolute path into the upload
+// relative, so that git finds the directory in the build.
+func (g *gitFiles) rewriteGitPointer(e tree.Entry) (content []byte, v disposition) {
 	target, ok := strings.CutPrefix(strings.TrimSpace(string(readSmall(filepath.Join(g.top, e.Path)))), "gitdir: ")
 	if p, inside := g.locate(target, ""); ok && inside && filepath.IsAbs(target) && !g.exact {
 		if relative, err := filepath.Rel(path.Dir(e.Path), p); err == nil {
@@ -256,12 +259,12 @@ func (g *gitFiles) pointer(e tree.Entry) (content []byte, v verdict) {
 	return nil, asItIs
 }
 
-// tracks reports whether the repository around a file tracks it.
+// tracks reports whether the repository that contains the file p tracks it.
 func (g *gitFiles) tracks(p string) bool {
 	if underDotGit(p) {
 		return false
 	}
-	dir := g.placeOf(path.Dir(p)).workTree
+	dir := g.locationOf(path.Dir(p)).workTree
 	if _, asked := g.indexes[dir]; !asked {
 		g.indexes[dir] = trackedIn(filepath.Join(g.top, dir))
 	}
@@ -270,13 +273,13 @@ func (g *gitFiles) tracks(p string) bool {
 
 // committed reports whether the checked-out commit has a file with this content.
 func (g *gitFiles) committed(p string, content []byte) bool {
-	dir := g.placeOf(path.Dir(p)).workTree
+	dir := g.locationOf(path.Dir(p)).workTree
 	blob, err := askGit(filepath.Join(g.top, dir), "cat-file", "blob", "HEAD:./"+below(dir, p))
 	lines := func(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
 	return err == nil && bytes.Equal(lines(blob), lines(content))
 }
 
-// substitute makes e a file with another content.
+// substitute arranges for e to be uploaded as a file with the given content. It writes the content to a temporary file.
 func (s *selection) substitute(e *tree.Entry, content []byte) (err error) {
 	if s.temporary == "" {
 		if s.temporary, err = os.MkdirTemp("", "gavel-git-"); err != nil {

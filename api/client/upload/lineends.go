@@ -18,19 +18,18 @@ import (
 // maxTextBytes limits the size of files that are compared with the commit's text.
 const maxTextBytes = 64 << 20
 
-// written says which files of a checkout differ from the commit.
-type written struct {
+// checkoutDiff lists the files of a checkout whose content differs from the commit.
+type checkoutDiff struct {
 	instead map[string]tree.Instead // of files that a checkout writes in another way
 	paths   []string                // of those
 	unlike  []string                // files with another content, however it is written
 }
 
-// rewrite finds the files that Git changed when it checked them out, because of .gitattributes
-// or its configuration: CRLF at the ends of lines, the file's id in $Id$, or UTF-16. It
-// compares the id of the undone text with the index's and does not rely on what Git says. It
-// writes the text of the commit to temporary files.
-func (s *selection) rewrite(ctx context.Context, commit string, entries []tree.Entry) (*written, error) {
-	w := &written{instead: map[string]tree.Instead{}}
+// undoCheckoutFilters finds the files that git converted at checkout, because of .gitattributes or its configuration: CRLF line
+// ends, an expanded $Id$, or UTF-16. It writes their committed text to temporary files. It verifies each text against
+// the blob id in git's index, instead of relying on git's report.
+func (s *selection) undoCheckoutFilters(ctx context.Context, commit string, entries []tree.Entry) (*checkoutDiff, error) {
+	w := &checkoutDiff{instead: map[string]tree.Instead{}}
 	for _, e := range entries {
 		f, _ := s.checkout.Lookup(e.Path)
 		id := f.ID
@@ -66,8 +65,8 @@ func (s *selection) rewrite(ctx context.Context, commit string, entries []tree.E
 // expandedID matches what Git writes for $Id$ if the attribute ident is set.
 var expandedID = regexp.MustCompile(`\$Id: [^$\n]*\$`)
 
-// asCommitted undoes what Git did to a text when it checked it out. It returns nil if no
-// combination of steps gives the content with this id.
+// asCommitted undoes the conversions that git applied to a file's content at checkout. It returns nil if no combination
+// of conversions gives the content with the blob id `id`.
 func asCommitted(commit, id string, content []byte) []byte {
 	steps := []func([]byte) []byte{
 		fromUTF16,

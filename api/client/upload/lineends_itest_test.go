@@ -43,7 +43,7 @@ func TestCheckoutInAnotherWriting(t *testing.T) {
 	git("checkout", "--", ".")
 	o := &Inputs{Dir: dir, Action: &reapi.Action{}}
 	o.Action.Source = "git+https://example.org/x.git@" + commit
-	entries, s, err := o.checkout(t.Context(), func(tree.Progress) {})
+	entries, s, err := o.selectCommit(t.Context(), func(tree.Progress) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestCheckoutInAnotherWriting(t *testing.T) {
 
 	// Real differences are refused. If a filter changed a file, the advice is one that helps.
 	files.Write(t, dir, map[string]string{"run.bat": "echo ho\r\n"})
-	if _, _, err := o.checkout(t.Context(), func(tree.Progress) {}); err == nil || !strings.Contains(err.Error(), "M run.bat") {
+	if _, _, err := o.selectCommit(t.Context(), func(tree.Progress) {}); err == nil || !strings.Contains(err.Error(), "M run.bat") {
 		t.Errorf("a changed file: %v", err)
 	}
 	git("checkout", "--", "run.bat")
@@ -75,7 +75,7 @@ func TestCheckoutInAnotherWriting(t *testing.T) {
 	git("add", "-A")
 	git("commit", "-q", "-m", "y")
 	o.Action.Source = "git+https://example.org/x.git@" + git("rev-parse", "HEAD")
-	if _, _, err := o.checkout(t.Context(), func(tree.Progress) {}); err == nil || !strings.Contains(err.Error(), "changed the content of c.big") || strings.Contains(err.Error(), "worktree") {
+	if _, _, err := o.selectCommit(t.Context(), func(tree.Progress) {}); err == nil || !strings.Contains(err.Error(), "changed the content of c.big") || strings.Contains(err.Error(), "worktree") {
 		t.Errorf("a filter: %v", err)
 	}
 }

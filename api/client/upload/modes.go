@@ -11,7 +11,7 @@ import (
 	"gavel/cas/tree"
 )
 
-// scanDir is tree.Scan, with the modes that the files would have on Linux.
+// scanDir is like tree.Scan, but gives the files the modes that they would have on Linux.
 func (s *selection) scanDir(ctx context.Context, o tree.Options) ([]tree.Entry, error) {
 	entries, err := tree.Scan(ctx, s.dir, o)
 	if err == nil && (runtime.GOOS == "windows" || s.byGit && s.checkout.Modeless) {
@@ -20,9 +20,9 @@ func (s *selection) scanDir(ctx context.Context, o tree.Options) ([]tree.Entry, 
 	return entries, err
 }
 
-// restoreModes makes up for a file system without executable bits, on which git may also check out a
-// symbolic link as a file that holds the target. Git's index decides for the files that it tracks. Any
-// other file is executable if it begins like a script or a program for Linux.
+// restoreModes corrects the entries from a file system without executable bits, on which git may also check out a
+// symlink as a plain file. Tracked files get their mode from git's index. Any other file is executable if it begins
+// like a script or a Linux program.
 func restoreModes(dir string, entries []tree.Entry) {
 	index, _ := askGit(dir, "ls-files", "-z", "--stage", "--recurse-submodules") // without git nothing is tracked
 	modes := map[string]string{}

@@ -5,14 +5,14 @@ import (
 	"gavel/cas/tree"
 )
 
-// Observer gets reports during a call. Each function may be nil.
+// Observer receives messages and progress during a call. Each function may be nil.
 type Observer struct {
-	// Say gets a message for a person, with arguments as for fmt.Printf.
+	// Say is called with each message for the user, with arguments as for fmt.Printf.
 	Say func(format string, args ...any)
-	// Detail gets the messages that healthy builds cause, such as the size of an upload. If it is nil, Say gets them.
+	// Detail is called with routine messages, such as the size of an upload. If it is nil, Say gets those messages.
 	Detail func(format string, args ...any)
-	// Moving gets the progress of an upload or a download of dir. verb is "uploading" or
-	// "downloading", and empty when it has ended.
+	// Moving is called with the progress of an upload or a download of dir. verb is "uploading" or "downloading", and is
+	// empty when the transfer has ended.
 	Moving func(verb, dir string, p tree.Progress)
 }
 
@@ -22,7 +22,7 @@ func (o *Observer) Tell(format string, args ...any) {
 	}
 }
 
-// TellDetail sends a message that healthy builds cause.
+// TellDetail sends a routine message to o.Detail, or to o.Say if Detail is nil.
 func (o *Observer) TellDetail(format string, args ...any) {
 	if o.Detail != nil {
 		o.Detail(format, args...)
@@ -49,7 +49,8 @@ func (t *Transfer) Show(p tree.Progress) {
 	t.To.Moved(t.Verb, t.Dir, p)
 }
 
-// End reports that the transfer is over, and what was uploaded if ok.
+// End reports that the transfer is over. If ok is true and the transfer was an upload, it also reports how much was
+// uploaded.
 func (t *Transfer) End(ok bool) {
 	t.To.Moved("", "", tree.Progress{})
 	if ok && t.Verb == Uploading {
@@ -57,7 +58,7 @@ func (t *Transfer) End(ok bool) {
 	}
 }
 
-// The verbs of a transfer.
+// These are the values of Transfer.Verb.
 const (
 	Uploading   = "uploading"
 	Downloading = "downloading"

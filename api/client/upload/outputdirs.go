@@ -14,11 +14,11 @@ import (
 	"gavel/sandbox"
 )
 
-// addOutputDirs adds the directories above declared outputs to the inputs, because compilers
-// and linkers do not make missing directories. As inputs they are the same for every worker
-// and for everybody who builds again. A directory is not added if the command seems to make it
-// itself: then mkdir would fail, a copy would go into the directory, or a script would not
-// configure because there is a build directory already.
+// addOutputDirs adds the parent directories of the declared outputs to the inputs, because compilers and linkers do not
+// create missing directories. As inputs, they are the same for every worker and for every rebuild.
+//
+// It skips a directory that the command seems to create itself. Otherwise mkdir would fail, a copy would go into the
+// directory, or a script would skip its configure step because the build directory exists.
 func (o *Inputs) addOutputDirs(entries []tree.Entry) (all []tree.Entry, added []string) {
 	there := map[string]bool{}
 	for _, e := range entries {
@@ -59,7 +59,7 @@ const (
 	maxScriptNames = 20_000 // words that are looked up as names of files
 )
 
-// madeDirs are the directories that a command makes, as far as its text shows it.
+// madeDirs collects the directories that a command creates, as far as the text of the command and of its scripts shows.
 type madeDirs struct {
 	order *Inputs
 	named map[string]bool
@@ -69,14 +69,15 @@ type madeDirs struct {
 	words int
 }
 
-// madeDirs reads the command, the scripts that it names, and the scripts that those name.
+// madeDirs finds the directories that the command creates. It reads the command, the scripts that it names, and the
+// scripts that those name.
 func (o *Inputs) madeDirs() *madeDirs {
 	m := &madeDirs{order: o, named: map[string]bool{}, seen: map[string]bool{}}
-	m.read("", strings.Join(o.Action.Argv, " "))
+	m.scanText("", strings.Join(o.Action.Argv, " "))
 	for _, arg := range o.Action.Argv {
-		m.read("", arg)
+		m.scanText("", arg)
 	}
-	m.file("", "package.json") // npm and similar tools run the commands in it
+	m.scanFile("", "package.json") // npm and similar tools run the commands in it
 	if slices.ContainsFunc(o.Action.Argv, func(arg string) bool { return strings.Contains(arg, "make") }) {
 		m.makefiles("")
 	}
@@ -85,15 +86,15 @@ func (o *Inputs) madeDirs() *madeDirs {
 
 func (m *madeDirs) makefiles(dir string) {
 	for _, name := range []string{"GNUmakefile", "makefile", "Makefile"} {
-		m.file(dir, name)
+		m.scanFile(dir, name)
 	}
 }
 
-// scriptEndings are the file name endings of languages in which builds are written.
+// scriptEndings lists the file name extensions of the languages in which build scripts are written.
 var scriptEndings = []string{"", ".sh", ".bash", ".mk", ".py", ".js", ".mjs", ".cjs", ".ts", ".pl", ".rb", ".cmake", ".json"}
 
-// file reads a script that runs in the directory from.
-func (m *madeDirs) file(from, name string) {
+// scanFile scans the script `name`, which runs in the directory `from`, for the directories that it creates.
+func (m *madeDirs) scanFile(from, name string) {
 	p := path.Join(from, name)
 	if len(m.seen) >= maxScripts || m.seen[p] || !filepath.IsLocal(p) || len(p) > 255 || !slices.Contains(scriptEndings, path.Ext(name)) {
 		return
@@ -121,13 +122,13 @@ func (m *madeDirs) file(from, name string) {
 	defer f.Close()
 	text, _ := io.ReadAll(io.LimitReader(f, maxScriptBytes)) // a file that cannot be read names no directory
 	if !slices.Contains(text, 0) {
-		m.read(from, string(text))
+		m.scanText(from, string(text))
 	}
 }
 
-// read records which directories a text makes that runs in the directory from, and reads the
-// scripts that it names.
-func (m *madeDirs) read(from, text string) {
+// scanText records the directories that a script's text creates when it runs in the directory `from`. It also scans the
+// scripts that the text names.
+func (m *madeDirs) scanText(from, text string) {
 	for _, dir := range madeBy(text) {
 		if strings.ContainsAny(dir, "$%{*?<") {
 			m.some = true
@@ -141,11 +142,12 @@ func (m *madeDirs) read(from, text string) {
 		if m.words++; m.words > maxScriptNames || m.some {
 			return
 		}
-		m.file(from, word)
+		m.scanFile(from, word)
 	}
 }
 
-// madeInCode finds os.mkdir("dist"), fs.mkdirSync('dist') and Path("dist").mkdir().
+// madeInCode matches calls that create a directory, such as os.mkdir("dist"), fs.mkdirSync('dist') and
+// Path("dist").mkdir().
 var madeInCode = regexp.MustCompile(`(?:(?:mkdir(?:Sync)?|makedirs)\(\s*['"]([^'"\n]+)['"]|\(\s*['"]([^'"\n]+)['"]\s*\)\.mkdir\()`)
 
 // madeBy lists the directories that a script makes itself, with mkdir, or by copying, moving

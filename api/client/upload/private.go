@@ -15,12 +15,12 @@ import (
 	"gavel/cas/tree/secret"
 )
 
-// maxImageKeyBytes is the size up to which files of an image are checked for keys. Keys are
-// far smaller, and a root has tens of thousands of larger files.
+// maxImageKeyBytes is the size of the largest files in an image that are checked for private keys. Keys are far
+// smaller, and a root file system has tens of thousands of larger files.
 const maxImageKeyBytes = 8 << 10
 
-// RefusePrivate refuses a root directory that has a farm's directory, gavel's private keys or git's
-// credentials in it. They cannot be left out, as they are for inputs, because an image's digest covers the
+// RefusePrivate returns an error if an image's root directory contains a farm's directory, gavel's private keys or
+// git's credentials. Unlike with inputs, such files cannot simply be left out, because an image's digest covers the
 // whole directory.
 func RefusePrivate(source string) error {
 	dir, named := strings.CutPrefix(source, "dir:")
@@ -47,7 +47,7 @@ func RefusePrivate(source string) error {
 			return nil
 		}
 		head := farmdir.Head(path)
-		if secret.Of(head) != secret.None && !s.certified(p, head) {
+		if secret.Of(head) != secret.None && !s.hasCertificate(p, head) {
 			s.keys = append(s.keys, p)
 		}
 		if (gitconfig.Named(p) || underDotGit(p) && !strings.Contains(p, "/objects/")) && gitconfig.In(head) == gitconfig.Found {

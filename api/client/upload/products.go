@@ -9,7 +9,7 @@ import (
 	"gavel/cas/tree"
 )
 
-// Made is a file, link or directory of an earlier build's result.
+// Made is a file, symlink or directory from an earlier build's result, which another build gets as an input.
 type Made struct {
 	tree.Entry
 	Local string // where a file's content is
@@ -26,7 +26,8 @@ func markAbove(dirs map[string]bool, p string) {
 	}
 }
 
-// replaceProducts removes the directories that held only products, and adds the results that were made.
+// replaceProducts removes the directories that held only results of earlier builds (Inputs.Products), and adds the
+// entries of Inputs.Made.
 func (o *Inputs) replaceProducts(s *selection, entries []tree.Entry) []tree.Entry {
 	if len(s.products)+len(o.Made) == 0 {
 		return entries

@@ -16,7 +16,7 @@ import (
 // laid returns the paths of a directory's inputs.
 func laid(t *testing.T, o *Inputs) (paths []string) {
 	t.Helper()
-	entries, _, err := o.directory(t.Context(), nil)
+	entries, _, err := o.selectDirectory(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,20 +14,20 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// ofProject reports whether a private key, of a kind that gavel makes too, belongs to the
-// sources, such as a test's key. It does if the commit has it, if its certificate is beside
-// it, if a line of IgnoreName asks for it by name, or if git tracks it and no public key as
-// gavel writes it is in the same directory.
-func (s *selection) ofProject(p string, head []byte) bool {
+// isProjectKey reports whether a private key, of a kind that gavel also generates, is part of the project's sources, such
+// as a test key. That is so if the commit contains the key, if its certificate is in the same directory, or if a "!"
+// line in .gavelignore names it. It is also so if git tracks the key and its directory has no key pair in gavel's
+// format.
+func (s *selection) isProjectKey(p string, head []byte) bool {
 	if s.commit {
-		return slices.Contains(s.kept, p) || s.certified(p, head)
+		return slices.Contains(s.kept, p) || s.hasCertificate(p, head)
 	}
-	return s.certified(p, head) || s.levels[path.Dir(p)].ours.Asked(p) || s.tracked(p) && !s.besideOurs(p)
+	return s.hasCertificate(p, head) || s.levels[path.Dir(p)].ours.Asked(p) || s.tracked(p) && !s.hasGavelKeyPair(p)
 }
 
-// besideOurs reports whether the directory of p has a key pair as gavel writes it: a key, and
-// its public key under the same name with .pub.
-func (s *selection) besideOurs(p string) bool {
+// hasGavelKeyPair reports whether the directory of p has a key pair in gavel's format: a private key, and its public key
+// under the same name with .pub.
+func (s *selection) hasGavelKeyPair(p string) bool {
 	dir := filepath.Join(s.dir, path.Dir(p))
 	beside, err := os.ReadDir(dir)
 	return err != nil || slices.ContainsFunc(beside, func(e os.DirEntry) bool {
@@ -36,13 +36,14 @@ func (s *selection) besideOurs(p string) bool {
 	})
 }
 
-// tracked reports whether git tracks a file, or one in a directory.
+// tracked reports whether git tracks the file p, or any file in the directory p.
 func (s *selection) tracked(p string) bool {
 	f, _ := s.checkout.Lookup(p)
 	return f.Tracked
 }
 
-// trackedIn returns the files below dir that git tracks: none without a repository, or without git.
+// trackedIn returns the files below dir that git tracks. It returns none if dir is not in a repository, or if git is
+// not installed.
 func trackedIn(dir string) map[string]bool {
 	out, err := askGit(dir, "ls-files", "-z")
 	if err != nil {

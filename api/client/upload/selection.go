@@ -24,22 +24,23 @@ import (
 	"gavel/verify/typed"
 )
 
-// IgnoreName is the file that names what in a directory is not uploaded.
+// IgnoreName is the name of the file that lists the paths that are not uploaded.
 const IgnoreName = ".gavelignore"
 
-// selection decides which files of a directory become inputs, and with which times. It is used
-// for one scan, which asks about one path after the other.
+// selection decides which files of a directory become inputs, and which timestamps they get. A selection serves a
+// single scan, which calls it for each path in turn.
 type selection struct {
 	dir     string
 	outputs map[string]bool // clean paths in dir
-	// products are left out unless git tracks them; see Inputs.Products.
+	// products are the paths where builds write results. Files there are left out unless git tracks them; see
+	// Inputs.Products.
 	products []string
-	// commit says that the inputs are the files of a commit. Then no ignore file has an
-	// effect, and times have no meaning.
+	// commit says that the inputs are exactly the files of a commit. Ignore files then have no effect, and modification
+	// times are not used.
 	commit bool
 	kept   []string // private keys that are in the commit
-	// rewritten are files that git changed when it checked them out. Their text in the commit
-	// is taken instead, from a temporary directory.
+	// rewritten lists the files that git converted at checkout. Their committed text is uploaded instead, from a temporary
+	// directory.
 	rewritten []string
 	temporary string
 	unlike    []string // files with another content than the commit's
@@ -75,8 +76,8 @@ type selection struct {
 	asksGit  []string        // files that call git for a version
 	pointers []string        // files that stand for those of Git LFS
 	gitLike  map[string]bool // files that resemble a configuration of git, or its store of credentials
-	// certificates has the certificates of each directory that has a key. Each directory is
-	// read once.
+	// certificates caches the certificates in each directory that contains a private key, so that each directory is read
+	// only once.
 	certificates map[string]func() secret.Certificates
 }
 
@@ -87,7 +88,7 @@ func (s *selection) close() {
 	}
 }
 
-// level has the ignore rules that apply in a directory.
+// level holds the ignore rules that apply in one directory.
 type level struct {
 	ours, git *ignore.Rules
 	built     bool // git ignores the directory itself
@@ -106,7 +107,7 @@ func (s *selection) options() tree.Options {
 	return o
 }
 
-// leaveOut implements tree.Options.
+// leaveOut implements tree.Options.LeaveOut: it reports whether the scan should skip a path.
 func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 	at, err := s.level(path.Dir(p))
 	if err != nil {
@@ -119,12 +120,12 @@ func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 	case at.ours.Ignored(p, info.IsDir()):
 		s.named++
 		return true, nil
-	case info.IsDir() && farmdir.IsFarm(local), info.Mode()&fs.ModeSymlink != 0 && farmBehind(local):
+	case info.IsDir() && farmdir.IsFarm(local), info.Mode()&fs.ModeSymlink != 0 && linksToFarm(local):
 		s.farms = append(s.farms, p)
 		return true, nil
-	case s.leaveToGit(p, info.IsDir(), at):
+	case s.skipIfGitIgnored(p, info.IsDir(), at):
 		return true, nil
-	case noContent(info.Mode()):
+	case isSpecialFile(info.Mode()):
 		s.special = append(s.special, p)
 		return true, nil
 	case info.Mode()&fs.ModeSymlink != 0 && !s.commit:
@@ -133,19 +134,19 @@ func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 	return false, nil
 }
 
-// farmBehind reports whether a link leads to a farm's directory. Such a link would be dead,
-// because the directory is left out.
-func farmBehind(link string) bool {
+// linksToFarm reports whether a symlink points to a farm's directory. Such a link would dangle, because the directory is
+// not uploaded.
+func linksToFarm(link string) bool {
 	info, err := os.Stat(link)
 	return err == nil && info.IsDir() && farmdir.IsFarm(link)
 }
 
-// leaveOutFile implements tree.Options. It also records what must be known about the other
-// files.
+// leaveOutFile implements tree.Options.LeaveOutFile: it reports whether a file is skipped because of its content. For
+// the other files, it records the facts that later warnings and timestamps need.
 func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	kind := secret.Of(head)
-	private := kind != secret.None && !(kind == secret.Key && s.ofProject(p, head))
-	keepable := private && kind == secret.Key && !s.commit && !s.besideOurs(p)
+	private := kind != secret.None && !(kind == secret.Key && s.isProjectKey(p, head))
+	keepable := private && kind == secret.Key && !s.commit && !s.hasGavelKeyPair(p)
 	exposed := kind != secret.None || secret.Personal(p, head)
 	at := s.levels[path.Dir(p)] // the directory's level was read before its files
 	product := at.built || at.git.Ignored(p, false) || age.Product(p, head[:min(len(head), age.HeadBytes)])
@@ -155,7 +156,7 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	gitLike := gitconfig.Resembles(head)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if lineage.IsProof(head) && !s.tracked(p) && (s.commit || !s.asked(p, at)) {
+	if lineage.IsProof(head) && !s.tracked(p) && (s.commit || !s.isReincluded(p, at)) {
 		s.proofs = append(s.proofs, p)
 		return true
 	}
@@ -191,8 +192,8 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	return false
 }
 
-// certified reports whether a certificate for the key in head is in the same directory.
-func (s *selection) certified(p string, head []byte) bool {
+// hasCertificate reports whether the directory of p contains a certificate for the private key in head.
+func (s *selection) hasCertificate(p string, head []byte) bool {
 	dir := path.Dir(p)
 	s.mu.Lock()
 	beside := s.certificates[dir]
@@ -221,7 +222,8 @@ func certificatesIn(dir string) secret.Certificates {
 	return found
 }
 
-// level reads the ignore files in a directory and above it, each only once.
+// level returns the ignore rules for a directory. It reads the ignore files in that directory and above it, each only
+// once.
 func (s *selection) level(dir string) (level, error) {
 	if l, known := s.levels[dir]; known {
 		return l, nil
@@ -237,10 +239,10 @@ func (s *selection) level(dir string) (level, error) {
 		}
 		l = above
 		l.built = l.built || l.git.Ignored(dir, true)
-		l.asked = s.asked(dir, above)
+		l.asked = s.isReincluded(dir, above)
 	}
 	if !s.commit {
-		ours, err := s.readOurs(dir)
+		ours, err := s.readGavelIgnore(dir)
 		if err != nil {
 			return l, err
 		}
@@ -251,8 +253,8 @@ func (s *selection) level(dir string) (level, error) {
 	return l, nil
 }
 
-// readOurs reads the IgnoreName of a directory, and records lines that may be wrong.
-func (s *selection) readOurs(dir string) (ignore.Patterns, error) {
+// readGavelIgnore reads the .gavelignore of a directory, and records warnings about lines that may be mistakes.
+func (s *selection) readGavelIgnore(dir string) (ignore.Patterns, error) {
 	name := s.ignoreFile(dir)
 	return ReadPatterns(filepath.Join(s.dir, dir, name), typed.Text, func(content []byte) ignore.Patterns {
 		patterns, doubts := ignore.ParseDoubting(content)
@@ -263,8 +265,8 @@ func (s *selection) readOurs(dir string) (ignore.Patterns, error) {
 	})
 }
 
-// ignoreFile returns the name under which a directory has its IgnoreName. Editors on Windows
-// add .txt to it, and the case of letters may differ.
+// ignoreFile returns the actual name of a directory's .gavelignore. The name may differ in case, or have the suffix
+// .txt that editors on Windows add.
 func (s *selection) ignoreFile(dir string) string {
 	var others []string
 	entries, err := os.ReadDir(filepath.Join(s.dir, dir))
@@ -326,9 +328,9 @@ func patternsOf(name string) ignore.Patterns {
 	return patterns
 }
 
-// offsetSeconds implements tree.Options. Declared outputs are older than everything else, so
-// that make builds them again. Other files that are out of date here are out of date on the
-// farm too.
+// offsetSeconds implements tree.Options.OffsetSeconds: it returns a file's timestamp in the build. Declared outputs
+// become older than all other files, so that make rebuilds them. Other files that are out of date locally are also out
+// of date on the farm.
 func (s *selection) offsetSeconds(p string) int64 {
 	if s.isOutput(p) {
 		return tree.MinOffsetSeconds

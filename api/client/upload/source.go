@@ -29,9 +29,9 @@ func (o *Inputs) sourceCommit() string {
 	return commit
 }
 
-// fromTop returns the inputs of a subdirectory's whole checkout, because a commit's id covers no less.
-// It makes the subdirectory the action's working directory.
-func (o *Inputs) fromTop(ctx context.Context) *Inputs {
+// wholeCheckout returns the Inputs for the entire checkout that contains o.Dir, because a commit's id covers the entire tree.
+// It makes o.Dir the action's working directory.
+func (o *Inputs) wholeCheckout(ctx context.Context) *Inputs {
 	top, prefix, _ := strings.Cut(o.git(ctx, "rev-parse", "--show-toplevel", "--show-prefix"), "\n")
 	if prefix == "" || o.git(ctx, "cat-file", "-t", o.sourceCommit()+":"+prefix) != "tree" {
 		return o // a directory that the commit lacks may hold a copy of its files
@@ -42,11 +42,10 @@ func (o *Inputs) fromTop(ctx context.Context) *Inputs {
 	return &whole
 }
 
-// checkout checks that the directory is the commit that --source names: the files must be the
-// same as those in Git's objects, byte for byte. Files that gavel never uploads may be there
-// in addition, if they are not in the commit. If the commit has a key of a common kind, often
-// a test's, the key is uploaded.
-func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
+// selectCommit selects the inputs of an action with a source. It checks that the directory's files equal those of the
+// commit that --source names, byte for byte. The directory may also contain files that gavel never uploads, if they are
+// not in the commit. A private key of a common kind that is in the commit, often a test key, is uploaded.
+func (o *Inputs) selectCommit(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
 	repository, commit, err := attest.ParseSource(o.Action.Source)
 	if err != nil {
 		return nil, nil, refusal.Malformed("--source: %v", err)
@@ -63,33 +62,34 @@ func (o *Inputs) checkout(ctx context.Context, progress func(tree.Progress)) ([]
 	if err != nil {
 		return nil, nil, err
 	}
-	s := o.ofCommit(c, nil)
+	s := o.commitSelection(c, nil)
 	entries, scanned, err := s.scan(ctx, progress)
 	if err == nil && scanned != want && len(s.keys) > 0 {
-		s = o.ofCommit(c, slices.DeleteFunc(s.keys, func(p string) bool { return !s.tracked(p) }))
+		s = o.commitSelection(c, slices.DeleteFunc(s.keys, func(p string) bool { return !s.tracked(p) }))
 		entries, scanned, err = s.scan(ctx, progress)
 	}
 	if err == nil && scanned != want {
-		entries, s, err = o.committed(ctx, commit, want, entries, s, progress)
+		entries, s, err = o.restoreCommitted(ctx, commit, want, entries, s, progress)
 	}
 	return entries, s, err
 }
 
-// ofCommit returns a selection for one scan of a commit's checkout. kept are the private keys that the commit has.
-func (o *Inputs) ofCommit(c *checkout.Checkout, kept []string) *selection {
+// commitSelection returns a selection for one scan of a commit's checkout. kept lists the private keys that the commit
+// contains.
+func (o *Inputs) commitSelection(c *checkout.Checkout, kept []string) *selection {
 	return &selection{dir: o.Dir, commit: true, checkout: c, byGit: o.Git && c != nil, kept: kept}
 }
 
-// committed takes the texts of the commit if git changed them when it checked them out. Any
-// other difference is refused.
-func (o *Inputs) committed(ctx context.Context, commit string, want cas.Digest, entries []tree.Entry, before *selection, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
+// restoreCommitted replaces the files that git converted at checkout by their committed text. It returns an error if the
+// directory differs from the commit in any other way.
+func (o *Inputs) restoreCommitted(ctx context.Context, commit string, want cas.Digest, entries []tree.Entry, before *selection, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
 	dir, err := os.MkdirTemp("", "gavel-source-")
 	if err != nil {
 		return nil, nil, refusal.Unsubmitted(fmt.Errorf("--source: %w", err))
 	}
-	s := o.ofCommit(before.checkout, before.kept)
+	s := o.commitSelection(before.checkout, before.kept)
 	s.temporary = dir
-	w, err := s.rewrite(ctx, commit, entries)
+	w, err := s.undoCheckoutFilters(ctx, commit, entries)
 	if err == nil && len(w.instead) > 0 {
 		s.instead, s.rewritten = w.instead, w.paths
 		var scanned cas.Digest
@@ -116,8 +116,8 @@ func (s *selection) scan(ctx context.Context, progress func(tree.Progress)) ([]t
 	return entries, root, err
 }
 
-// held returns those of the paths, or files below them, that a commit has.
-func (o *Inputs) held(ctx context.Context, commit string, paths []string) []string {
+// inCommit returns the files of a commit that are among the given paths or below them.
+func (o *Inputs) inCommit(ctx context.Context, commit string, paths []string) []string {
 	if len(paths) == 0 {
 		return nil
 	}
@@ -125,9 +125,9 @@ func (o *Inputs) held(ctx context.Context, commit string, paths []string) []stri
 	return strings.FieldsFunc(out, func(r rune) bool { return r == 0 })
 }
 
-// notClean returns the error for a directory that is not the commit.
+// notClean returns the error for a directory that is not a clean checkout of the commit.
 func (o *Inputs) notClean(ctx context.Context, commit string, s *selection) error {
-	why, filtered := o.unclean(ctx, commit, s)
+	why, filtered := o.whyUnclean(ctx, commit, s)
 	advice := fmt.Sprintf("`git worktree add DIRECTORY %s` makes a clean checkout", commit[:12])
 	if len(s.ignored) > 0 && !s.byGit {
 		advice += ", and --git leaves out what git ignores"
@@ -161,18 +161,18 @@ func (o *Inputs) status(ctx context.Context, s *selection) []string {
 	return lines
 }
 
-// maxUnclean limits how many paths are named.
+// maxUnclean limits how many changed paths an error about an unclean checkout names.
 const maxUnclean = 4
 
-// unclean finds out why the directory is not the commit. filtered says that git itself changes
-// the content of files, so that another checkout would not help.
-func (o *Inputs) unclean(ctx context.Context, commit string, s *selection) (why string, filtered bool) {
+// whyUnclean returns the reason why the directory differs from the commit. filtered is true if git itself changes the
+// content of files, so that a new checkout would not help.
+func (o *Inputs) whyUnclean(ctx context.Context, commit string, s *selection) (why string, filtered bool) {
 	if head := o.git(ctx, "rev-parse", "HEAD"); head != commit {
 		return "another commit is checked out, " + head, false
 	}
 	// Files that are never uploaded do not matter, unless the commit has them.
 	private := slices.Concat(s.farms, s.keys)
-	if held := o.held(ctx, commit, private); len(held) > 0 {
+	if held := o.inCommit(ctx, commit, private); len(held) > 0 {
 		return "the commit contains " + words.Paths(held) + ", which gavel never uploads (a farm's directory, or its keys). Remove this from the repository, and replace the keys", false
 	}
 	lines := o.status(ctx, s)

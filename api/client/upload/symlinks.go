@@ -12,8 +12,8 @@ import (
 	"gavel/cas/tree"
 )
 
-// systemDirs have the system's own files, which are not secret. A build without an image sees
-// these directories of the machine.
+// systemDirs lists the top-level directories that hold the operating system's files, which are not secret. A build
+// without an image sees these directories of the worker's machine.
 var systemDirs = []string{"usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32"}
 
 // checkSymlink handles a symbolic link that would not work on another machine, because it is
@@ -28,11 +28,11 @@ func (s *selection) checkSymlink(p string) (out bool) {
 	if err != nil || !filepath.IsAbs(target) && tree.CheckLink(p, filepath.ToSlash(target)) == nil {
 		return false // the scan says what is wrong
 	}
-	if inside, ok := s.within(p, target); ok {
+	if inside, ok := s.relativeTarget(p, target); ok {
 		s.replace(p, tree.Instead{Target: inside})
 		return false
 	}
-	if real, err := filepath.EvalSymlinks(local); err == nil && ofSystem(real) {
+	if real, err := filepath.EvalSymlinks(local); err == nil && isSystemFile(real) {
 		s.replace(p, tree.Instead{File: real})
 		s.copied = append(s.copied, p)
 		return false
@@ -41,8 +41,8 @@ func (s *selection) checkSymlink(p string) (out bool) {
 	return true
 }
 
-// within returns the relative target of a link that leads to a path in the directory.
-func (s *selection) within(p, target string) (relative string, ok bool) {
+// relativeTarget returns a symlink's target as a relative path. ok is false if the target is outside the uploaded directory.
+func (s *selection) relativeTarget(p, target string) (relative string, ok bool) {
 	if s.findTop() != nil {
 		return "", false
 	}
@@ -68,7 +68,7 @@ func (s *selection) within(p, target string) (relative string, ok bool) {
 	return filepath.ToSlash(relative), err == nil && tree.CheckLink(p, filepath.ToSlash(relative)) == nil
 }
 
-// findTop sets s.top.
+// findTop sets s.top to the absolute path of the uploaded directory, with symlinks resolved.
 func (s *selection) findTop() error {
 	if s.top != "" {
 		return nil
@@ -87,9 +87,9 @@ func (s *selection) replace(p string, in tree.Instead) {
 	s.instead[p] = in
 }
 
-// ofSystem reports whether real, a path without links, is a file of the system that every user
-// may read. Only the files of Linux are of use to a build.
-func ofSystem(real string) bool {
+// isSystemFile reports whether real, a path without symlinks, is a world-readable file of the operating system. It is
+// always false on other systems than Linux, whose files are useless to a build.
+func isSystemFile(real string) bool {
 	if runtime.GOOS != "linux" {
 		return false
 	}
@@ -103,8 +103,8 @@ func ofSystem(real string) bool {
 	return err == nil && slices.Contains(systemDirs, first) && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0
 }
 
-// noContent reports whether an entry is a socket, a pipe or a device, such as a running git
-// leaves in .git. They have no content that another machine could use.
-func noContent(mode fs.FileMode) bool {
+// isSpecialFile reports whether mode is that of a socket, a pipe or a device; a running git can leave such files in .git.
+// They have no content that another machine could use.
+func isSpecialFile(mode fs.FileMode) bool {
 	return mode&(fs.ModeSocket|fs.ModeNamedPipe|fs.ModeDevice|fs.ModeIrregular) != 0
 }

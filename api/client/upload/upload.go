@@ -1,7 +1,8 @@
-// Package upload decides what of a directory becomes the inputs of a build, and puts it into
-// the farm's store. It keeps back farms, private keys and proofs that gavel made, git's credentials and
-// what .gavelignore names, or also what git ignores, and gives files the times that make old products be
-// built again. It never submits anything; package client does.
+// Package upload selects the files of a directory that become a build's inputs, and uploads them to the farm's store.
+//
+// It omits farm directories, gavel's private keys and proofs, git's credentials, and the paths that .gavelignore lists.
+// On request it also omits the files that git ignores. It sets the files' timestamps so that outdated build products
+// are rebuilt. It never submits a build; package client does that.
 package upload
 
 import (
@@ -27,38 +28,40 @@ type Inputs struct {
 	Dir    string
 	Whole  bool // all of dir is uploaded as it is
 	Action *reapi.Action
-	// Git leaves out what git ignores, and makes the inputs the same for every clone of a commit.
+	// Git omits the files that git ignores, and makes the inputs the same for every clone of a commit.
 	Git bool
-	// Added are files from elsewhere that the build sees in the directory.
+	// Added lists files from outside Dir that the build sees inside the directory.
 	Added []Added
-	// Products are paths where builds leave results. Of what is there, only files that git tracks are uploaded, so
-	// earlier results change no input.
+	// Products are the paths where builds write their results. Files there are uploaded only if git tracks them, so that
+	// earlier results do not change the inputs.
 	Products []string
-	// Made are results that the build gets. They replace what the directory has at their paths.
+	// Made lists results of other builds that this build gets as inputs. They replace the directory's own files at the same
+	// paths.
 	Made []Made
-	// Listed, unless nil, gets the entries that are uploaded. It is not called for an action with a source.
+	// Listed, unless nil, is called with the entries that are uploaded. It is not called if the action names a source
+	// commit.
 	Listed func([]tree.Entry)
 	Observer
 }
 
-// Added is a file from elsewhere.
+// Added is a file from outside the uploaded directory that is added to a build's inputs.
 type Added struct {
 	Path   string // in the directory
 	Local  string // where it is
 	Digest cas.Digest
 }
 
-// Upload uploads the directory to the farm's store and makes it the action's input. With a source the
-// input is the whole checkout, and a subdirectory becomes the action's working directory.
+// Upload uploads the directory to the farm's store, and sets it as the action's input root. If the action names a
+// source commit, the input root is the whole checkout, and a subdirectory becomes the action's working directory.
 func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool) (totals tree.Totals, err error) {
 	if o.Action.Source != "" {
-		o = o.fromTop(ctx)
+		o = o.wholeCheckout(ctx)
 	}
 	progress := &Transfer{To: &o.Observer, Verb: Uploading, Dir: o.Dir}
 	defer func() { progress.End(err == nil) }()
-	pick := o.directory
+	pick := o.selectDirectory
 	if o.Action.Source != "" {
-		pick = o.checkout
+		pick = o.selectCommit
 	}
 	entries, s, err := pick(ctx, progress.Show)
 	if errors.Is(err, fs.ErrPermission) {
@@ -72,7 +75,7 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		return tree.Totals{}, err
 	}
 	if s.byGit && !s.commit {
-		entries, err = s.likeEveryClone(ctx, entries, o.Action.InputEpoch())
+		entries, err = s.normaliseCheckout(ctx, entries, o.Action.InputEpoch())
 	}
 	if err == nil {
 		err = o.setCommitVariables(ctx, s.checkout)
@@ -88,7 +91,7 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 	if len(s.added) > 0 {
 		o.TellDetail("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
 	}
-	s.tellOfGit(o.Tell, entries)
+	s.reportGitFindings(o.Tell, entries)
 	if why := s.whyGitFails(o.Action.Argv); why != "" {
 		o.Tell("warning: git describe and other commands of git fail in the build, because %s. With --git the build gets a small .git of its own", why)
 	}
@@ -96,8 +99,8 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 	return totals, err
 }
 
-// directory selects the inputs of an action without a source.
-func (o *Inputs) directory(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
+// selectDirectory selects the inputs of an action that names no source commit.
+func (o *Inputs) selectDirectory(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
 	c, err := o.openCheckout(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -118,13 +121,13 @@ func (o *Inputs) directory(ctx context.Context, progress func(tree.Progress)) ([
 	if !o.Whole {
 		entries, s.added = o.addOutputDirs(o.replaceProducts(s, entries))
 	}
-	entries, err = o.add(s, entries)
+	entries, err = o.insertAdded(s, entries)
 	o.Action.Anew = slices.ContainsFunc(entries, func(e tree.Entry) bool { return s.isOutput(e.Path) })
 	return entries, s, err
 }
 
-// add puts files from elsewhere into the list of entries.
-func (o *Inputs) add(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
+// insertAdded inserts the files of o.Added into the sorted list of entries.
+func (o *Inputs) insertAdded(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
 	if s.instead == nil {
 		s.instead = map[string]tree.Instead{}
 	}
@@ -142,8 +145,8 @@ func (o *Inputs) add(s *selection, entries []tree.Entry) ([]tree.Entry, error) {
 	return entries, nil
 }
 
-// outputsHere returns the declared outputs as paths in the directory. If a link leads to the
-// directory of an output, the path behind the link is there too.
+// outputsHere returns the set of declared outputs, as paths relative to o.Dir. If an output's directory is reached
+// through a symlink, the set also has the resolved path.
 func (o *Inputs) outputsHere() map[string]bool {
 	all := map[string]bool{}
 	top, err := filepath.EvalSymlinks(o.Dir)

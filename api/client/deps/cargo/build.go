@@ -42,12 +42,12 @@ func newBuild(base string) *build {
 	return b
 }
 
-// replace returns the local replica that replaces a crate's source in the build, and configures cargo to use it.
+// replaceSource returns the local replica that replaces a crate's source in the build, and configures cargo to use it.
 //
 // The project's settings may replace the same source, and they take precedence over the generated ones. So every source
 // in their replace-with chain is replaced. The last source serves commands that start where the project's settings
 // apply, and the others serve commands that start elsewhere.
-func (b *build) replace(c *crate, project *settings, inBuild *route, k kind) (*replica, error) {
+func (b *build) replaceSource(c *crate, project *settings, inBuild *route, k kind) (*replica, error) {
 	names := inBuild.names
 	if len(names) == 0 {
 		names = []string{c.address()}
@@ -65,7 +65,7 @@ func (b *build) replace(c *crate, project *settings, inBuild *route, k kind) (*r
 		if b.attached[name] != nil {
 			continue
 		}
-		t := project.elsewhere(name, path.Join(b.base, replicasDir, "replaced", plainName(name)))
+		t := project.portableSourceTable(name, path.Join(b.base, replicasDir, "replaced", plainName(name)))
 		if len(inBuild.names) == 0 {
 			t = c.table()
 		}
@@ -79,10 +79,10 @@ func (b *build) replace(c *crate, project *settings, inBuild *route, k kind) (*r
 	return r, nil
 }
 
-// elsewhere returns the project's [source.NAME] table in a form that is valid in the build. Cargo requires a location
+// portableSourceTable returns the project's [source.NAME] table in a form that is valid in the build. Cargo requires a location
 // for each source, and no location twice. Paths of this machine do not exist in the build, so they are replaced by the
 // placeholder path `nowhere`.
-func (s *settings) elsewhere(name, nowhere string) sourceTable {
+func (s *settings) portableSourceTable(name, nowhere string) sourceTable {
 	var t sourceTable
 	if has := s.Source[name]; has != nil {
 		t = *has
@@ -127,21 +127,21 @@ func plainName(name string) string {
 	}, name)
 }
 
-// know passes the user's names for a registry to cargo in the build, through environment variables, because Cargo.toml
+// addRegistryNames passes the user's names for a registry to cargo in the build, through environment variables, because Cargo.toml
 // refers to the registry by name. Names in the project's own settings are uploaded with the project.
-func (b *build) know(user, project *settings, of source) {
+func (b *build) addRegistryNames(user, project *settings, of source) {
 	if of == cratesIO {
 		return
 	}
 	for _, name := range user.names(of) {
 		if has := project.Registries[name]; has == nil || has.Index == "" || user.Registries[name].byVariable {
-			b.env[variable(name, "INDEX")] = user.Registries[name].Index
+			b.env[registryVariable(name, "INDEX")] = user.Registries[name].Index
 		}
 	}
 }
 
-// index generates the index files of all local registries, and returns their contents by path.
-func (b *build) index(got []fetch.Got) (map[string][]byte, error) {
+// makeIndexes generates the index files of all local registries, and returns their contents by path.
+func (b *build) makeIndexes(got []fetch.Got) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, r := range b.replicas {
 		if err := r.index(got, out); err != nil {
@@ -151,8 +151,8 @@ func (b *build) index(got []fetch.Got) (map[string][]byte, error) {
 	return out, nil
 }
 
-// written returns the content of the build's config.toml.
-func (b *build) written() ([]byte, error) {
+// encodeSettings returns the content of the build's config.toml.
+func (b *build) encodeSettings() ([]byte, error) {
 	text, err := toml.Marshal(b.settings)
 	if err != nil {
 		return nil, fmt.Errorf("writing cargo's settings for the build: %w", err)

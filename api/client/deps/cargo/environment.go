@@ -8,13 +8,13 @@ import (
 
 const registriesPrefix = "CARGO_REGISTRIES_"
 
-// variable returns the name of the environment variable that sets a key of [registries.NAME].
-func variable(name, key string) string {
+// registryVariable returns the name of the environment variable that sets a key of [registries.NAME].
+func registryVariable(name, key string) string {
 	return registriesPrefix + strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToUpper(name)) + "_" + key
 }
 
-// environment adds the settings from cargo's environment variables, which take precedence over all files.
-func (s *settings) environment() error {
+// applyEnvironment adds the settings from cargo's environment variables, which take precedence over all files.
+func (s *settings) applyEnvironment() error {
 	for _, entry := range os.Environ() {
 		key, value, _ := strings.Cut(entry, "=")
 		if name, ok := strings.CutPrefix(key, registriesPrefix); ok && value != "" {
@@ -24,10 +24,10 @@ func (s *settings) environment() error {
 		}
 	}
 	for name, r := range s.Registries {
-		if token := os.Getenv(variable(name, "TOKEN")); token != "" {
+		if token := os.Getenv(registryVariable(name, "TOKEN")); token != "" {
 			r.Token = token
 		}
-		if provider := os.Getenv(variable(name, "CREDENTIAL_PROVIDER")); provider != "" {
+		if provider := os.Getenv(registryVariable(name, "CREDENTIAL_PROVIDER")); provider != "" {
 			r.Provider, r.trusted = provider, true
 		}
 	}
@@ -51,7 +51,7 @@ func (s *settings) environment() error {
 func (s *settings) setIndex(name, index string) {
 	found := false
 	for known, r := range s.Registries {
-		if variable(known, "INDEX") == variable(name, "INDEX") {
+		if registryVariable(known, "INDEX") == registryVariable(name, "INDEX") {
 			r.Index, r.byVariable, found = index, true, true
 		}
 	}

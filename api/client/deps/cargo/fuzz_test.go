@@ -63,11 +63,11 @@ func FuzzSettings(f *testing.F) {
 			return
 		}
 		b := newBuild("cargo")
-		by, err := b.replace(&crate{from: cratesIO, source: "registry+" + cratesIO.at}, s, r, localRegistry)
+		by, err := b.replaceSource(&crate{from: cratesIO, source: "registry+" + cratesIO.at}, s, r, localRegistry)
 		if err != nil {
 			t.Fatal(err)
 		}
-		written, err := b.written()
+		written, err := b.encodeSettings()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func FuzzSettings(f *testing.F) {
 		if err := readTOML(bytes.NewReader(written), again); err != nil {
 			t.Fatalf("%v in\n%s", err, written)
 		}
-		s.add(again)
+		s.mergeDefaults(again)
 		if end, err := s.route(cratesIO); err != nil || end.end != (source{kind: localRegistry, at: "cargo/" + by.dir()}) {
 			t.Errorf("with\n%s\ncrates come from %v, %v", written, end, err)
 		}
@@ -105,7 +105,7 @@ func FuzzCrate(f *testing.F) {
 		if err != nil {
 			return
 		}
-		line, err := m.indexed(&crate{name: m.Package.Name, version: m.Package.Version, from: cratesIO})
+		line, err := m.indexLine(&crate{name: m.Package.Name, version: m.Package.Version, from: cratesIO})
 		if err != nil {
 			return
 		}

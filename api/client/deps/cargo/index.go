@@ -14,7 +14,7 @@ import (
 type entry struct {
 	Name        string              `json:"name"`
 	Version     string              `json:"vers"`
-	Needs       []need              `json:"deps"`
+	Needs       []indexDependency   `json:"deps"`
 	Sum         string              `json:"cksum"`
 	Features    map[string][]string `json:"features"`
 	Features2   map[string][]string `json:"features2,omitempty"`
@@ -24,8 +24,8 @@ type entry struct {
 	Format      int                 `json:"v,omitempty"`
 }
 
-// need is one dependency of a crate, as a registry's index lists it.
-type need struct {
+// indexDependency is one dependency of a crate, as a registry's index lists it.
+type indexDependency struct {
 	Name     string   `json:"name"` // by which the crate calls it
 	Wanted   string   `json:"req"`
 	Features []string `json:"features"`
@@ -57,12 +57,12 @@ func indexPrefix(name string) string {
 // which current cargo refuses.
 var rustVersion = regexp.MustCompile(`^[0-9]+(\.[0-9]+){0,2}$`)
 
-// indexed returns the line that describes a crate in the index of its registry.
-func (m *manifest) indexed(c *crate) ([]byte, error) {
+// indexLine returns the line that describes a crate in the index of its registry.
+func (m *manifest) indexLine(c *crate) ([]byte, error) {
 	if m.Package.Name != c.name || m.Package.Version != c.version {
 		return nil, fmt.Errorf("its Cargo.toml describes a different crate, %.100q", m.Package.Name+" "+m.Package.Version)
 	}
-	e := entry{Name: c.name, Version: c.version, Needs: []need{}, Sum: c.sum.Hex, Features: map[string][]string{}, Links: m.Package.Links}
+	e := entry{Name: c.name, Version: c.version, Needs: []indexDependency{}, Sum: c.sum.Hex, Features: map[string][]string{}, Links: m.Package.Links}
 	if rustVersion.MatchString(m.Package.RustVersion) {
 		e.RustVersion = m.Package.RustVersion
 	}
@@ -78,11 +78,11 @@ func (m *manifest) indexed(c *crate) ([]byte, error) {
 		set(&e.Features2, name, parts)
 		e.Format = 2
 	}
-	if err := e.need(m.needs, "", c); err != nil {
+	if err := e.addDependencies(m.needs, "", c); err != nil {
 		return nil, err
 	}
 	for _, target := range slices.Sorted(maps.Keys(m.Target)) {
-		if err := e.need(m.Target[target], target, c); err != nil {
+		if err := e.addDependencies(m.Target[target], target, c); err != nil {
 			return nil, err
 		}
 	}
@@ -93,15 +93,15 @@ func isNewFeature(part string) bool {
 	return strings.HasPrefix(part, "dep:") || strings.Contains(part, "?/")
 }
 
-// need adds the dependencies in `all` to the index entry. target is the platform to which they apply; "" means all
+// addDependencies adds the dependencies in `all` to the index entry. target is the platform to which they apply; "" means all
 // platforms.
-func (e *entry) need(all needs, target string, c *crate) error {
+func (e *entry) addDependencies(all needs, target string, c *crate) error {
 	for _, group := range []struct {
 		kind  string
 		table map[string]any
 	}{{"normal", all.Normal}, {"build", all.Build}, {"build", all.OldBuild}, {"dev", all.Dev}, {"dev", all.OldDev}} {
 		for _, name := range slices.Sorted(maps.Keys(group.table)) {
-			n, err := readNeed(name, group.table[name], c)
+			n, err := parseDependency(name, group.table[name], c)
 			if err != nil {
 				return fmt.Errorf("dependency %s in its Cargo.toml: %w", name, err)
 			}
@@ -115,9 +115,9 @@ func (e *entry) need(all needs, target string, c *crate) error {
 	return nil
 }
 
-// readNeed converts one dependency from a crate's Cargo.toml to its form in a registry index.
-func readNeed(name string, value any, c *crate) (*need, error) {
-	n := &need{Name: name, Features: []string{}, Default: true}
+// parseDependency converts one dependency from a crate's Cargo.toml to its form in a registry index.
+func parseDependency(name string, value any, c *crate) (*indexDependency, error) {
+	n := &indexDependency{Name: name, Features: []string{}, Default: true}
 	registry, address := cratesIO, cratesIO.at
 	switch value := value.(type) {
 	case string:
@@ -145,7 +145,7 @@ func readNeed(name string, value any, c *crate) (*need, error) {
 			}
 			address = index
 			// Whoever published the crate may know the registry by another URL.
-			if locked := c.needed(own); locked != nil && locked.from.kind != git {
+			if locked := c.lockedDependency(own); locked != nil && locked.from.kind != git {
 				registry, address = locked.from, locked.address()
 			}
 		}

@@ -44,7 +44,7 @@ func TestIndexOfPublishedCrate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	line, err := m.indexed(c)
+	line, err := m.indexLine(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestIndexOfOldCrate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	line, err := m.indexed(c)
+	line, err := m.indexLine(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestIndexOfMovedRegistry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	line, err := m.indexed(c)
+	line, err := m.indexLine(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func TestCratesThatCannotBeUsed(t *testing.T) {
 	} {
 		m, err := unpackManifest(bytes.NewReader(c.file), "x-1.0.0")
 		if err == nil {
-			_, err = m.indexed(&crate{name: "x", version: "1.0.0", from: cratesIO})
+			_, err = m.indexLine(&crate{name: "x", version: "1.0.0", from: cratesIO})
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v, want %s", err, c.want)

@@ -23,8 +23,8 @@ type crate struct {
 	unused        bool     // it is a patch that no package needs
 }
 
-// failed prefixes err with the names of the lock file and the crate.
-func (c *crate) failed(err error) error {
+// wrapError prefixes err with the names of the lock file and the crate.
+func (c *crate) wrapError(err error) error {
 	return fmt.Errorf("%s names %s: %w", c.lock, c.label(), err)
 }
 
@@ -55,8 +55,8 @@ func (c *crate) label() string { return c.name + " " + c.version }
 // that file.
 func (c *crate) stem() string { return c.name + "-" + c.version }
 
-// needed returns the crate to which the lock file resolves c's dependency `name`, or nil.
-func (c *crate) needed(name string) *crate {
+// lockedDependency returns the crate to which the lock file resolves c's dependency `name`, or nil.
+func (c *crate) lockedDependency(name string) *crate {
 	for _, need := range c.needs {
 		words := strings.Fields(need)
 		if len(words) == 0 || words[0] != name {
@@ -120,7 +120,7 @@ func parseLock(text io.Reader, name string) ([]*crate, error) {
 	}
 	var out []*crate
 	for _, p := range all.Patch.Unused {
-		if c, err := p.identity(); err != nil {
+		if c, err := p.toCrate(); err != nil {
 			return nil, err
 		} else if c != nil {
 			c.unused = true
@@ -128,7 +128,7 @@ func parseLock(text io.Reader, name string) ([]*crate, error) {
 		}
 	}
 	for _, p := range all.Package {
-		if c, err := p.crate(all.Metadata); err != nil {
+		if c, err := p.toCrateWithHash(all.Metadata); err != nil {
 			return nil, err
 		} else if c != nil {
 			out = append(out, c)
@@ -140,9 +140,9 @@ func parseLock(text io.Reader, name string) ([]*crate, error) {
 	return out, nil
 }
 
-// identity validates a package's name, version and source, and returns it as a crate without a hash. It returns nil for
+// toCrate validates a package's name, version and source, and returns it as a crate without a hash. It returns nil for
 // a package of the project itself.
-func (p *lockPackage) identity() (*crate, error) {
+func (p *lockPackage) toCrate() (*crate, error) {
 	if p.Source == "" {
 		return nil, nil
 	}
@@ -157,10 +157,10 @@ func (p *lockPackage) identity() (*crate, error) {
 	return c, nil
 }
 
-// crate returns the package as a crate with its hash, or nil for a package of the project itself. sums is the lock
+// toCrateWithHash returns the package as a crate with its hash, or nil for a package of the project itself. sums is the lock
 // file's [metadata] table, in which version 1 of the format stores the hashes.
-func (p *lockPackage) crate(sums map[string]string) (*crate, error) {
-	c, err := p.identity()
+func (p *lockPackage) toCrateWithHash(sums map[string]string) (*crate, error) {
+	c, err := p.toCrate()
 	if err != nil || c == nil || c.from.kind == git {
 		return c, err
 	}

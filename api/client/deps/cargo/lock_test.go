@@ -71,13 +71,13 @@ func TestNeededCrate(t *testing.T) {
 		if c.name != "company-lib" {
 			continue
 		}
-		if inner := c.needed("inner"); inner == nil || inner.address() != "sparse+https://crates.example.com/index/" {
+		if inner := c.lockedDependency("inner"); inner == nil || inner.address() != "sparse+https://crates.example.com/index/" {
 			t.Error(inner)
 		}
-		if log := c.needed("log"); log == nil || log.address() != cratesIO.at {
+		if log := c.lockedDependency("log"); log == nil || log.address() != cratesIO.at {
 			t.Error(log)
 		}
-		if left := c.needed("left"); left != nil {
+		if left := c.lockedDependency("left"); left != nil {
 			t.Error(left)
 		}
 	}

@@ -29,7 +29,7 @@ func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at
 		r.caches = nil // the path has characters that mean something to Glob
 	}
 	for _, name := range locks {
-		if err := r.read(ctx, name); err != nil {
+		if err := r.addLockFile(ctx, name); err != nil {
 			return nil, err
 		}
 	}
@@ -53,8 +53,8 @@ func (r *reader) note(format string, args ...any) {
 	}
 }
 
-// read adds the crates that one lock file lists.
-func (r *reader) read(ctx context.Context, name string) error {
+// addLockFile adds the crates that one lock file lists.
+func (r *reader) addLockFile(ctx context.Context, name string) error {
 	place := filepath.Join(r.root, filepath.FromSlash(name))
 	crates, err := readLock(place, name)
 	if err != nil {
@@ -77,7 +77,7 @@ func (r *reader) read(ctx context.Context, name string) error {
 	}
 	for _, from := range order {
 		if err := s.add(ctx, groups[from]); err != nil {
-			return groups[from][0].failed(err)
+			return groups[from][0].wrapError(err)
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (r *reader) wanted(at string) (*fetch.Wanted, error) {
 	if len(r.files)+len(r.commits)+len(r.build.env) == 0 {
 		return &fetch.Wanted{Notes: r.notes}, nil
 	}
-	settings, err := r.build.written()
+	settings, err := r.build.encodeSettings()
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (r *reader) wanted(at string) (*fetch.Wanted, error) {
 		Files:   r.files,
 		Commits: r.commits,
 		Written: map[string][]byte{"config.toml": settings},
-		Index:   r.build.index,
+		Index:   r.build.makeIndexes,
 		Env:     r.build.env,
 		Notes:   r.notes,
 	}, nil

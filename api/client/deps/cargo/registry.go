@@ -36,8 +36,8 @@ func (d *downloads) sourceOf(c *crate) fetch.Source {
 	return fetch.Source{URL: address, Header: d.header, Via: d.via(address)}
 }
 
-// downloads asks a registry for the download URL of its crates. It sends a token only if the registry requires one.
-func (s *settings) downloads(ctx context.Context, web *fetch.Client, at source) (*downloads, error) {
+// queryDownloads asks a registry for the download URL of its crates. It sends a token only if the registry requires one.
+func (s *settings) queryDownloads(ctx context.Context, web *fetch.Client, at source) (*downloads, error) {
 	via := s.via(ctx)
 	if at == cratesIO {
 		return &downloads{template: cratesIODownloads, via: via}, nil

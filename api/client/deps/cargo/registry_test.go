@@ -61,7 +61,7 @@ func TestWhoGetsTheToken(t *testing.T) {
 				"this":  {Index: "sparse+" + server.URL + "/index/", Token: "secret"},
 				"other": {Index: "sparse+" + server.URL + "/other/", Token: "another"},
 			}}
-			d, err := s.downloads(context.Background(), client(t), source{kind: sparse, at: server.URL + "/index"})
+			d, err := s.queryDownloads(context.Background(), client(t), source{kind: sparse, at: server.URL + "/index"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -83,7 +83,7 @@ func TestNoTokenAfterOtherErrors(t *testing.T) {
 		}))
 		user(t, nil)
 		s := &settings{Registries: map[string]*registryData{"this": {Index: "sparse+" + server.URL + "/", Token: "secret"}}}
-		if _, err := s.downloads(context.Background(), client(t), source{kind: sparse, at: server.URL}); err == nil || !strings.Contains(err.Error(), fmt.Sprint("answers ", status)) {
+		if _, err := s.queryDownloads(context.Background(), client(t), source{kind: sparse, at: server.URL}); err == nil || !strings.Contains(err.Error(), fmt.Sprint("answers ", status)) {
 			t.Error(err)
 		}
 		server.Close()
@@ -94,7 +94,7 @@ func TestNotAnIndex(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") }))
 	defer server.Close()
 	user(t, nil)
-	_, err := (&settings{}).downloads(context.Background(), client(t), source{kind: sparse, at: server.URL})
+	_, err := (&settings{}).queryDownloads(context.Background(), client(t), source{kind: sparse, at: server.URL})
 	if err == nil || !strings.Contains(err.Error(), "has no download URL for crates: is "+server.URL+"/ an index URL?") {
 		t.Error(err)
 	}
@@ -109,7 +109,7 @@ func TestOwnCertificate(t *testing.T) {
 	home := user(t, map[string]string{"ca.pem": string(certificate)})
 	s := &settings{}
 	s.HTTP.CAInfo = filepath.Join(home, "ca.pem")
-	d, err := s.downloads(context.Background(), client(t), source{kind: sparse, at: server.URL})
+	d, err := s.queryDownloads(context.Background(), client(t), source{kind: sparse, at: server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func (r *replica) index(got []fetch.Got, into map[string][]byte) error {
 		}
 		m, err := readManifest(g.Path, c.stem())
 		if err == nil {
-			lines[c], err = m.indexed(c)
+			lines[c], err = m.indexLine(c)
 		}
 		if err != nil {
 			return fmt.Errorf("%s names %s, whose file cannot be used: %w", c.lock, c.label(), err)

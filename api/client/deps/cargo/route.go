@@ -18,7 +18,7 @@ type route struct {
 // route follows the replacements of a source, as cargo does.
 func (s *settings) route(from source) (*route, error) {
 	r := &route{end: from}
-	name, err := s.named(from)
+	name, err := s.sourceName(from)
 	if err != nil || name == "" {
 		return r, err
 	}
@@ -32,18 +32,18 @@ func (s *settings) route(from source) (*route, error) {
 			name = t.ReplaceWith
 			continue
 		}
-		r.end, err = s.place(name)
+		r.end, err = s.resolveName(name)
 		return r, err
 	}
 }
 
-// named returns the NAME of the [source.NAME] table that describes a source, or "".
-func (s *settings) named(from source) (string, error) {
+// sourceName returns the NAME of the [source.NAME] table that describes a source, or "".
+func (s *settings) sourceName(from source) (string, error) {
 	if from == cratesIO {
 		return cratesIOName, nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Source)) {
-		if at, err := s.Source[name].place(); err != nil {
+		if at, err := s.Source[name].location(); err != nil {
 			return "", fmt.Errorf("cargo's settings: [source.%s]: %w", name, err)
 		} else if at == from {
 			return name, nil
@@ -52,11 +52,11 @@ func (s *settings) named(from source) (string, error) {
 	return "", nil
 }
 
-// place returns the location of the source or registry with the given name. The result's kind is empty if the settings
+// resolveName returns the location of the source or registry with the given name. The result's kind is empty if the settings
 // give no location.
-func (s *settings) place(name string) (source, error) {
+func (s *settings) resolveName(name string) (source, error) {
 	if t := s.Source[name]; t != nil {
-		at, err := t.place()
+		at, err := t.location()
 		if err != nil {
 			return source{}, fmt.Errorf("cargo's settings: [source.%s]: %w", name, err)
 		}
@@ -73,9 +73,9 @@ func (s *settings) place(name string) (source, error) {
 	return source{}, nil
 }
 
-// place returns the location that the table itself gives, ignoring replace-with. The result's kind is empty if the
+// location returns the location that the table itself gives, ignoring replace-with. The result's kind is empty if the
 // table gives none.
-func (t *sourceTable) place() (source, error) {
+func (t *sourceTable) location() (source, error) {
 	var all []source
 	if t.Registry != "" {
 		at, err := registryAt(t.Registry)

@@ -62,22 +62,22 @@ func homeDir() (string, error) {
 func userSettings(dir, root, home string, temporary bool) (*settings, error) {
 	all := &settings{}
 	for at := dir; !temporary || below(at, root); at = filepath.Dir(at) {
-		if err := all.read(filepath.Join(at, ".cargo"), "config", !below(at, root)); err != nil {
+		if err := all.mergeFile(filepath.Join(at, ".cargo"), "config", !below(at, root)); err != nil {
 			return nil, err
 		}
 		if at == filepath.Dir(at) {
 			break
 		}
 	}
-	if err := all.read(home, "config", true); err != nil {
+	if err := all.mergeFile(home, "config", true); err != nil {
 		return nil, err
 	}
 	stored := &settings{} // by cargo login, and counts more than a token in other settings
-	if err := stored.read(home, "credentials", true); err != nil {
+	if err := stored.mergeFile(home, "credentials", true); err != nil {
 		return nil, err
 	}
-	stored.add(all)
-	return stored, stored.environment()
+	stored.mergeDefaults(all)
+	return stored, stored.applyEnvironment()
 }
 
 // projectSettings returns the settings from the files inside the project. These files are uploaded, so they also apply
@@ -85,7 +85,7 @@ func userSettings(dir, root, home string, temporary bool) (*settings, error) {
 func projectSettings(dir, root string) (*settings, error) {
 	all := &settings{}
 	for at := dir; below(at, root); at = filepath.Dir(at) {
-		if err := all.read(filepath.Join(at, ".cargo"), "config", false); err != nil {
+		if err := all.mergeFile(filepath.Join(at, ".cargo"), "config", false); err != nil {
 			return nil, err
 		}
 		if at == filepath.Dir(at) {
@@ -95,8 +95,8 @@ func projectSettings(dir, root string) (*settings, error) {
 	return all, nil
 }
 
-// read merges the settings file `name` in dir into s, if the file exists. Like cargo, it prefers NAME to NAME.toml.
-func (s *settings) read(dir, name string, trusted bool) error {
+// mergeFile merges the settings file `name` in dir into s, if the file exists. Like cargo, it prefers NAME to NAME.toml.
+func (s *settings) mergeFile(dir, name string, trusted bool) error {
 	for _, name := range []string{name, name + ".toml"} {
 		path := filepath.Join(dir, name)
 		if info, err := os.Stat(path); err != nil || info.IsDir() {
@@ -106,7 +106,7 @@ func (s *settings) read(dir, name string, trusted bool) error {
 		if err != nil {
 			return fmt.Errorf("reading cargo's settings: %w", err)
 		}
-		s.add(one)
+		s.mergeDefaults(one)
 		return nil
 	}
 	return nil
@@ -138,7 +138,7 @@ func readSettings(path string, trusted bool, depth int) (*settings, error) {
 		if err != nil {
 			return nil, err
 		}
-		one.add(other)
+		one.mergeDefaults(other)
 	}
 	return one, nil
 }
@@ -195,8 +195,8 @@ func (s *settings) resolve(base string, trusted bool) {
 	}
 }
 
-// add copies from `less` the settings that s does not set.
-func (s *settings) add(less *settings) {
+// mergeDefaults copies from `less` the settings that s does not set.
+func (s *settings) mergeDefaults(less *settings) {
 	fill(&s.HTTP.Proxy, less.HTTP.Proxy)
 	fill(&s.HTTP.CAInfo, less.HTTP.CAInfo)
 	if s.Registry.GlobalProviders == nil {

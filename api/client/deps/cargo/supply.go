@@ -23,14 +23,14 @@ type supply struct {
 func (s *supply) add(ctx context.Context, crates []*crate) error {
 	from := crates[0].from
 	if !s.web.ByContent() { // a release's reader has other settings, so only the project can name its registries
-		s.build.know(s.user, s.project, from)
+		s.build.addRegistryNames(s.user, s.project, from)
 	}
 	inBuild, err := s.project.route(from)
 	if err != nil {
 		return err
 	}
 	if end := inBuild.end; (end.kind == directory || end.kind == localRegistry) && below(end.at, s.root) {
-		return s.own(end)
+		return s.checkVendored(end)
 	}
 	if crates[0].unused {
 		return fmt.Errorf("the crate is an unused patch, but cargo still reads it from %s: remove the crate from [patch] in Cargo.toml, run `cargo fetch`, and submit again", from)
@@ -45,27 +45,27 @@ func (s *supply) add(ctx context.Context, crates []*crate) error {
 		last := here.names[len(here.names)-1]
 		return fmt.Errorf("cargo's settings replace the crate's registry with the undefined source %s: add [source.%s]", last, last)
 	case git:
-		return s.fromGit(crates)
+		return s.addGitCrates(crates)
 	case directory:
 		if s.web.Release != nil {
 			return fmt.Errorf("your cargo settings take the crate from the directory %s, but a release needs the registry's own file: set CARGO_HOME to an empty directory", here.end.at)
 		}
 		k = directory
 	}
-	replica, err := s.build.replace(crates[0], s.project, inBuild, k)
+	replica, err := s.build.replaceSource(crates[0], s.project, inBuild, k)
 	if err != nil {
 		return err
 	}
 	if k == directory {
-		return s.unpacked(here.end.at, crates, replica)
+		return s.addUnpacked(here.end.at, crates, replica)
 	}
-	return s.packed(ctx, here.end, crates, replica)
+	return s.addArchives(ctx, here.end, crates, replica)
 }
 
-// fromGit adds crates from a git repository, and configures cargo to fetch them with the git program. Cargo gets such
+// addGitCrates adds crates from a git repository, and configures cargo to fetch them with the git program. Cargo gets such
 // crates only by fetching, which it refuses in offline mode. Only the git program reads the settings that redirect a
 // fetch to the build's local repository.
-func (s *supply) fromGit(crates []*crate) error {
+func (s *supply) addGitCrates(crates []*crate) error {
 	for _, c := range crates {
 		commit, err := fetch.ParseCommit(c.source)
 		if err != nil {
@@ -79,8 +79,8 @@ func (s *supply) fromGit(crates []*crate) error {
 	return nil
 }
 
-// own checks that the project contains the directory from which its settings take crates, as after cargo vendor.
-func (s *supply) own(at source) error {
+// checkVendored checks that the project contains the directory from which its settings take crates, as after cargo vendor.
+func (s *supply) checkVendored(at source) error {
 	name, err := filepath.Rel(s.root, at.at)
 	if err != nil {
 		return err
@@ -96,8 +96,8 @@ func (s *supply) own(at source) error {
 	return fmt.Errorf("the project's cargo settings say that the crate is in %s, which does not exist: run `%s`", name, how)
 }
 
-// packed adds crates as .crate archives, the form in which registries serve them.
-func (s *supply) packed(ctx context.Context, at source, crates []*crate, to *replica) error {
+// addArchives adds crates as .crate archives, the form in which registries serve them.
+func (s *supply) addArchives(ctx context.Context, at source, crates []*crate, to *replica) error {
 	var files []*fetch.File
 	for _, c := range crates {
 		name := c.stem() + ".crate"
@@ -117,11 +117,11 @@ func (s *supply) packed(ctx context.Context, at source, crates []*crate, to *rep
 		}
 	}
 	s.files = append(s.files, files...)
-	return s.locate(ctx, at, files, to)
+	return s.setDownloadSources(ctx, at, files, to)
 }
 
-// locate sets the URLs from which the files are downloaded if they are not on this machine.
-func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of *replica) error {
+// setDownloadSources sets the URLs from which the files are downloaded if they are not on this machine.
+func (s *supply) setDownloadSources(ctx context.Context, at source, files []*fetch.File, of *replica) error {
 	switch {
 	case at.kind == localRegistry:
 		for _, f := range files {
@@ -143,7 +143,7 @@ func (s *supply) locate(ctx context.Context, at source, files []*fetch.File, of 
 			return nil
 		}
 	}
-	from, err := s.user.downloads(ctx, s.web, at)
+	from, err := s.user.queryDownloads(ctx, s.web, at)
 	if err != nil {
 		return fmt.Errorf("querying the crate's registry %s: %w", at, err)
 	}

@@ -19,10 +19,10 @@ import (
 // hashes of its files.
 const checksumFile = ".cargo-checksum.json"
 
-// unpacked adds crates from a vendor directory outside the project, such as one that several projects share. A lock
+// addUnpacked adds crates from a vendor directory outside the project, such as one that several projects share. A lock
 // file has no hash of an unpacked crate, but each crate's directory records the hash of the archive that it came from.
-func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
-	places, err := vendored(dir)
+func (s *supply) addUnpacked(dir string, crates []*crate, to *replica) error {
+	places, err := vendoredCrates(dir)
 	if err != nil {
 		return fmt.Errorf("reading the source directory %s from cargo's settings: %w", dir, err)
 	}
@@ -31,7 +31,7 @@ func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
 		if !ok {
 			return fmt.Errorf("cargo's settings say that %s is in %s, but that directory lacks the crate: run `cargo vendor --locked` again to update the directory", c.label(), dir)
 		}
-		if err := c.sameAs(at); err != nil {
+		if err := c.checkUnpacked(at); err != nil {
 			return err
 		}
 		if err := s.unpackedFiles(at, c, to); err != nil {
@@ -41,8 +41,8 @@ func (s *supply) unpacked(dir string, crates []*crate, to *replica) error {
 	return nil
 }
 
-// vendored returns the directory of each crate in a vendor directory, keyed by NAME-VERSION.
-func vendored(dir string) (map[string]string, error) {
+// vendoredCrates returns the directory of each crate in a vendor directory, keyed by NAME-VERSION.
+func vendoredCrates(dir string) (map[string]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -63,8 +63,8 @@ func vendored(dir string) (map[string]string, error) {
 	return out, nil
 }
 
-// sameAs checks that the unpacked crate in dir records the hash that the lock file has for c.
-func (c *crate) sameAs(dir string) error {
+// checkUnpacked checks that the unpacked crate in dir records the hash that the lock file has for c.
+func (c *crate) checkUnpacked(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, checksumFile))
 	if err != nil {
 		return err

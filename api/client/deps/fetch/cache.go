@@ -22,8 +22,8 @@ const (
 	partsDir = "parts" // downloads that have not ended, by the hash of what they should become
 )
 
-// find looks up a file in the cache by its hashes.
-func (c *Client) find(f *File) (Got, bool) {
+// findCached looks up a file in the cache by its hashes.
+func (c *Client) findCached(f *File) (Got, bool) {
 	for _, s := range f.Sums {
 		target, err := readLink(filepath.Join(c.dir, sumsDir, s.key()))
 		if err != nil {
@@ -61,8 +61,8 @@ func readLink(link string) (string, error) {
 	return string(target), err
 }
 
-// adopt adds the local file `from` to the cache, if it has one of f's hashes. The original file stays where it is.
-func (c *Client) adopt(f *File, from string) (Got, error) {
+// importFile adds the local file `from` to the cache, if it has one of f's hashes. The original file stays where it is.
+func (c *Client) importFile(f *File, from string) (Got, error) {
 	from, err := filepath.EvalSymlinks(from) // os.Link would take the symbolic link itself
 	if err != nil {
 		return Got{}, err
@@ -74,7 +74,7 @@ func (c *Client) adopt(f *File, from string) (Got, error) {
 	if !info.Mode().IsRegular() {
 		return Got{}, fmt.Errorf("%s is not a regular file", from)
 	}
-	temporary, err := c.temporary()
+	temporary, err := c.createTemp()
 	if err != nil {
 		return Got{}, err
 	}
@@ -87,11 +87,11 @@ func (c *Client) adopt(f *File, from string) (Got, error) {
 			return Got{}, err
 		}
 	}
-	return c.keep(f, temporary)
+	return c.verifyAndStore(f, temporary)
 }
 
-// temporary creates an empty temporary file in the cache, and returns its path.
-func (c *Client) temporary() (string, error) {
+// createTemp creates an empty temporary file in the cache, and returns its path.
+func (c *Client) createTemp() (string, error) {
 	dir := filepath.Join(c.dir, partsDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
@@ -117,10 +117,10 @@ func copyFile(from, to string, mode os.FileMode) error {
 	return errors.Join(err, out.Close())
 }
 
-// keep checks a temporary file against f's hashes, and moves it to its final path in the cache. The file must be in the
+// verifyAndStore checks a temporary file against f's hashes, and moves it to its final path in the cache. The file must be in the
 // cache's file system. The error wraps *mismatch if no hash matches.
-func (c *Client) keep(f *File, temporary string) (Got, error) {
-	sum, err := match(temporary, f.Sums)
+func (c *Client) verifyAndStore(f *File, temporary string) (Got, error) {
+	sum, err := matchingSum(temporary, f.Sums)
 	if err != nil {
 		return Got{}, err
 	}
@@ -166,8 +166,8 @@ func (c *Client) Recheck(d cas.Digest) {
 	}
 }
 
-// tidy removes old partial downloads, such as those left by a killed gavel process.
-func (c *Client) tidy() {
+// removeStaleParts removes old partial downloads, such as those left by a killed gavel process.
+func (c *Client) removeStaleParts() {
 	dir := filepath.Join(c.dir, partsDir)
 	parts, err := os.ReadDir(dir)
 	if err != nil {

@@ -23,21 +23,21 @@ func TestFinishedFilesAreNotReserved(t *testing.T) {
 		return f
 	}
 	first, second := open(), open()
-	if !reserve(first) {
+	if !lockPart(first) {
 		t.Error("a new download cannot be reserved")
 	}
-	if reserve(second) {
+	if lockPart(second) {
 		t.Error("two have the same download")
 	}
 	if err := os.Rename(name, filepath.Join(dir, "finished")); err != nil {
 		t.Fatal(err)
 	}
 	first.Close()
-	if reserve(second) {
+	if lockPart(second) {
 		t.Error("a finished file is reserved")
 	}
 	open() // a third one's new download
-	if reserve(second) {
+	if lockPart(second) {
 		t.Error("a finished file is taken for the download that has its name now")
 	}
 }

@@ -81,8 +81,8 @@ func ParseCommit(text string) (*Commit, error) {
 	return c, nil
 }
 
-// shown returns the first of the repository's addresses that has the form of a URL, without its password.
-func (c *Commit) shown() string {
+// displayURL returns the first of the repository's addresses that has the form of a URL, without its password.
+func (c *Commit) displayURL() string {
 	return Shown(c.URLs[slices.IndexFunc(c.URLs, func(address string) bool { return strings.Contains(address, "://") })])
 }
 
@@ -95,7 +95,7 @@ func (c *Commit) packageURL() string {
 	if c.local() {
 		return c.Package + "?commit=" + c.ID
 	}
-	return c.Package + "?vcs_url=" + strings.ReplaceAll(url.QueryEscape("git+"+c.shown()+"@"+c.ID), "%3A", ":")
+	return c.Package + "?vcs_url=" + strings.ReplaceAll(url.QueryEscape("git+"+c.displayURL()+"@"+c.ID), "%3A", ":")
 }
 
 // submodule returns the Commit of one of c's submodules. address is the submodule's URL from .gitmodules.

@@ -55,8 +55,8 @@ func (c *Client) MayExpand(file, written string) error {
 	return fmt.Errorf("%s of the commit reads a variable of yours in %.100q, and could have it sent to any host: unset that variable for this check", file, written)
 }
 
-// copyOf returns the path that f has in the directory r.Copies, or "" if there is no such directory.
-func (r *Release) copyOf(f *File) string {
+// copyPath returns the path that f has in the directory r.Copies, or "" if there is no such directory.
+func (r *Release) copyPath(f *File) string {
 	if r == nil || r.Copies == "" || len(f.Sums) == 0 {
 		return ""
 	}
@@ -69,17 +69,17 @@ func (r *Release) copyOf(f *File) string {
 // findCopy looks up a file first in the release's directory of copies, and then in the cache. The copy is preferred
 // because two archives of a Go module can differ in their bytes and still have the same hash.
 func (c *Client) findCopy(f *File) (Got, bool) {
-	if at := c.Release.copyOf(f); at != "" && !c.Release.Keep {
-		if got, err := c.adopt(f, at); err == nil {
+	if at := c.Release.copyPath(f); at != "" && !c.Release.Keep {
+		if got, err := c.importFile(f, at); err == nil {
 			return got, true
 		}
 	}
-	return c.find(f)
+	return c.findCached(f)
 }
 
 func (r *Release) keep(files []Got) error {
 	for _, g := range files {
-		to := r.copyOf(g.File)
+		to := r.copyPath(g.File)
 		if to == "" || !r.Keep {
 			continue
 		}

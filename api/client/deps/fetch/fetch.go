@@ -28,12 +28,12 @@ func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progres
 		out[i] = got
 	}
 	if len(missing) > 0 {
-		c.tidy()
+		c.removeStaleParts()
 	}
 	m := &meter{report: progress, p: Progress{Files: len(missing)}}
 	m.add(0, 0, 0)
 	err := cas.Parallel(ctx, atOnce, missing, func(ctx context.Context, i int) error {
-		got, err := c.bring(ctx, files[i], m)
+		got, err := c.fetchUncached(ctx, files[i], m)
 		if err != nil && (!files[i].Optional || c.Release != nil || ctx.Err() != nil || errors.Is(err, ErrReplaced)) {
 			return err
 		}
@@ -71,10 +71,10 @@ func (m *meter) add(done int, bytes, doneBytes int64) {
 	}
 }
 
-// bring gets a file that is not in the cache. It tries f.Local, then f.From, then f.Otherwise.
-func (c *Client) bring(ctx context.Context, f *File, m *meter) (Got, error) {
+// fetchUncached gets a file that is not in the cache. It tries f.Local, then f.From, then f.Otherwise.
+func (c *Client) fetchUncached(ctx context.Context, f *File, m *meter) (Got, error) {
 	for _, at := range f.Local {
-		if got, err := c.adopt(f, at); err == nil {
+		if got, err := c.importFile(f, at); err == nil {
 			return got, nil
 		}
 	}
@@ -88,34 +88,34 @@ func (c *Client) bring(ctx context.Context, f *File, m *meter) (Got, error) {
 			return Got{}, ctx.Err()
 		}
 		if !s.Skip && !errors.Is(err, ErrAbsent) {
-			return Got{}, f.failed(err)
+			return Got{}, f.wrapError(err)
 		}
 	}
 	if f.Otherwise == nil || !errors.Is(err, ErrAbsent) {
-		return Got{}, f.failed(err)
+		return Got{}, f.wrapError(err)
 	}
 	at, err := f.Otherwise(ctx)
 	if err != nil {
-		return Got{}, f.failed(err)
+		return Got{}, f.wrapError(err)
 	}
-	got, err := c.adopt(f, at)
+	got, err := c.importFile(f, at)
 	if err != nil {
-		return Got{}, f.failed(f.explain(err, "", false))
+		return Got{}, f.wrapError(f.explainMismatch(err, "", false))
 	}
 	got.Fresh = true
 	return got, nil
 }
 
-// failed prefixes err with the names of the lock file, the package and the file.
-func (f *File) failed(err error) error {
+// wrapError prefixes err with the names of the lock file, the package and the file.
+func (f *File) wrapError(err error) error {
 	return fmt.Errorf("%s names %s, but the package's file %s cannot be fetched: %w", f.Lock, f.Label, f.Name, err)
 }
 
 // ErrReplaced says that a registry served a file whose hash differs from the hash in the lock file.
 var ErrReplaced = errors.New("the published file was replaced after the lock file was written, or the lock file was changed")
 
-// explain returns an error that gives the likely reason why a fetched file failed its hash check.
-func (f *File) explain(err error, from string, page bool) error {
+// explainMismatch returns an error that gives the likely reason why a fetched file failed its hash check.
+func (f *File) explainMismatch(err error, from string, page bool) error {
 	var other *mismatch
 	if from != "" {
 		from = " from " + from
@@ -134,7 +134,7 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 	if len(f.Sums) == 0 {
 		return Got{}, errors.New("the lock file has no hash for this file")
 	}
-	part, err := c.part(f.Sums[0])
+	part, err := c.openPart(f.Sums[0])
 	if err != nil {
 		return Got{}, err
 	}
@@ -148,7 +148,7 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 		if err != nil {
 			return Got{}, err
 		}
-		got, err := c.keep(f, part.Name())
+		got, err := c.verifyAndStore(f, part.Name())
 		if err == nil {
 			got.Fresh, part.kept = true, true
 			return got, nil
@@ -157,7 +157,7 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 			return Got{}, rerr
 		}
 		if had == 0 { // else what was there of an earlier download may be wrong
-			return Got{}, f.explain(err, Shown(s.URL), page)
+			return Got{}, f.explainMismatch(err, Shown(s.URL), page)
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (c *Client) download(ctx context.Context, f *File, s Source, m *meter) (Got
 func (c *Client) receive(ctx context.Context, s Source, part *part, m *meter) (page bool, err error) {
 	body, begin, err := c.open(ctx, s, part.size, true)
 	if err != nil {
-		var answer *answerError
+		var answer *statusError
 		if errors.As(err, &answer) && answer.code == 416 { // what is here is not a beginning of it, or all of it
 			if err := part.restart(); err != nil {
 				return false, err
@@ -228,9 +228,9 @@ func (p *part) reportProgress(m *meter, whole int64) {
 	p.wholeTold, p.sizeTold = whole, p.size
 }
 
-// part opens or creates the partial download of the file with hash s. If another process is downloading that file,
+// openPart opens or creates the partial download of the file with hash s. If another process is downloading that file,
 // openPart creates a separate new file.
-func (c *Client) part(s Sum) (*part, error) {
+func (c *Client) openPart(s Sum) (*part, error) {
 	dir := filepath.Join(c.dir, partsDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the cache directory: %w", err)
@@ -245,7 +245,7 @@ func (c *Client) part(s Sum) (*part, error) {
 	if err != nil {
 		return nil, fmt.Errorf("writing to the cache: %w", err)
 	}
-	if !reserve(f) {
+	if !lockPart(f) {
 		f.Close()
 		if f, err = root.OpenFile("new-"+rand.Text(), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 			return nil, fmt.Errorf("writing to the cache: %w", err)
@@ -260,10 +260,10 @@ func (c *Client) part(s Sum) (*part, error) {
 	return &part{File: f, size: info.Size()}, nil
 }
 
-// reserve locks a partial download for this process. It returns false if another process holds the lock. It also
+// lockPart locks a partial download for this process. It returns false if another process holds the lock. It also
 // returns false if another process has finished and moved the file since f was opened, because nobody may change a
 // finished file.
-func reserve(f *os.File) bool {
+func lockPart(f *os.File) bool {
 	if hostos.TryLock(f) != nil {
 		return false
 	}

@@ -338,7 +338,7 @@ func TestNetrc(t *testing.T) {
 func FuzzNetrc(f *testing.F) {
 	f.Add("machine a login b password c\ndefault login x", "a")
 	f.Fuzz(func(t *testing.T, text, host string) {
-		if user, password, ok := login(text, host, true); !ok && password != "" {
+		if user, password, ok := findNetrcLogin(text, host, true); !ok && password != "" {
 			t.Errorf("a password without success: %q %q", user, password)
 		}
 	})
@@ -361,7 +361,7 @@ func TestUnfriendlySource(t *testing.T) {
 	for _, earlier := range []string{"", content[:10]} {
 		c, f := client(t), wanted(content, url+"/left")
 		c.Pause, f.From[0].Header = time.Microsecond, Basic("ada", "secret")
-		part, err := c.part(f.Sums[0])
+		part, err := c.openPart(f.Sums[0])
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,14 +19,14 @@ var ErrAbsent = errors.New("is not available")
 // ErrUnknown says that a registry requires authentication (HTTP status 401).
 var ErrUnknown = errors.New("wants credentials")
 
-// answerError is the error for an HTTP response with an unexpected status.
-type answerError struct {
+// statusError is the error for an HTTP response with an unexpected status.
+type statusError struct {
 	host, status string
 	code         int
 	text         string // the answer's first line, if it is text
 }
 
-func (e *answerError) Error() string {
+func (e *statusError) Error() string {
 	out := fmt.Sprintf("%s answers %s", e.host, e.status)
 	switch e.code {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
@@ -41,7 +41,7 @@ func (e *answerError) Error() string {
 }
 
 // Is reports whether the error matches target. The statuses 404 and 410 match ErrAbsent, and 401 matches ErrUnknown.
-func (e *answerError) Is(target error) bool {
+func (e *statusError) Is(target error) bool {
 	return target == ErrAbsent && (e.code == http.StatusNotFound || e.code == http.StatusGone) || target == ErrUnknown && e.code == http.StatusUnauthorized
 }
 
@@ -71,7 +71,7 @@ func (c *Client) Get(ctx context.Context, from []Source, limit int64) ([]byte, e
 
 // open requests a source's content, starting at the byte offset `at`. It waits and retries if the source is busy, and
 // the returned body resumes after a broken connection. verified says that the caller checks the content's hash.
-func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (io.ReadCloser, *start, error) {
+func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (io.ReadCloser, *responseInfo, error) {
 	way, err := c.transports.get(s.Via)
 	if err != nil {
 		return nil, nil, err
@@ -85,8 +85,8 @@ func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (i
 	if at > 0 {
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", at))
 	}
-	client := http.Client{CheckRedirect: redirected, Transport: &httpretry.Transport{
-		Base: patient{way, c.Patience}, Policy: httpretry.Policy{First: c.Pause}, Verified: verified,
+	client := http.Client{CheckRedirect: checkRedirect, Transport: &httpretry.Transport{
+		Base: idleTimeoutTransport{way, c.Patience}, Policy: httpretry.Policy{First: c.Pause}, Verified: verified,
 	}}
 	answer, err := client.Do(request)
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (i
 		}
 		return nil, nil, fmt.Errorf("sending a request to %s: %w", host(s.URL), err)
 	}
-	got := &start{size: answer.ContentLength, page: strings.Contains(answer.Header.Get("Content-Type"), "html")}
+	got := &responseInfo{size: answer.ContentLength, page: strings.Contains(answer.Header.Get("Content-Type"), "html")}
 	switch {
 	case answer.StatusCode == http.StatusPartialContent && at > 0:
 		got.at = at
@@ -105,14 +105,14 @@ func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (i
 		}
 	case answer.StatusCode != http.StatusOK:
 		defer answer.Body.Close()
-		return nil, nil, &answerError{host: host(s.URL), status: answer.Status, code: answer.StatusCode, text: firstLine(answer)}
+		return nil, nil, &statusError{host: host(s.URL), status: answer.Status, code: answer.StatusCode, text: firstLine(answer)}
 	}
 	return answer.Body, got, nil
 }
 
-// start describes a response: `at` is the offset at which its content begins, and size is the size of the whole file,
+// responseInfo describes a response: `at` is the offset at which its content begins, and size is the size of the whole file,
 // or -1 if unknown.
-type start struct {
+type responseInfo struct {
 	at, size int64
 	page     bool // it is a web page
 }

@@ -35,7 +35,7 @@ func (c *Client) packedCommit(ctx context.Context, commit *Commit) (p *packed, f
 		record += ".stored" // the cache keeps both forms
 	}
 	lacks := func(s Sum) bool {
-		_, found := c.find(&File{Sums: []Sum{s}})
+		_, found := c.findCached(&File{Sums: []Sum{s}})
 		return !found
 	}
 	p = &packed{}
@@ -101,7 +101,7 @@ func (r repository) fetch(ctx context.Context, c *Commit) error {
 			}
 			return errors.New("the repository has no such commit: was its history rewritten?")
 		}
-		first = cmp.Or(first, errors.New(strings.ReplaceAll(err.Error(), address, c.shown())))
+		first = cmp.Or(first, errors.New(strings.ReplaceAll(err.Error(), address, c.displayURL())))
 	}
 	return first
 }
@@ -128,16 +128,16 @@ func (c *Client) pack(ctx context.Context, r repository, id string) (*packed, er
 		if *sum, err = SHA256.hashFile(at); err != nil {
 			return nil, err
 		}
-		if _, err := c.keep(&File{Sums: []Sum{*sum}}, at); err != nil {
+		if _, err := c.verifyAndStore(&File{Sums: []Sum{*sum}}, at); err != nil {
 			return nil, err
 		}
 	}
-	return p, r.submodules(ctx, id, p)
+	return p, r.listSubmodules(ctx, id, p)
 }
 
-// submodules appends the submodules of a commit to to.Submodules. It skips submodules with update = none, as the
+// listSubmodules appends the submodules of a commit to to.Submodules. It skips submodules with update = none, as the
 // package managers do.
-func (r repository) submodules(ctx context.Context, id string, to *packed) error {
+func (r repository) listSubmodules(ctx context.Context, id string, to *packed) error {
 	listed, err := r.run(ctx, nil, "config", "--null", "--list", "--blob", id+":.gitmodules")
 	if err != nil {
 		return ctx.Err() // it has none

@@ -31,7 +31,7 @@ func (c *Client) repackAll(ctx context.Context, files []Got) error {
 		stored, err := c.repack(g)
 		if err != nil {
 			c.Recheck(g.Digest) // the next try downloads a file that was damaged in the cache
-			return g.failed(err)
+			return g.wrapError(err)
 		}
 		g.Path, g.Digest = stored.Path, stored.Digest
 		return nil
@@ -40,7 +40,7 @@ func (c *Client) repackAll(ctx context.Context, files []Got) error {
 
 func (c *Client) repack(g *Got) (Got, error) {
 	f := &File{Sums: []Sum{{goStored, g.Sums[0].Hex}}}
-	if stored, found := c.find(f); found {
+	if stored, found := c.findCached(f); found {
 		return stored, nil
 	}
 	in, err := zip.OpenReader(g.Path)
@@ -48,7 +48,7 @@ func (c *Client) repack(g *Got) (Got, error) {
 		return Got{}, err
 	}
 	defer in.Close()
-	temporary, err := c.temporary()
+	temporary, err := c.createTemp()
 	if err != nil {
 		return Got{}, err
 	}
@@ -60,7 +60,7 @@ func (c *Client) repack(g *Got) (Got, error) {
 	if err := errors.Join(writeStored(out, in.File), out.Close()); err != nil {
 		return Got{}, err
 	}
-	return c.keep(f, temporary) // which checks the new zip against go.sum
+	return c.verifyAndStore(f, temporary) // which checks the new zip against go.sum
 }
 
 // writeStored writes a zip of the files, sorted by name, without compression, times, modes or comments.

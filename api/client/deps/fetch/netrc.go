@@ -47,19 +47,19 @@ func netrc(address string, others bool) http.Header {
 		return nil
 	}
 	for prefix := u.Host + u.Path; !others && u.Host != "" && prefix != "." && strings.HasPrefix(prefix, u.Host); prefix = path.Dir(prefix) {
-		if user, password, ok := login(string(text), prefix, false); ok {
+		if user, password, ok := findNetrcLogin(string(text), prefix, false); ok {
 			return Basic(user, password)
 		}
 	}
-	if user, password, ok := login(string(text), u.Hostname(), others); ok {
+	if user, password, ok := findNetrcLogin(string(text), u.Hostname(), others); ok {
 		return Basic(user, password)
 	}
 	return nil
 }
 
-// login returns the user and password that the text of a .netrc has for a host. If others is true, the default entry,
+// findNetrcLogin returns the user and password that the text of a .netrc has for a host. If others is true, the default entry,
 // which comes last, also matches.
-func login(text, host string, others bool) (user, password string, ok bool) {
+func findNetrcLogin(text, host string, others bool) (user, password string, ok bool) {
 	var words []string
 	macro := false
 	for _, line := range strings.Split(text, "\n") {

@@ -12,15 +12,15 @@ import (
 // errSilent says that a registry has sent nothing for the client's Patience.
 var errSilent = errors.New("has sent nothing")
 
-// patient is a RoundTripper that cancels a request if the server sends nothing for too long, either before the response
+// idleTimeoutTransport is a RoundTripper that cancels a request if the server sends nothing for too long, either before the response
 // or within its body.
-type patient struct {
+type idleTimeoutTransport struct {
 	base     http.RoundTripper
 	patience time.Duration
 }
 
-func (p patient) RoundTrip(request *http.Request) (*http.Response, error) {
-	w := &watched{patience: p.patience}
+func (p idleTimeoutTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	w := &idleTimeoutBody{patience: p.patience}
 	w.ctx, w.cancel = context.WithCancelCause(request.Context())
 	w.watch = time.AfterFunc(p.patience, func() { w.cancel(fmt.Errorf("%s %w for %s", request.URL.Host, errSilent, p.patience)) })
 	answer, err := p.base.RoundTrip(request.WithContext(w.ctx))
@@ -32,8 +32,8 @@ func (p patient) RoundTrip(request *http.Request) (*http.Response, error) {
 	return answer, nil
 }
 
-// watched is a response body that restarts the idle timer whenever data arrives.
-type watched struct {
+// idleTimeoutBody is a response body that restarts the idle timer whenever data arrives.
+type idleTimeoutBody struct {
 	body     io.ReadCloser
 	watch    *time.Timer
 	patience time.Duration
@@ -41,7 +41,7 @@ type watched struct {
 	ctx      context.Context
 }
 
-func (w *watched) Read(b []byte) (int, error) {
+func (w *idleTimeoutBody) Read(b []byte) (int, error) {
 	n, err := w.body.Read(b)
 	if n > 0 {
 		w.watch.Reset(w.patience)
@@ -49,19 +49,19 @@ func (w *watched) Read(b []byte) (int, error) {
 	return n, w.explain(err)
 }
 
-func (w *watched) explain(err error) error {
+func (w *idleTimeoutBody) explain(err error) error {
 	if cause := context.Cause(w.ctx); err != nil && !errors.Is(err, io.EOF) && errors.Is(cause, errSilent) {
 		return cause
 	}
 	return err
 }
 
-func (w *watched) stop() {
+func (w *idleTimeoutBody) stop() {
 	w.watch.Stop()
 	w.cancel(nil)
 }
 
-func (w *watched) Close() error {
+func (w *idleTimeoutBody) Close() error {
 	w.stop()
 	return w.body.Close()
 }

@@ -27,7 +27,7 @@ func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) 
 	for queue := slices.Clone(commits); len(queue) > 0; queue = queue[1:] {
 		c := queue[0]
 		failed := func(err error) error {
-			return fmt.Errorf("%s names %s, but commit %.12s cannot be fetched from %s: %w", c.Lock, c.Label, c.ID, c.shown(), err)
+			return fmt.Errorf("%s names %s, but commit %.12s cannot be fetched from %s: %w", c.Lock, c.Label, c.ID, c.displayURL(), err)
 		}
 		if r.commits = append(r.commits, c); len(r.commits)+len(queue) > maxCommits+1 {
 			return nil, fmt.Errorf("%s needs too many git packages and submodules: the limit is %d", c.Lock, maxCommits)
@@ -73,21 +73,21 @@ func (r *Repositories) registerNames(c *Commit) (names []string) {
 		r.names = map[string]string{}
 	}
 	for _, address := range c.URLs {
-		stem, name := nameOf(address)
+		stem, name := repositoryName(address)
 		r.names[stem], names = name, append(names, name)
 	}
 	return names
 }
 
-// nameOf returns an address without its .git suffix, and the name of the address's repository in the build.
-func nameOf(address string) (stem, name string) {
+// repositoryName returns an address without its .git suffix, and the name of the address's repository in the build.
+func repositoryName(address string) (stem, name string) {
 	stem = strings.TrimSuffix(strings.TrimRight(address, "/"), ".git")
 	return stem, fmt.Sprintf("%.8x", sha256.Sum256([]byte(stem)))
 }
 
 // Place returns the path of the build's local repository that contains the commit, in the form of File.Place.
 func (c *Commit) Place() string {
-	_, name := nameOf(c.URLs[0])
+	_, name := repositoryName(c.URLs[0])
 	return path.Join(gitDir, name+".git")
 }
 

@@ -118,8 +118,8 @@ type mismatch struct{ has, want Sum }
 
 func (m *mismatch) Error() string { return fmt.Sprintf("it has %s, not %s", m.has, m.want) }
 
-// match returns the first of sums that the file at path matches. The error is a *mismatch if it matches none.
-func match(path string, sums []Sum) (Sum, error) {
+// matchingSum returns the first of sums that the file at path matches. The error is a *mismatch if it matches none.
+func matchingSum(path string, sums []Sum) (Sum, error) {
 	if len(sums) == 0 {
 		return Sum{}, errors.New("the lock file has no hash for this file")
 	}

@@ -65,10 +65,10 @@ func (t *transports) get(v Via) (http.RoundTripper, error) {
 	return c, nil
 }
 
-// redirected implements http.Client.CheckRedirect. It refuses a redirect from a registry to files on this machine. It
+// checkRedirect implements http.Client.CheckRedirect. It refuses a redirect from a registry to files on this machine. It
 // removes the credentials if the redirect leads to another host or port, or from TLS to plain text. It always removes
 // the Referer, because the previous URL's query may contain a token.
-func redirected(next *http.Request, before []*http.Request) error {
+func checkRedirect(next *http.Request, before []*http.Request) error {
 	from, to := before[0].URL, next.URL
 	if len(before) > maxRedirects {
 		return fmt.Errorf("the server redirects more than %d times", maxRedirects)

@@ -228,7 +228,7 @@ func TestByGo(t *testing.T) {
 	}
 	t.Setenv("TMPDIR", dir)
 	t.Setenv("PATH", filepath.Join(dir, "bin")+":/usr/bin:/bin")
-	if _, err := byGo(t.Context(), module.Version{Path: "example.org/a", Version: "v1.0.0"}, false); err == nil || !strings.Contains(err.Error(), "no such host") {
+	if _, err := downloadWithGo(t.Context(), module.Version{Path: "example.org/a", Version: "v1.0.0"}, false); err == nil || !strings.Contains(err.Error(), "no such host") {
 		t.Errorf("got %v", err)
 	}
 }

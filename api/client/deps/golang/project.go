@@ -19,8 +19,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// listed holds the entries of a go.sum, and the requirements of the go.mod in the same directory.
-type listed struct {
+// sumFile holds the entries of a go.sum, and the requirements of the go.mod in the same directory.
+type sumFile struct {
 	name    string // of the lock file, in the project
 	entries []entry
 	// selected maps each module to the version that go.mod selects. It is nil if go.mod does not list all modules, as
@@ -72,10 +72,10 @@ func (p *project) exists(name string) bool {
 	return err == nil
 }
 
-// locks reads the checksums of the named modules or workspaces. Each name may be a go.sum, go.mod, go.work or
+// readLocks reads the checksums of the named modules or workspaces. Each name may be a go.sum, go.mod, go.work or
 // go.work.sum.
-func (p *project) locks(ctx context.Context, names []string) ([]listed, error) {
-	var out []listed
+func (p *project) readLocks(ctx context.Context, names []string) ([]sumFile, error) {
+	var out []sumFile
 	done := map[string]bool{}
 	for _, name := range names {
 		dir := path.Dir(name)
@@ -83,12 +83,12 @@ func (p *project) locks(ctx context.Context, names []string) ([]listed, error) {
 			continue
 		}
 		done[dir] = true
-		var found []listed
+		var found []sumFile
 		var err error
 		if p.exists(path.Join(dir, "go.work")) && (p.release || os.Getenv("GOWORK") != "off") {
-			found, err = p.workspace(ctx, dir)
+			found, err = p.readWorkspace(ctx, dir)
 		} else {
-			found, err = p.module(dir, name)
+			found, err = p.readModule(dir, name)
 		}
 		if err != nil {
 			return nil, err
@@ -107,8 +107,8 @@ func (p *project) vendored(dir string) bool {
 	return true
 }
 
-// module reads the go.sum and go.mod of the module in dir.
-func (p *project) module(dir, given string) ([]listed, error) {
+// readModule reads the go.sum and go.mod of the module in dir.
+func (p *project) readModule(dir, given string) ([]sumFile, error) {
 	if p.vendored(dir) {
 		return nil, nil
 	}
@@ -127,7 +127,7 @@ func (p *project) module(dir, given string) ([]listed, error) {
 	case text == nil && len(mod.Require) > 0:
 		return nil, fmt.Errorf("%s is missing, so the modules cannot be checked: run go mod tidy", name)
 	}
-	l := listed{name: name}
+	l := sumFile{name: name}
 	if l.entries, err = parseSum(name, text); err != nil {
 		return nil, err
 	}
@@ -135,9 +135,9 @@ func (p *project) module(dir, given string) ([]listed, error) {
 		l.replaces = mod.Replace
 	}
 	if mod != nil && mod.Go != nil && semver.Compare("v"+mod.Go.Version, "v1.17") >= 0 {
-		l.selected = selected(mod)
+		l.selected = selectedVersions(mod)
 	}
-	return []listed{l}, nil
+	return []sumFile{l}, nil
 }
 
 func (p *project) mod(name string) (*modfile.File, error) {
@@ -152,9 +152,9 @@ func (p *project) mod(name string) (*modfile.File, error) {
 	return f, nil
 }
 
-// selected returns the module versions that a go.mod selects, after applying its replacements. Since Go 1.17, a go.mod
+// selectedVersions returns the module versions that a go.mod selects, after applying its replacements. Since Go 1.17, a go.mod
 // lists every module that provides a package of the build.
-func selected(f *modfile.File) map[string]string {
+func selectedVersions(f *modfile.File) map[string]string {
 	replaced := map[module.Version]module.Version{}
 	for _, r := range f.Replace {
 		replaced[r.Old] = r.New
@@ -174,8 +174,8 @@ func selected(f *modfile.File) map[string]string {
 	return out
 }
 
-// workspace reads the checksum files of a go.work and of all modules that it uses.
-func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
+// readWorkspace reads the checksum files of a go.work and of all modules that it uses.
+func (p *project) readWorkspace(ctx context.Context, dir string) ([]sumFile, error) {
 	if p.vendored(dir) {
 		return nil, nil
 	}
@@ -200,7 +200,7 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 		}
 		sums = append(sums, path.Join(used, "go.sum"))
 	}
-	var out []listed
+	var out []sumFile
 	for i, sum := range sums {
 		text, err := p.read(sum, maxLockBytes)
 		if err == nil && i == 0 && !p.release {
@@ -209,7 +209,7 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 		if err != nil {
 			return nil, err
 		}
-		l := listed{name: sum, replaces: work.Replace}
+		l := sumFile{name: sum, replaces: work.Replace}
 		if l.entries, err = parseSum(sum, text); err != nil {
 			return nil, err
 		}
@@ -218,10 +218,10 @@ func (p *project) workspace(ctx context.Context, dir string) ([]listed, error) {
 	return out, nil
 }
 
-// compiles reports whether compiling the project's own packages can need a go.sum entry. That is so for every go.mod
+// isNeeded reports whether compiling the project's own packages can need a go.sum entry. That is so for every go.mod
 // file, and for each selected module. A go.sum also lists modules that only the tests of dependencies import, and may
 // still list earlier versions.
-func (l *listed) compiles(e entry) bool {
+func (l *sumFile) isNeeded(e entry) bool {
 	if e.mod || l.selected == nil {
 		return true
 	}

@@ -17,27 +17,27 @@ import (
 // network. fetch.Wanted describes the parameters.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	p := &project{dir: dir, release: web != nil && web.Release != nil}
-	found, err := p.locks(ctx, locks)
+	found, err := p.readLocks(ctx, locks)
 	if err != nil {
 		return nil, err
 	}
 	out := &fetch.Wanted{Written: map[string][]byte{}, Notes: p.notes, Env: environment(at)}
 	s := readSettings()
 	goproxy := s.goproxy(ctx)
-	from, off, err := s.proxies(goproxy)
+	from, off, err := s.parseProxies(goproxy)
 	if err != nil {
 		return nil, err
 	}
 	for _, l := range found {
 		for _, e := range l.entries {
-			if web.Recipe1() && !l.compiles(e) {
+			if web.Recipe1() && !l.isNeeded(e) {
 				continue
 			}
 			f, err := s.locate(e, from, off)
 			if err != nil {
 				return nil, err
 			}
-			f.Lock, f.Optional = l.name, !l.compiles(e)
+			f.Lock, f.Optional = l.name, !l.isNeeded(e)
 			if goproxy == "" && f.Otherwise == nil { // a file that a cache has needs no proxy
 				f.Otherwise = func(context.Context) (string, error) { return "", errNoProxy }
 			}
@@ -65,7 +65,7 @@ func addInfo(files map[string][]byte, v module.Version) {
 
 // graphInfos returns a .info file for each module version that a go.mod names. go list -m all requests these files, and
 // go.sum lacks the versions at which the module graph is pruned.
-func graphInfos(found []listed, got []fetch.Got) (map[string][]byte, error) {
+func graphInfos(found []sumFile, got []fetch.Got) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, l := range found {
 		for _, r := range l.replaces {
@@ -116,7 +116,7 @@ func (s *settings) locate(e entry, from []proxy, off bool) (*fetch.File, error) 
 	if cache := s.cache(); cache != "" {
 		f.Local = []string{filepath.Join(cache, filepath.FromSlash(f.Place))}
 	}
-	direct := func(ctx context.Context) (string, error) { return byGo(ctx, e.Version, e.mod) }
+	direct := func(ctx context.Context) (string, error) { return downloadWithGo(ctx, e.Version, e.mod) }
 	if s.private(e.Path) {
 		f.Otherwise = direct
 		return f, nil

@@ -105,9 +105,9 @@ func (s *settings) goproxy(ctx context.Context) string {
 	return strings.TrimSpace(string(out))
 }
 
-// proxies parses a value of GOPROXY. off is true if the list does not end with "direct", so that only the listed
+// parseProxies parses a value of GOPROXY. off is true if the list does not end with "direct", so that only the listed
 // proxies may be asked.
-func (s *settings) proxies(text string) (list []proxy, off bool, err error) {
+func (s *settings) parseProxies(text string) (list []proxy, off bool, err error) {
 	for text != "" {
 		end := strings.IndexAny(text, ",|")
 		word, skip := text, false
@@ -148,9 +148,9 @@ func (s *settings) private(path string) bool {
 	return patterns != "none" && module.MatchPrefixPatterns(patterns, path)
 }
 
-// byGo runs the go command to download a module from its repository, with the user's credentials. It returns the path
+// downloadWithGo runs the go command to download a module from its repository, with the user's credentials. It returns the path
 // of the module's zip, or of its go.mod if mod is true.
-func byGo(ctx context.Context, v module.Version, mod bool) (string, error) {
+func downloadWithGo(ctx context.Context, v module.Version, mod bool) (string, error) {
 	got, err := download(ctx, v)
 	if mod {
 		return got.GoMod, err
@@ -171,7 +171,7 @@ func download(ctx context.Context, v module.Version) (answer downloaded, err err
 	c.Env = append(os.Environ(), "GOWORK=off", "GO111MODULE=on", "GOFLAGS=-mod=mod")
 	out, err := c.Output()
 	if jerr := json.Unmarshal(out, &answer); jerr != nil {
-		return answer, fmt.Errorf("no proxy has the module, and go mod download failed: %w", cmp.Or(said(err), jerr))
+		return answer, fmt.Errorf("no proxy has the module, and go mod download failed: %w", cmp.Or(stderrError(err), jerr))
 	}
 	if answer.Error != "" {
 		return answer, fmt.Errorf("go mod download: %s", strings.Join(strings.Fields(answer.Error), " "))

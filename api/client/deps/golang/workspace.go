@@ -58,14 +58,14 @@ func (p *project) completeSum(ctx context.Context, dir string, work *modfile.Wor
 	c.Env = append(os.Environ(), "PWD="+root, "GOWORK="+copied, "GOFLAGS=-buildvcs=false", "GO111MODULE=on", "GOTOOLCHAIN=local", "GOOS=linux", "GOARCH="+hostos.WorkerArch(), "CGO_ENABLED=1")
 	if _, err := c.Output(); err != nil {
 		// The sums may be complete. If they are and a proxy is down, the downloads fail too.
-		p.notes = append(p.notes, fmt.Sprintf("%s may lack modules, because go list cannot check it here: %v. If the build misses one, run `go list all` in the workspace, and keep the file", path.Join(dir, "go.work.sum"), said(err)))
+		p.notes = append(p.notes, fmt.Sprintf("%s may lack modules, because go list cannot check it here: %v. If the build misses one, run `go list all` in the workspace, and keep the file", path.Join(dir, "go.work.sum"), stderrError(err)))
 		return sum, ctx.Err()
 	}
 	return os.ReadFile(copied + ".sum")
 }
 
-// said returns the standard error output of a failed go command as a one-line error, or else err.
-func said(err error) error {
+// stderrError returns the standard error output of a failed go command as a one-line error, or else err.
+func stderrError(err error) error {
 	if failed := new(exec.ExitError); errors.As(err, &failed) && len(failed.Stderr) > 0 {
 		return errors.New(strings.Join(strings.Fields(string(failed.Stderr)), " "))
 	}

@@ -1,6 +1,6 @@
-// Package gitconfig reads the configuration files of git, finds credentials in them, and writes
-// the few settings that a repository needs in a build. It never opens a file and never runs git.
-// Its output has only settings from a list, so a credential of an unknown kind is not in it.
+// Package gitconfig parses git's configuration files, finds credentials in them, and writes the few settings that a
+// repository needs in a build. It never opens a file and never runs git. Its output has only settings from an
+// allowlist, so it cannot contain a credential of an unknown kind.
 package gitconfig
 
 import (
@@ -13,7 +13,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// Setting is one variable. Section and Key are in lower case, because git ignores their case.
+// Setting is one variable of a git configuration. Section and Key are in lower case, because git ignores their case.
 type Setting struct{ Section, Subsection, Key, Value string }
 
 // name returns the variable's name, with * for a subsection.
@@ -27,7 +27,8 @@ func (s Setting) name() string {
 // header matches the header of a section at the beginning of a line.
 var header = regexp.MustCompile(`^\s*\[[^\]"]*(?:"(?:\\.|[^"\\])*")?\]`)
 
-// Parse returns the settings of a file in their order, however an editor saved the file.
+// Parse returns the settings of a git configuration file, in order. It accepts the encodings and line ends that editors
+// produce.
 func Parse(content []byte) ([]Setting, error) {
 	text, err := typed.Text(content)
 	if err != nil {
@@ -70,7 +71,7 @@ func (s Setting) Included() (file string, always bool) {
 
 var pathLine = regexp.MustCompile(`(?i)\bpath\s*=\s*"?([^"#;\r\n]*[^"#;\s])`)
 
-// PossibleIncludes returns the includes that a file may have, for a file that Parse refuses.
+// PossibleIncludes returns the include settings that a file may contain. It is a fallback for files that Parse rejects.
 func PossibleIncludes(content []byte) (all []Setting) {
 	for _, m := range pathLine.FindAllSubmatch(content, -1) {
 		all = append(all, Setting{"includeif", "unknown", "path", string(m[1])})

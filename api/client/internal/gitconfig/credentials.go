@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Finding says whether a text has credentials.
+// Finding is the result of searching a text for credentials.
 type Finding int
 
 const (
@@ -16,7 +16,7 @@ const (
 	Found
 )
 
-// minTokenBytes is the length from which a user's name with a digit counts as a token.
+// minTokenBytes is the length from which a user name in a URL counts as a token, if the name contains a digit.
 const minTokenBytes = 20
 
 var (
@@ -45,7 +45,7 @@ func InText(text string) (f Finding) {
 	return f
 }
 
-// In looks for credentials in a configuration file, also in its comments, or in a store.
+// In looks for credentials in a git configuration file, including its comments, or in a credential store.
 func In(content []byte) Finding {
 	f := InText(string(content))
 	settings, err := Parse(content)
@@ -67,12 +67,11 @@ func In(content []byte) Finding {
 	return f
 }
 
-// named matches the paths that git, its tools and CI systems give to configurations and to stores
-// of credentials.
+// named matches the paths that git, its tools and CI systems use for configuration files and credential stores.
 var named = regexp.MustCompile(`(?i)(?:^|/)(?:\.?git/(?:config|credentials)|\.(?:gitconfig|gitmodules|git-credentials)[^/]*|` +
 	`[^/]+\.gitconfig|git-credentials(?:-[^/]*\.config)?|\.lfsconfig|\.gitlab-runner\.ext\.conf)$`)
 
-// Named reports whether the path of a file says that it is a configuration or a store of credentials.
+// Named reports whether a file's path is a usual name of a git configuration or credential store.
 func Named(file string) bool {
 	base := file[strings.LastIndexByte(file, '/')+1:]
 	// Most names have none of these, and the search for them is much quicker.
@@ -82,15 +81,15 @@ func Named(file string) bool {
 }
 
 var (
-	// onlyGit matches lines that the INI files of other programs do not have.
+	// onlyGit matches lines that occur in git's configuration files, but not in the INI files of other programs.
 	onlyGit = regexp.MustCompile(`(?im)^\s*\[(?:credential|(?:http|credential|includeif|remote|url|branch|submodule)\s+".*")\]|\bextraheader\s*=`)
-	// firstSection matches a line that can begin a configuration, and no link of Markdown.
+	// firstSection matches a section header that can begin a git configuration. It does not match a Markdown link.
 	firstSection = regexp.MustCompile(`^\[[\w.-]+(?:\s+".*")?\]\s*(?:$|[#;]|[A-Za-z][\w-]*\s*(?:=|$))`)
 	store        = regexp.MustCompile(`^(?:https?://[^\s/:]*:[^\s/]+@\S+\s*)+$`)
 )
 
-// Resembles reports whether a file of any name is, by its beginning, a configuration of git or a
-// store of credentials. It is quick for other files.
+// Resembles reports whether the beginning of a file looks like a git configuration or a credential store, whatever the
+// file's name. It returns quickly for other files.
 func Resembles(head []byte) bool {
 	head = bytes.TrimPrefix(head, []byte("\ufeff"))
 	for line := range bytes.Lines(head) {

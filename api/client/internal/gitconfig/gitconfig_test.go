@@ -127,7 +127,7 @@ func FuzzNeeded(f *testing.F) {
 			t.Fatalf("%q: %v", Needed(settings), err)
 		}
 		for _, s := range again {
-			if !slices.Contains(needed, s.name()) && !slices.Contains(located, s.name()) && s.Section != "filter" {
+			if !slices.Contains(needed, s.name()) && !slices.Contains(neededURLs, s.name()) && s.Section != "filter" {
 				t.Fatalf("%+v is written", s)
 			}
 		}

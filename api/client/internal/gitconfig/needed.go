@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// needed are the variables that decide whether git can read a repository, and what git describe,
-// git status and git commit do there. None of them holds a credential.
+// needed lists the git variables that a build may need: those that decide whether git can read a repository, and how
+// git describe, git status and git commit behave. None of them holds a credential.
 var needed = strings.Fields(`
 	core.repositoryformatversion core.bare core.worktree core.abbrev core.filemode core.symlinks
 	core.ignorecase core.precomposeunicode core.autocrlf core.eol core.safecrlf core.trustctime
@@ -20,11 +20,12 @@ var needed = strings.Fields(`
 	remote.*.fetch remote.*.promisor remote.*.partialclonefilter branch.*.merge submodule.active
 	submodule.*.active submodule.*.path submodule.*.gitdir submodule.*.branch submodule.*.ignore`)
 
-// located are needed too, but their values can be URLs.
-var located = []string{"remote.*.url", "submodule.*.url", "branch.*.remote", "extensions.partialclone"}
+// neededURLs lists the git variables that a build needs and whose values can be URLs, which may contain credentials.
+var neededURLs = []string{"remote.*.url", "submodule.*.url", "branch.*.remote", "extensions.partialclone"}
 
 var (
-	// lfs matches the values that git lfs install writes. Other filters are commands that can hold anything.
+	// lfs matches the filter values that git lfs install writes. Other filters are arbitrary commands, which may contain
+	// secrets.
 	lfs = regexp.MustCompile(`^(?:true|git-lfs (?:clean|smudge|filter-process)(?: --skip| --| %f)*)$`)
 
 	withScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+]*://)([^/?#]*@)?((?:[\w.-]*|\[[0-9A-Fa-f:]+\])(?::\d+)?(?:/[^@?#]*)?)(?:[?#][^@]*)?$`)
@@ -52,14 +53,14 @@ func withoutCredentials(url string) (clean string, ok bool) {
 	return m[1] + m[2] + m[3], true
 }
 
-// Needed returns a configuration file with those of the settings that a repository needs in a
-// build. Its URLs have no credentials.
+// Needed returns a git configuration file with only those settings that a repository needs in a build. Its URLs have no
+// credentials.
 func Needed(settings []Setting) []byte {
 	var out []byte
 	last := ""
 	for _, s := range settings {
 		keep := slices.Contains(needed, s.name()) || s.Section == "filter" && s.Subsection == "lfs" && lfs.MatchString(s.Value)
-		if slices.Contains(located, s.name()) {
+		if slices.Contains(neededURLs, s.name()) {
 			s.Value, keep = withoutCredentials(s.Value)
 		}
 		// The name of a remote can be its URL.

@@ -1,5 +1,6 @@
-// Package junit counts the tests of a JUnit report and names those that failed. JUnit has no specification, so it reads
-// what the usual tools write. It fetches no entity, and keeps nothing of a report but counts and some names.
+// Package junit counts the tests in a JUnit report, and lists those that failed. The format has no specification, so
+// the package accepts the output of the common tools. It never fetches XML entities, and keeps only the counts and some
+// test names.
 package junit
 
 import (
@@ -16,20 +17,20 @@ import (
 )
 
 const (
-	// MaxBytes bounds a report, which is read whole. That is enough for 200,000 tests.
+	// MaxBytes limits the size of a report, which is read into memory. It is enough for 200,000 tests.
 	MaxBytes = 32 << 20
-	// MaxFailing is how many names are kept. More failures are only counted.
+	// MaxFailing is the maximum number of failed tests whose names are kept. Further failures are only counted.
 	MaxFailing = 100
-	// maxName bounds a name, in characters.
+	// maxName limits the length of a test's name, in characters.
 	maxName = 300
-	// maxDepth bounds how deep elements nest. Tools need five levels.
+	// maxDepth limits the nesting depth of XML elements. Real reports need five levels.
 	maxDepth = 100
 )
 
 // ErrOther says that a file is XML, but no JUnit report.
 var ErrOther = errors.New("it is not a JUnit report")
 
-// Counts is what reports say.
+// Counts holds the numbers of tests in one or more JUnit reports.
 type Counts struct {
 	Total   int `json:"total"`
 	Failed  int `json:"failed"` // failures and errors
@@ -44,14 +45,15 @@ func (c *Counts) Add(more Counts) {
 	c.Failing = append(c.Failing, more.Failing[:min(len(more.Failing), MaxFailing-len(c.Failing))]...)
 }
 
-// element is an open element, with the tests that have ended inside it.
+// element is an XML element whose end tag has not been read yet, with the counts of the tests inside it so far.
 type element struct {
 	xml.StartElement
 	Counts
 	failed, skipped bool // by a child of its own
 }
 
-// Read counts the test cases of a report. A suite that lists none counts with the numbers that it states.
+// Read counts the test cases in a JUnit report. For a suite that lists no test cases, it uses the numbers in the
+// suite's attributes.
 func Read(raw []byte) (Counts, error) {
 	if len(raw) > MaxBytes {
 		return Counts{}, fmt.Errorf("it has %d bytes, but gavel reads at most %d", len(raw), MaxBytes)
@@ -60,7 +62,7 @@ func Read(raw []byte) (Counts, error) {
 	if err != nil {
 		return Counts{}, err
 	}
-	if text, err = decoded(text); err != nil {
+	if text, err = toUTF8(text); err != nil {
 		return Counts{}, err
 	}
 	d := xml.NewDecoder(bytes.NewReader(asXML(text)))
@@ -93,7 +95,7 @@ func Read(raw []byte) (Counts, error) {
 	}
 }
 
-// end adds an element to its parent.
+// end adds the counts or the outcome of a finished element to its parent.
 func (e *element) end(parent *element) {
 	switch e.Name.Local {
 	case "failure", "error":
@@ -127,7 +129,8 @@ func (e *element) attribute(name string) string {
 	return ""
 }
 
-// number returns 0 for an attribute that is no count. Sums of counts cannot overflow.
+// number returns the value of a count attribute, or 0 if the value is not a valid count. Counts are limited to 30 bits,
+// so that their sums cannot overflow.
 func (e *element) number(name string) int {
 	n, err := strconv.ParseUint(e.attribute(name), 10, 30)
 	if err != nil {
@@ -136,7 +139,7 @@ func (e *element) number(name string) int {
 	return int(n)
 }
 
-// title returns the name of a test case behind that of its class, fit for a terminal.
+// title returns a test case's name, prefixed with its class name, in a form that is safe to print on a terminal.
 func (e *element) title() string {
 	name := e.attribute("name")
 	if class := e.attribute("classname"); class != "" && !strings.HasPrefix(name, class) {

@@ -10,16 +10,17 @@ import (
 )
 
 var (
-	// declaration is the first line of a report. Package xml refuses one of XML 1.1, or of another encoding than UTF-8.
+	// declaration matches the XML declaration at the start of a report. It must be removed, because package xml refuses XML
+	// 1.1 and encodings other than UTF-8.
 	declaration = regexp.MustCompile(`^\s*<\?xml\s[^>]*>`)
 	declared    = regexp.MustCompile(`\sencoding\s*=\s*["']([^"']+)`)
-	// controls are references to characters that XML forbids.
+	// controls matches character references to the control characters that XML forbids.
 	controls = regexp.MustCompile(`&#(x0*1?[0-9a-fA-F]|0*([12]?[0-9]|3[01]));`)
 )
 
-// decoded returns a report without its declaration, in UTF-8. Text that is UTF-8 already stays, whatever it declares,
-// because programs that convert a file leave its declaration alone.
-func decoded(text []byte) ([]byte, error) {
+// toUTF8 returns a report in UTF-8, without its XML declaration. Text that is already valid UTF-8 is not converted,
+// whatever encoding it declares, because programs that convert a file leave its declaration unchanged.
+func toUTF8(text []byte) ([]byte, error) {
 	first := declaration.Find(text)
 	text = text[len(first):]
 	name := "UTF-8"

@@ -1,6 +1,6 @@
-// Package jvm has the advice for a build whose JVM has run out of memory. A JVM reads its limit from a control
-// group, and the sandbox shows none, so the JVM takes a quarter of the worker's memory as its heap. The package
-// guesses from a build's command, log and inputs, and runs nothing.
+// Package jvm gives advice for a build whose JVM has run out of memory. A JVM reads its memory limit from a cgroup. The
+// sandbox shows no cgroup, so the JVM takes a quarter of the worker's memory as its heap. The package guesses from a
+// build's command, log and inputs, and runs nothing.
 package jvm
 
 import (
@@ -22,7 +22,7 @@ func Flag(limitBytes int64) string {
 	return fmt.Sprintf("-XX:MaxRAM=%dm", limitBytes>>20)
 }
 
-// Variable is read by every JVM except Bazel's own.
+// Variable is the environment variable from which every JVM except Bazel's own reads additional options.
 const Variable = "JAVA_TOOL_OPTIONS"
 
 // Failure is a build whose command has failed.
@@ -35,7 +35,7 @@ type Failure struct {
 
 // Advice returns a sentence about the JVM's memory, or "" if none would help.
 func Advice(ctx context.Context, store Store, f Failure) string {
-	told, flag := toldBytes(f.Action), Flag(f.LimitBytes)
+	told, flag := maxRAMBytes(f.Action), Flag(f.LimitBytes)
 	if !f.Killed {
 		return heapAdvice(f, told)
 	}
@@ -46,7 +46,7 @@ func Advice(ctx context.Context, store Store, f Failure) string {
 		return "raise -XX:MaxRAM only if the heap must grow too. An -Xmx overrides it, also one in gradle.properties or .mvn/jvm.config"
 	}
 	const cause = "a JVM cannot see the limit, and chooses its heap by the worker's memory. "
-	switch started(ctx, store, f) {
+	switch guessJVM(ctx, store, f) {
 	case bazel:
 		return cause + "Give Bazel the startup option --host_jvm_args=" + flag
 	case java:
@@ -55,7 +55,8 @@ func Advice(ctx context.Context, store Store, f Failure) string {
 	return ""
 }
 
-// heapAdvice is for a JVM that has filled the heap which -XX:MaxRAM gave it. Raising the job's memory alone does not help.
+// heapAdvice returns advice for a JVM that has filled the heap that -XX:MaxRAM gave it, or "". In that case, raising
+// only the job's memory does not help.
 func heapAdvice(f Failure, told int64) string {
 	if told == 0 || !slices.ContainsFunc(f.Log, heapFull.MatchString) {
 		return ""
@@ -71,8 +72,8 @@ var (
 	maxRAM   = regexp.MustCompile(`-XX:MaxRAM=(\d{1,15})([kKmMgG]?)\b`)
 )
 
-// toldBytes returns the last value of -XX:MaxRAM in an action's environment and command, or 0.
-func toldBytes(a *action.Action) int64 {
+// maxRAMBytes returns the last value of -XX:MaxRAM in an action's environment and command, or 0.
+func maxRAMBytes(a *action.Action) int64 {
 	var texts []string
 	for _, v := range a.Env {
 		texts = append(texts, v.Value)

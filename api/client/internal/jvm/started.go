@@ -12,13 +12,13 @@ import (
 	"gavel/cas/tree"
 )
 
-// These limits keep a report quick.
+// These constants limit how many scripts are read, and how much of each, so that a report is made quickly.
 const (
 	maxScripts     = 32        // that are read
 	maxScriptBytes = 256 << 10 // of each
 )
 
-// Store has a build's inputs.
+// Store is the blob store from which a build's inputs are read.
 type Store interface {
 	cas.Fetcher
 	cas.Opener
@@ -36,7 +36,8 @@ const (
 var (
 	javaPrograms = strings.Fields("java javac javadoc jshell mvn mvnw mvnd gradle gradlew ant sbt mill scala scalac scala-cli " +
 		"kotlin kotlinc groovy groovyc lein clj clojure jruby jython jbang")
-	// drivers run what the project's files say, so their names do not show whether they start a JVM.
+	// drivers lists programs, such as make, that run whatever the project's files specify. Their names do not show whether
+	// they start a JVM.
 	drivers      = strings.Fields("make gmake cmake ctest ninja meson scons just rake npm npx yarn pnpm python python3 dpkg-buildpackage")
 	makefiles    = []string{"GNUmakefile", "makefile", "Makefile"}
 	javaSuffixes = []string{".java", ".jar", ".class", ".kt", ".scala", ".groovy", ".clj", ".gradle", ".kts"}
@@ -46,10 +47,10 @@ var (
 	printed = regexp.MustCompile(`\bjava\.lang\.\w|\.java:\d|Picked up \w*JAVA|OpenJDK|^> Task :|^\[INFO\] `)
 )
 
-// started guesses which JVM a command starts. It follows the command into the scripts and Makefiles that it names.
-func started(ctx context.Context, store Store, f Failure) kind {
+// guessJVM guesses which JVM a command starts. It follows the command into the scripts and Makefiles that it names.
+func guessJVM(ctx context.Context, store Store, f Failure) kind {
 	words := wordsOf(strings.Join(f.Action.Argv, "\n"))
-	if k := named(words); k != none {
+	if k := jvmNamedIn(words); k != none {
 		return k
 	}
 	in := readInputs(ctx, store, f.Action.InputRoot)
@@ -61,8 +62,8 @@ func started(ctx context.Context, store Store, f Failure) kind {
 			if read++; read > maxScripts {
 				break
 			}
-			more := wordsOf(script(ctx, store, file))
-			if k := named(more); k != none {
+			more := wordsOf(readScript(ctx, store, file))
+			if k := jvmNamedIn(more); k != none {
 				return k
 			}
 			words = append(words, more...)
@@ -76,8 +77,8 @@ func started(ctx context.Context, store Store, f Failure) kind {
 
 func wordsOf(text string) []string { return word.FindAllString(comment.ReplaceAllString(text, ""), -1) }
 
-// named returns the kind of the programs among the words. Capitals count too, as in $(JAVAC).
-func named(words []string) (k kind) {
+// jvmNamedIn returns the kind of JVM that the programs among the words start. It ignores case, so $(JAVAC) counts too.
+func jvmNamedIn(words []string) (k kind) {
 	for _, w := range words {
 		switch name := strings.ToLower(path.Base(w)); {
 		case name == "bazel" || name == "bazelisk":
@@ -89,13 +90,14 @@ func named(words []string) (k kind) {
 	return k
 }
 
-// inputs are a build's files.
+// inputs indexes a build's input files by their base names.
 type inputs struct {
 	byName  map[string][]tree.Entry // without their directories, because a script may change its own
 	hasJava bool
 }
 
-// readInputs lists a tree. A tree that cannot be read is empty, because the advice is optional.
+// readInputs lists the files of an input tree. It returns an empty list if the tree cannot be read, because the advice
+// is optional.
 func readInputs(ctx context.Context, store Store, root cas.Digest) inputs {
 	in := inputs{byName: map[string][]tree.Entry{}}
 	loaded, err := tree.Load(ctx, store, root, tree.Limits{})
@@ -119,7 +121,8 @@ func readInputs(ctx context.Context, store Store, root cas.Digest) inputs {
 	return in
 }
 
-// take returns the files that a word may run, the highest first, and forgets them.
+// take returns the scripts that the program `name` may run, with those nearest to the top directory first. It removes
+// them from the index, so that each is read only once.
 func (in inputs) take(name string) []tree.Entry {
 	files := in.byName[name]
 	delete(in.byName, name)
@@ -127,8 +130,8 @@ func (in inputs) take(name string) []tree.Entry {
 	return files
 }
 
-// script returns the beginning of a file, or "" if it is no text.
-func script(ctx context.Context, store Store, file tree.Entry) string {
+// readScript returns the beginning of a file, or "" if the file is not text.
+func readScript(ctx context.Context, store Store, file tree.Entry) string {
 	r, err := store.Open(ctx, file.Digest)
 	if err != nil {
 		return ""

@@ -12,20 +12,21 @@ import (
 	"gavel/cas/tree"
 )
 
-// These limits are far above those of real projects.
+// These constants limit the number and the size of the .gitmodules files that are read. Real projects stay far below
+// them.
 const (
 	maxModuleFiles = 100     // .gitmodules that are read
 	maxModuleBytes = 1 << 20 // of each
 )
 
-// Store has a build's inputs.
+// Store is the blob store from which a build's inputs are read.
 type Store interface {
 	cas.Fetcher
 	cas.Opener
 }
 
-// Empty returns the paths that a .gitmodules of an input tree names and that have nothing in
-// them, each relative to its .gitmodules. It leaves out what it cannot read, because the advice is optional.
+// Empty returns the paths of the submodules that are empty in an input tree. Each path is relative to the .gitmodules
+// file that names it. Empty skips files that it cannot read, because its result is only used for advice.
 func Empty(ctx context.Context, store Store, root cas.Digest) (empty []string) {
 	loaded, err := tree.Load(ctx, store, root, tree.Limits{})
 	if err != nil {

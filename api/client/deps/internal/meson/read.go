@@ -24,7 +24,7 @@ import (
 func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ string) (*fetch.Wanted, error) {
 	out := &fetch.Wanted{Written: map[string][]byte{}}
 	for _, name := range locks {
-		w, err := read(dir, name)
+		w, err := readWrap(dir, name)
 		if err == nil {
 			err = w.add(out)
 		}
@@ -49,7 +49,7 @@ func Choose(dir string, locks []string) (chosen, left []string) {
 		required[string(call[1])+".wrap"] = true
 	}
 	for _, name := range locks {
-		w, err := read(dir, name)
+		w, err := readWrap(dir, name)
 		if base := path.Base(name); seen[base] || err == nil && w.kind == "redirect" {
 			continue
 		} else {
@@ -64,8 +64,8 @@ func Choose(dir string, locks []string) (chosen, left []string) {
 	return chosen, left
 }
 
-// read reads one wrap file.
-func read(dir, name string) (*wrap, error) {
+// readWrap reads one wrap file.
+func readWrap(dir, name string) (*wrap, error) {
 	text, recoded, err := locktext.Read(filepath.Join(dir, name))
 	if err != nil {
 		return nil, err
