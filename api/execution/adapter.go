@@ -1,5 +1,5 @@
-// Package execution lets clients of the Remote Execution API v2, such as Bazel, build on a farm under one order. It
-// has the released names of the front end.
+// Package execution lets clients of the Remote Execution API v2, such as Bazel, build on a farm under one account and
+// budget. It keeps the names under which earlier releases exported the REAPI front end.
 //
 // Deprecated: run gavel proxy, or give the client a token.
 package execution
@@ -24,10 +24,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Config is what New needs.
+// Config configures a Server; see New.
 type Config struct {
 	Farm *api.Client // signs for the account that builds
-	// Terms returns what an action is submitted under: pool, validators and prices.
+	// Terms returns the terms with which an action is submitted: its pool, validators and prices.
 	Terms   func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error)
 	Total   escrow.Credits   // the most that all actions may cost together; 0 is no limit
 	Until   time.Time        // when the order expires; zero is never
@@ -43,23 +43,24 @@ type Config struct {
 	Cramped bool // has no effect: the size of shifts follows the pool's slots
 }
 
-// Near is the store and the action cache of a coordinator in this process.
+// Near is the interface of the blob store and the action cache of a coordinator in the same process.
 type Near interface {
 	cas.Opener
 	repb.ActionCacheServer
 }
 
-// PreparedIn returns nil, because no server calls Near.
+// PreparedIn always returns nil, because no server calls a Near.
 func PreparedIn(context.Context, cas.Digest) *action.Action { return nil }
 
-// Direct gets direct answers for one account, and keeps a record of each until the farm has decided.
+// Direct gets direct answers for one account: results that a single worker returns before the farm has built the
+// action. It keeps a record of each answer until the farm has reached a verdict.
 type Direct interface {
 	pipeline.Direct
 	Close(a *DirectAnswer, o Outcome) error
 	Unconfirmed() []*DirectAnswer
 }
 
-// New makes a server. Close it when its gRPC server has stopped.
+// New returns a Remote Execution server. Close it after its gRPC server has stopped.
 func New(ctx context.Context, c Config) (*Server, error) {
 	order := pipeline.Order{Terms: c.Terms, Total: c.Total, Until: c.Until, LogKey: c.LogKey, Alone: !c.Shifts, Provisional: c.Early || c.Direct != nil}
 	parts, err := remote.Parts(c.Farm, order, c.Log)
@@ -72,7 +73,7 @@ func New(ctx context.Context, c Config) (*Server, error) {
 	return remote.Serve(ctx, c.Farm, parts, frontend.Session{Notes: c.Notes, Flags: c.Flags, Pages: c.Pages}, func(context.Context) build.ID { return build.ID{} })
 }
 
-// bothRecords leaves the record of direct answers to Direct.
+// bothRecords is a pipeline.Record that delegates the record of direct answers to Config.Direct.
 type bothRecords struct {
 	pipeline.Record
 	direct Direct
@@ -87,8 +88,8 @@ func (r bothRecords) Close(a *DirectAnswer, o Outcome) error {
 	return r.direct.Close(a, o)
 }
 
-// RegisterEvents adds the Build Event Service to a gRPC server. admit returns an error for a call that is not of the
-// account of the notes.
+// RegisterEvents adds Bazel's Build Event Service to a gRPC server. admit must return an error for a call that does not
+// come from the account to which n belongs.
 func RegisterEvents(to *grpc.Server, n *Notes, admit func(context.Context) error) {
 	frontend.RegisterEvents(to, func(ctx context.Context) (*frontend.Session, error) { return &frontend.Session{Notes: n}, admit(ctx) })
 }

@@ -13,7 +13,7 @@ import (
 	"gavel/internal/reapi/pipeline"
 )
 
-// The types of the front end and of its pipeline.
+// These are aliases for the types of the REAPI front end and of its pipeline.
 type (
 	Server       = frontend.Server
 	Proxy        = frontend.Proxy
@@ -23,46 +23,47 @@ type (
 	Outcome      = pipeline.Outcome
 )
 
-// MaxNotes bounds the notes of one call.
+// MaxNotes limits the number of invocation notes in one call.
 const MaxNotes = frontend.MaxNotes
 
-// NewProxy makes a proxy to the farm at conn, beside s.
+// NewProxy returns a Proxy that forwards calls to the farm at conn, and works together with the server s.
 func NewProxy(conn grpc.ClientConnInterface, s *Server) *Proxy { return frontend.NewProxy(conn, s) }
 
-// NewNotes makes Notes that reach the farm by send.
+// NewNotes returns a Notes, which collects notes about Bazel's invocations and passes them to the farm by calling send.
 func NewNotes(send func(context.Context, *gavelv1.InvocationNotes) error) *Notes {
 	return frontend.NewNotes(send)
 }
 
-// Bounded returns a copy of a note whose size is bounded.
+// Bounded returns a copy of an invocation note, truncated to a limited size.
 func Bounded(n *gavelv1.InvocationNote) *gavelv1.InvocationNote { return frontend.Bounded(n) }
 
-// ActionOf reads the name of the action that a request is about.
+// ActionOf parses the digest of the action that a REAPI request refers to.
 func ActionOf(p *repb.Digest, f repb.DigestFunction_Value) (cas.Digest, bool, error) {
 	return frontend.ActionOf(p, f)
 }
 
-// IsStdout reports whether a resource of ByteStream is what a command prints.
+// IsStdout reports whether a ByteStream resource name refers to a command's console output.
 func IsStdout(resource string) bool { return frontend.IsStdout(resource) }
 
-// Untranslated returns the status for an error of cas/names.
+// Untranslated converts an error from package cas/names to a gRPC status.
 func Untranslated(ctx context.Context, log *slog.Logger, err error) error {
 	return frontend.Untranslated(ctx, log, err)
 }
 
-// Missing tells a client which blobs it must upload.
+// Missing returns the error that tells a REAPI client which blobs it must upload.
 func Missing(blake3 bool, ds ...cas.Digest) error { return pipeline.Missing(blake3, ds...) }
 
-// Prepare translates an encoded action and its command.
+// Prepare converts a client's encoded REAPI action and its command to an action that the farm can build.
 func Prepare(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
 	return pipeline.PrepareAsReleased(ctx, from, raw, command)
 }
 
-// WorkerOf names a build where REAPI names a worker.
+// WorkerOf formats a build's id for the field in which REAPI expects a worker's name.
 func WorkerOf(id [32]byte) string { return pipeline.WorkerOf(id) }
 
-// RowOf names an action of a shift where REAPI names a worker.
+// RowOf formats a shift's id and the number of one of its actions (rows) for the field in which REAPI expects a
+// worker's name.
 func RowOf(id [32]byte, row int) string { return pipeline.RowOf(id, row) }
 
-// BuildOf returns the build that WorkerOf or RowOf named. row is -1 if it was WorkerOf.
+// BuildOf parses a name that WorkerOf or RowOf returned. row is -1 for a name from WorkerOf.
 func BuildOf(worker string) (id [32]byte, row int, err error) { return pipeline.BuildOf(worker) }

@@ -1,6 +1,6 @@
-// Package invitation makes and reads the text that lets one machine join a farm, as coordinator or
-// as worker. It talks to no farm. The text has a secret, the seed of a one-time key, which appears
-// in no error and in no proof.
+// Package invitation creates and parses invitations: the texts that let a machine join a farm, as a coordinator or as a
+// worker. It never contacts a farm. An invitation contains a secret, the seed of a one-time key, which never appears in
+// an error or in a proof.
 package invitation
 
 import (
@@ -20,7 +20,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// prefix begins each invitation. The number changes if what follows does.
+// prefix begins every invitation. Its number is the version of the format that follows.
 const prefix = "gavelinvite1_"
 
 const (
@@ -32,19 +32,21 @@ const (
 // ErrMistyped says that an invitation was mistyped or cut off.
 var ErrMistyped = errors.New("the invitation is not intact: some of its characters are missing or wrong. Copy the whole line from `gavel cluster invite` again")
 
-// Invitation is the admin's statement, with what its holder needs to use it.
+// Invitation is the admin's signed permission to join a farm, together with the addresses and the one-time key that its
+// holder needs.
 type Invitation struct {
 	build.JoinInvitation
-	// Addresses are HOST:PORT of coordinators. They are not signed: the holder checks that the
-	// cluster which answers has the id Cluster.
+	// Addresses lists the coordinators, as HOST:PORT. The addresses are not signed, so the holder checks that the cluster
+	// that answers has the id Cluster.
 	Addresses []string
-	// Recovery is the id of the farm's newest recovery, or zero. The holder accepts it.
+	// Recovery is the id of the farm's newest disaster recovery, or zero. The invited machine accepts that recovery.
 	Recovery build.ID
 
 	seed [ed25519.SeedSize]byte
 }
 
-// New makes a one-time key, puts it into the statement, and has the admin sign that.
+// New creates an invitation. It generates a one-time key, puts the public half into the statement, and calls
+// signAsAdmin to sign the statement.
 func New(statement build.JoinInvitation, addresses []string, signAsAdmin func(msg []byte) ([]byte, error)) (*Invitation, error) {
 	if len(addresses) == 0 || len(addresses) > maxAddresses {
 		return nil, fmt.Errorf("the invitation has %d addresses, want 1 to %d", len(addresses), maxAddresses)
@@ -73,16 +75,17 @@ func (v *Invitation) public() ([]byte, error) {
 	return x509.MarshalPKIXPublicKey(ed25519.NewKeyFromSeed(v.seed[:]).Public())
 }
 
-// Proof signs the newcomer's account with the one-time key.
+// Proof returns the proof that the account `newcomer` holds this invitation: a signature of the account's id by the
+// one-time key.
 func (v *Invitation) Proof(newcomer build.ID) build.InvitationProof {
 	return build.InvitationProof{Invitation: v.JoinInvitation, Acceptance: ed25519.Sign(ed25519.NewKeyFromSeed(v.seed[:]), v.AcceptanceBytes(newcomer))}
 }
 
-// body is what the text encodes. The one-time key's public half is empty in it, because it follows
-// from the seed.
+// body is the part of an invitation that its text encodes. It omits the one-time key's public half, which can be
+// derived from the seed.
 type body struct{ v *Invitation }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the body in the canonical wire format.
 func (b body) Code(c *wire.Coder) {
 	b.v.JoinInvitation.Code(c)
 	c.Strings(&b.v.Addresses, maxAddresses, maxAddressBytes)
@@ -95,7 +98,7 @@ func (b body) Code(c *wire.Coder) {
 	}
 }
 
-// Text is the invitation as one word that a shell leaves as it is. It is secret.
+// Text returns the invitation as one word that needs no shell quoting. The text is secret.
 func (v *Invitation) Text() string {
 	short := *v
 	short.Key = nil
@@ -103,7 +106,7 @@ func (v *Invitation) Text() string {
 	return prefix + base64.RawURLEncoding.EncodeToString(append(raw, checksum(raw)...))
 }
 
-// Command is the line that the invited machine runs. It is secret.
+// Command returns the command line that the invited machine runs to join. The line is secret.
 func (v *Invitation) Command() string { return joinCommand(v.Role) + " " + v.Text() }
 
 func joinCommand(role escrow.Role) string {
@@ -113,7 +116,8 @@ func joinCommand(role escrow.Role) string {
 	return "gavel cluster join"
 }
 
-// checksum finds mistakes of people. It protects against nobody.
+// checksum returns the checksum of an encoded invitation. It detects typing and copying mistakes, but not deliberate
+// changes.
 func checksum(raw []byte) []byte {
 	sum := sha256.Sum256(append([]byte(prefix), raw...))
 	return sum[:sumBytes]
@@ -141,5 +145,5 @@ func Parse(text string, role escrow.Role) (*Invitation, error) {
 
 var texts = regexp.MustCompile(`(?i)` + prefix + `[A-Za-z0-9_=-]*`)
 
-// Hide replaces invitations in a text that people will see.
+// Hide redacts all invitations in text, so that the text is safe to show.
 func Hide(text string) string { return texts.ReplaceAllLiteralString(text, prefix+"…") }

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// PublicIssuer is the issuer of github.com or gitlab.com.
+// PublicIssuer returns the URL of the OpenID token issuer of github.com or gitlab.com.
 func PublicIssuer(system string) string {
 	if system == build.GitHub {
 		return "https://token.actions.githubusercontent.com"
@@ -24,7 +24,8 @@ func PublicIssuer(system string) string {
 	return "https://gitlab.com"
 }
 
-// CheckIssuer refuses an issuer whose keys others could replace on their way.
+// CheckIssuer returns an error unless issuer is a URL from which keys can be fetched securely: https, or http on a
+// loopback address.
 func CheckIssuer(issuer string) error {
 	u, err := url.Parse(issuer)
 	if err != nil || len(issuer) > build.MaxCITextBytes || u.Host == "" || u.User != nil || strings.ContainsAny(issuer, "?#") ||
@@ -42,7 +43,7 @@ var (
 	workflows    = regexp.MustCompile(`^\.github/workflows/[^/]+\.ya?ml$`)
 )
 
-// CheckRule refuses a rule that is out of range, or that no token can match.
+// CheckRule returns an error if a CI rule has invalid values, or if no token could match it.
 func CheckRule(r *build.CIRule) error {
 	switch {
 	case r.System != build.GitHub && r.System != build.GitLab:
@@ -90,7 +91,7 @@ func checkDemands(r *build.CIRule) error {
 
 func isTag(ref string) bool { return strings.HasPrefix(ref, "refs/tags/") }
 
-// job is what the claims of either system say.
+// job describes a CI job by the claims of its token, in the same form for GitHub and GitLab.
 type job struct {
 	repository, repositoryID, ref, event string
 	environment                          string
@@ -98,10 +99,11 @@ type job struct {
 	isolated, protected                  bool
 }
 
-// The events that only a repository's members cause, and whose jobs build the ref in the token. Others
-// can name a trusted branch and still run a stranger's code. GitHub's pull_request_target, workflow_run
-// and issue_comment name the repository's own branch. A merge request at GitLab names the fork's branch,
-// which can be called main, and its child pipelines do not say that they belong to a merge request.
+// These are the events that only a repository's members can trigger, and whose jobs build the ref that the token names.
+//
+// Other events can name a trusted branch and still run a stranger's code. GitHub's pull_request_target, workflow_run
+// and issue_comment name the repository's own branch. A merge request at GitLab names the fork's branch, which can be
+// called main, and its child pipelines do not show that they belong to a merge request.
 var (
 	ownEventsAtGitHub = []string{"push", "schedule", "workflow_dispatch", "release"}
 	ownEventsAtGitLab = []string{"push", "schedule", "web", "api"}
@@ -128,8 +130,8 @@ func (c *Claims) job(system string) job {
 	return j
 }
 
-// between returns a text without its beginning and end, or "" if it has others. Names of files and refs
-// may have an @, so nothing is cut at one.
+// between returns text without the prefix `begin` and the suffix `end`, or "" if text lacks either. Callers use it
+// instead of splitting at @, because the names of files and refs may contain an @.
 func between(text, begin, end string) string {
 	text, begins := strings.CutPrefix(text, begin)
 	text, ends := strings.CutSuffix(text, end)
@@ -139,7 +141,7 @@ func between(text, begin, end string) string {
 	return text
 }
 
-// meets returns nil if a job has what a rule demands. Its errors do not repeat the rule.
+// meets returns nil if a job satisfies a rule's further conditions. Its errors do not reveal the rule's content.
 func (j job) meets(r *build.CIRule) error {
 	d := r.Demands
 	sameEnvironment := d.Environment == j.environment || r.System == build.GitHub && strings.EqualFold(d.Environment, j.environment)
@@ -162,7 +164,8 @@ func (j job) isOf(pattern string) bool {
 	return j.ref == pattern || open && strings.HasPrefix(j.ref, start)
 }
 
-// Match returns the first of the rules that accepts a job, and whether the job is isolated.
+// Match returns the first rule that accepts the token's job. It also reports whether the job is isolated, which means
+// that it may run code from outside the repository.
 func (c *Claims) Match(rules []*build.CIRule) (rule *build.CIRule, isolated bool, err error) {
 	err = fmt.Errorf("no CI rule allows the repository %q from issuer %s", cmp.Or(c.Repository, c.JobProject, c.Project), c.Issuer)
 	var unmet error // says more than the mismatch of any other rule

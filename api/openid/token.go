@@ -1,6 +1,6 @@
-// Package openid reads the OpenID tokens of GitHub and GitLab, and finds the admin's rule that a job
-// falls under. It checks no signature and contacts no issuer: coordinator/issuers does. A job is isolated
-// unless its token names an event that only the repository's own members can cause.
+// Package openid parses the OpenID tokens of GitHub and GitLab CI jobs, and finds the admin's rule that applies to a
+// job. It checks no signature and contacts no issuer; package coordinator/issuers does that. A job counts as isolated
+// (possibly running outside code) unless its token names an event that only the repository's own members can trigger.
 package openid
 
 import (
@@ -15,25 +15,25 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// MaxTokenBytes bounds a token. GitLab's can list 200 groups.
+// MaxTokenBytes limits the size of a token. A token from GitLab can list 200 groups.
 const MaxTokenBytes = 32 << 10
 
-// Claims is what a token says, as far as a farm reads it.
+// Claims holds those claims of an OpenID token that a farm uses.
 type Claims struct {
 	Issuer   string `json:"iss"`
 	ID       string `json:"jti"`
 	IssuedAt int64  `json:"iat"`
 	Expires  int64  `json:"exp"`
-	// Ref is refs/heads/main at GitHub, and main at GitLab.
+	// Ref is the job's branch or tag. GitHub writes refs/heads/main, and GitLab writes main.
 	Ref string `json:"ref"`
 
-	// GitHub's claims.
+	// Repository, RepositoryID and Event are claims of GitHub.
 	Repository   string      `json:"repository"`
 	RepositoryID json.Number `json:"repository_id"`
 	Event        string      `json:"event_name"`
 
-	// GitLab's claims. In a merge request Project is the source project, and JobProject the one that runs
-	// the job. Before GitLab 18.2.2 Project was the latter.
+	// Project and the following five fields are claims of GitLab. In a merge request, Project is the source project, and
+	// JobProject is the project that runs the job. Before GitLab 18.2.2, Project was the project that runs the job.
 	Project      string      `json:"project_path"`
 	ProjectID    json.Number `json:"project_id"`
 	JobProject   string      `json:"job_project_path"`
@@ -44,20 +44,20 @@ type Claims struct {
 	Commit      scalar `json:"sha"`
 	Protected   scalar `json:"ref_protected"` // "true" or "false"
 	Environment scalar `json:"environment"`
-	// Workflow is acme/app/.github/workflows/ci.yml@refs/heads/main at GitHub. It is the file that the event
-	// has started, and not one that this file calls.
+	// Workflow is GitHub's claim for the workflow file, such as acme/app/.github/workflows/ci.yml@refs/heads/main. It names
+	// the file that the event started, not a file that this one calls.
 	Workflow   scalar `json:"workflow_ref"`
 	RunID      scalar `json:"run_id"`
 	RunAttempt scalar `json:"run_attempt"`
-	// Config is gitlab.com/acme/app//.gitlab-ci.yml@refs/heads/main at GitLab. It is null if the file lies
-	// in another project.
+	// Config is GitLab's claim for the pipeline's file, such as gitlab.com/acme/app//.gitlab-ci.yml@refs/heads/main. It is
+	// null if the file is in another project.
 	Config     scalar `json:"ci_config_ref_uri"`
 	PipelineID scalar `json:"pipeline_id"`
 	JobID      scalar `json:"job_id"`
 }
 
-// scalar is a claim as text, whether the token has a string, a number or a boolean. It is empty for any other
-// claim, and for one that a cirun.Run cannot hold.
+// scalar is a claim's value as text, whether the token has a string, a number or a boolean. It is empty for other JSON
+// types, and for a value that does not fit into a cirun.Run.
 type scalar string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -70,7 +70,7 @@ func (s *scalar) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// Read returns a token's claims without checking who made it.
+// Read returns a token's claims without verifying its signature.
 func Read(token string) (*Claims, error) {
 	parts := strings.SplitN(token, ".", 4)
 	if len(token) > MaxTokenBytes || len(parts) != 3 {
@@ -90,7 +90,8 @@ func Read(token string) (*Claims, error) {
 	return c, nil
 }
 
-// Use names the token by its claims, because several texts can be the same token.
+// Use returns the record that `key` has used this token. It identifies the token by its issuer and id, because several
+// different texts can encode the same token.
 func (c *Claims) Use(key []byte) build.TokenUse {
 	return build.TokenUse{
 		Key: key, Token: wire.NewHasher("ci-token").Text(c.Issuer).Text(c.ID).Sum(),
@@ -98,7 +99,7 @@ func (c *Claims) Use(key []byte) build.TokenUse {
 	}
 }
 
-// Run returns what the claims say about the job that a rule has accepted for a key.
+// Run returns the record of the CI job that the claims describe, after rule r has accepted the job for `key`.
 func (c *Claims) Run(r *build.CIRule, key []byte) *cirun.Run {
 	j := c.job(r.System)
 	run := &cirun.Run{
@@ -117,8 +118,8 @@ func (c *Claims) Run(r *build.CIRule, key []byte) *cirun.Run {
 	return run
 }
 
-// Audience is what a system's tokens must be made for. A job of GitHub chooses it while it runs, so
-// there it also names the job's key, and the token is of no use to anybody else.
+// Audience returns the audience that the tokens of a CI system must have. A GitHub job chooses the audience while it
+// runs, so for GitHub the audience also names the job's key, which makes the token useless to anybody else.
 func Audience(system string, cluster build.ID, key []byte) string {
 	if system == build.GitHub {
 		return fmt.Sprintf("gavel:%x:%x", cluster, build.AccountID(key))

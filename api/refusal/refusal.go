@@ -36,7 +36,7 @@ func Because(err error) error { return &Error{Err: err} }
 // but not to the wrapped error in the field Err.
 func Unsubmitted(reason error) error { return &Error{Err: reason, tail: ". Nothing was submitted"} }
 
-// OptionError says which option of an order caused an error. It has the text of the wrapped error.
+// OptionError says which option of a build request caused an error. Its text is that of the wrapped error.
 type OptionError struct {
 	Option string // the name of the flag of gavel submit, such as max-price
 	Value  string // the refused value as the user wrote it, or "" if that is not known

@@ -20,7 +20,7 @@ import (
 // kem is DHKEM(X25519, HKDF-SHA256).
 var kem = hpke.DHKEM(ecdh.X25519())
 
-// PrivateKey is an X25519 key that opens what was sealed to its public half.
+// PrivateKey is an X25519 key that decrypts the messages that were encrypted to its public key.
 type PrivateKey struct {
 	ecdh *ecdh.PrivateKey
 	hpke hpke.PrivateKey
@@ -35,7 +35,7 @@ func GenerateKey() (*PrivateKey, error) {
 	return newPrivateKey(key)
 }
 
-// NewKey makes a key of the 32 bytes that Bytes returned.
+// NewKey returns the key for the 32 bytes that PrivateKey.Bytes returned.
 func NewKey(raw []byte) (*PrivateKey, error) {
 	key, err := ecdh.X25519().NewPrivateKey(raw)
 	if err != nil {
@@ -44,7 +44,7 @@ func NewKey(raw []byte) (*PrivateKey, error) {
 	return newPrivateKey(key)
 }
 
-// Bytes is the secret half, 32 bytes.
+// Bytes returns the 32 bytes of the private key.
 func (k *PrivateKey) Bytes() []byte { return k.ecdh.Bytes() }
 
 func newPrivateKey(key *ecdh.PrivateKey) (*PrivateKey, error) {
@@ -55,11 +55,11 @@ func newPrivateKey(key *ecdh.PrivateKey) (*PrivateKey, error) {
 	return &PrivateKey{ecdh: key, hpke: h}, nil
 }
 
-// Public is the 32 bytes that others seal to: build.Terms.LogKey of a
-// requester, build.Coordinator.SealKey of a coordinator.
+// Public returns the 32-byte public key to which others encrypt. For a requester it is build.Terms.LogKey, and for a
+// coordinator build.Coordinator.SealKey.
 func (k *PrivateKey) Public() [32]byte { return [32]byte(k.ecdh.PublicKey().Bytes()) }
 
-// HPKE is the key for packages that open messages of their own, such as raftfsm/beacon.
+// HPKE returns the key as an HPKE private key, for packages that decrypt their own messages, such as raftfsm/beacon.
 func (k *PrivateKey) HPKE() hpke.PrivateKey { return k.hpke }
 
 const pemType = "PRIVATE KEY"
@@ -73,7 +73,7 @@ func (k *PrivateKey) MarshalPEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), nil
 }
 
-// ParsePEM reads what MarshalPEM wrote, however an editor has saved it since.
+// ParsePEM parses a key that MarshalPEM wrote, even if an editor has since changed the file's encoding or line ends.
 func ParsePEM(data []byte) (*PrivateKey, error) {
 	block, err := typed.PEM(data)
 	if err != nil {
@@ -94,9 +94,9 @@ func ParsePEM(data []byte) (*PrivateKey, error) {
 	return newPrivateKey(key)
 }
 
-// WriteKey stores a new key at path, mode 0600, and refuses to replace a file:
-// what was sealed to the old key would be lost. A crash leaves either no file
-// at path or the whole key, and at worst a stray temporary file beside it.
+// WriteKey stores a new key at path with mode 0600. It refuses to replace a file, because the messages encrypted to the
+// old key would be lost. A crash leaves either no file at path or the whole key, and at worst a stray temporary file
+// beside it.
 func WriteKey(path string, k *PrivateKey) error {
 	data, err := k.MarshalPEM()
 	if err != nil {
@@ -111,7 +111,7 @@ func WriteKey(path string, k *PrivateKey) error {
 	return nil
 }
 
-// ReadKey loads what WriteKey stored.
+// ReadKey loads a key that WriteKey stored.
 func ReadKey(path string) (*PrivateKey, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -1,20 +1,20 @@
 package seal
 
 const (
-	// overheadBytes is what sealing adds: the 32-byte encapsulated key and the
-	// 16-byte tag of Poly1305 (RFC 9180 sections 7.1 and 7.3).
+	// overheadBytes is the size that encryption adds to a message: the 32-byte encapsulated key and the 16-byte Poly1305
+	// tag (RFC 9180 sections 7.1 and 7.3).
 	overheadBytes = 32 + 16
 
-	// MaxSealedLogChunkBytes bounds a sealed chunk of a log: small enough to be
-	// held in memory many times over, large enough that the overhead is noise.
+	// MaxSealedLogChunkBytes limits the size of an encrypted chunk of a log. It is small enough to hold many chunks in
+	// memory, and large enough to make the overhead negligible.
 	MaxSealedLogChunkBytes = 64 << 10
 
-	// MaxLogChunkBytes bounds a chunk before it is sealed.
+	// MaxLogChunkBytes limits the size of a log chunk before encryption.
 	MaxLogChunkBytes = MaxSealedLogChunkBytes - overheadBytes
 
-	// MaxCoordinators is the most that build.Lodgement has room for.
+	// MaxCoordinators is the largest number of coordinators for which a build.Lodgement can hold an encrypted opening.
 	MaxCoordinators = 64
 
-	// maxKeyFileBytes is far above a PEM of an X25519 key, about 120 bytes.
+	// maxKeyFileBytes limits the size of a key file. The PEM of an X25519 key has about 120 bytes.
 	maxKeyFileBytes = 4096
 )

@@ -1,10 +1,10 @@
-// Package seal owns what is encrypted between the parties of a farm: openings
-// lodged with the coordinators, logs for their requester, and the X25519 keys
-// for both. It never decides whether what it opened is true, sends nothing and
-// keeps nothing but the key files it is asked to write. Every message is one
-// HPKE base-mode message (RFC 9180, DHKEM(X25519, HKDF-SHA256), HKDF-SHA256,
-// ChaCha20Poly1305) whose info names the one place it belongs to, so that it
-// opens nowhere else.
+// Package seal encrypts and decrypts the messages between the parties of a farm, and manages their X25519 keys. The
+// messages are build logs for their requester, and the openings of commitments, which workers lodge with the
+// coordinators. The package never judges whether decrypted content is true, sends nothing, and stores only the key
+// files that it is asked to write.
+//
+// Every message is one HPKE base-mode message (RFC 9180, DHKEM(X25519, HKDF-SHA256), HKDF-SHA256, ChaCha20Poly1305).
+// Its info parameter names the one context to which the message belongs, so that it cannot be decrypted in any other.
 package seal
 
 import (
@@ -17,11 +17,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrOpen says that a message was not sealed for this key and place, or was changed since.
+// ErrOpen says that a message cannot be decrypted: it was encrypted for another key or context, or has been modified.
 var ErrOpen = errors.New("the sealed message cannot be decrypted")
 
-// Lodgement seals an opening to every coordinator of the cluster, which must be
-// sorted by id, and returns the canonical build.Lodgement that a Commit carries.
+// Lodgement encrypts the opening of a worker's commitment to every coordinator of the cluster. The coordinators must be
+// sorted by id. It returns the canonical build.Lodgement that a Commit carries.
 func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, commitment build.ID, opening *build.Opening) ([]byte, error) {
 	if len(coordinators) == 0 || len(coordinators) > MaxCoordinators {
 		return nil, fmt.Errorf("cannot encrypt a commitment's opening for %d coordinators: want 1 to %d", len(coordinators), MaxCoordinators)
@@ -50,10 +50,9 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 	return lodged, nil
 }
 
-// OpenLodgement decrypts the opening that was sealed to the coordinator at
-// position index (from 0, of those sorted by id) among count. Whether it matches
-// the commitment is left to the caller. The error wraps ErrOpen whenever the
-// lodgement is at fault.
+// OpenLodgement decrypts the opening that was encrypted to one coordinator. index is that coordinator's position, from
+// 0, among the `count` coordinators sorted by id. The caller must check that the opening matches the commitment. The
+// error wraps ErrOpen whenever the lodgement is at fault.
 func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, assignment, commitment build.ID, lodged []byte) (*build.Opening, error) {
 	var l build.Lodgement
 	if err := wire.Decode(lodged, &l); err != nil {
@@ -73,10 +72,9 @@ func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, assignme
 	return &o, nil
 }
 
-// Log encrypts one chunk of a build's log to the requester's X25519 public key,
-// build.Terms.LogKey. Chunks are numbered from 0 within their assignment; the number
-// is part of what is authenticated, so the cluster can drop the end of a log, but cannot
-// reorder a log or mix two.
+// Log encrypts one chunk of a build's log to the requester's X25519 public key, build.Terms.LogKey. Chunks are numbered
+// from 0 within their assignment. The number is authenticated, so the cluster can drop the end of a log, but cannot
+// reorder a log or mix two logs.
 func Log(to [32]byte, buildID, assignment build.ID, sequence uint64, plain []byte) ([]byte, error) {
 	if len(plain) > MaxLogChunkBytes {
 		return nil, fmt.Errorf("a log chunk has %d bytes, but at most %d can be sealed", len(plain), MaxLogChunkBytes)
@@ -88,7 +86,7 @@ func Log(to [32]byte, buildID, assignment build.ID, sequence uint64, plain []byt
 	return sealed, nil
 }
 
-// OpenLog decrypts what Log made. The error wraps ErrOpen.
+// OpenLog decrypts a chunk that Log encrypted. The error wraps ErrOpen.
 func OpenLog(key *PrivateKey, buildID, assignment build.ID, sequence uint64, sealed []byte) ([]byte, error) {
 	if len(sealed) > MaxSealedLogChunkBytes {
 		return nil, fmt.Errorf("%w: log chunk %d has %d bytes, but at most %d are allowed", ErrOpen, sequence, len(sealed), MaxSealedLogChunkBytes)
@@ -100,13 +98,12 @@ func OpenLog(key *PrivateKey, buildID, assignment build.ID, sequence uint64, sea
 	return plain, nil
 }
 
-// EmptyLog says whether a sealed chunk of a log holds no text. A log that begins with an
-// empty chunk also ends with one, so its reader can tell whether the end is there. Other
-// logs do not show whether their end is missing.
+// EmptyLog reports whether an encrypted log chunk contains no text. A log that begins with an empty chunk also ends
+// with one, so its reader can tell whether the log is complete. Other logs do not show whether their end is missing.
 func EmptyLog(sealed []byte) bool { return len(sealed) == overheadBytes }
 
-// logInfo is the preimage of H("log" ‖ build ‖ assignment ‖ sequence). The build's id
-// is a hash over the cluster, which therefore need not be named again.
+// logInfo returns the HPKE info of a log chunk: the preimage of H("log" ‖ build ‖ assignment ‖ sequence). It
+// omits the cluster, because the build's id is a hash that already covers the cluster.
 func logInfo(buildID, assignment build.ID, sequence uint64) []byte {
 	return wire.NewHasher("log").Fixed(buildID).Fixed(assignment).U64(sequence).Preimage()
 }
@@ -131,15 +128,15 @@ func open(key *PrivateKey, info, sealed []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// Stream encrypts a whole stream of a command to a log key. sum is the SHA-256 of plain.
+// Stream encrypts a command's whole stdout or stderr to a log key. sum is the SHA-256 of plain.
 func Stream(to, sum [32]byte, plain []byte) ([]byte, error) {
 	return sealTo(to[:], streamInfo(sum), plain)
 }
 
-// OpenStream decrypts what Stream made.
+// OpenStream decrypts a message that Stream encrypted.
 func OpenStream(key *PrivateKey, sum [32]byte, sealed []byte) ([]byte, error) {
 	return open(key, streamInfo(sum), sealed)
 }
 
-// streamInfo is the preimage of H("stream" ‖ sum).
+// streamInfo returns the HPKE info of an encrypted stdout or stderr: the preimage of H("stream" ‖ sum).
 func streamInfo(sum [32]byte) []byte { return wire.NewHasher("stream").Fixed(sum).Preimage() }

@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// accepted is a connection that passes its Door when it is first read, so that nobody who connects
-// and says nothing holds up others.
+// accepted is a connection that detects TLS and does its handshake only when it is first used. So a client that
+// connects and sends nothing cannot block the listener.
 type accepted struct {
 	net.Conn // the connection below TLS
 	mux      *Door
@@ -18,8 +18,8 @@ type accepted struct {
 	who      *Identity // set by once if the caller had to show a certificate
 }
 
-// Accepted returns a connection that a listener has accepted, as its two ends see it. The caller reads
-// first. Errors of the Door come from that Read.
+// Accepted wraps a connection that a listener has accepted, so that it transparently uses TLS or plain text, as the
+// client does. The caller must read first. That Read returns the error if the Door refuses the connection.
 func (d *Door) Accepted(raw net.Conn) net.Conn { return &accepted{Conn: raw, mux: d} }
 
 func (a *accepted) pass() error {

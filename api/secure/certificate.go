@@ -20,15 +20,15 @@ type Signer interface {
 	Sign(msg []byte) ([]byte, error)
 }
 
-// The time in which certificates are valid is so long that no clock is outside of it. Its end is how
-// RFC 5280 writes that there is none.
+// validFrom and validUntil are the validity period of certificates. It is so long that even a wrong clock is inside it.
+// validUntil is the value by which RFC 5280 means no expiry.
 var (
 	validFrom  = time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC)
 	validUntil = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// NewCertificate makes a coordinator's certificate with a new TLS key. It signs once, because the
-// identity key may be in a KMS. The TLS key is of P-256, because TLS libraries of browsers and of
+// NewCertificate creates a coordinator's certificate with a new TLS key. It uses the identity key for only one
+// signature, because that key may be in a KMS. The TLS key uses P-256, because the TLS libraries of browsers and of
 // Bazel refuse Ed25519.
 func NewCertificate(cluster [32]byte, identity Signer) (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// A server answered TLS with something else: errPlain if it must speak TLS, and errPlainNext if the next
-// connection is in plain text.
+// These errors say that a server did not answer a TLS handshake with TLS. errPlain is returned if TLS is required, and
+// errPlainNext if the next connection will use plain text.
 var (
 	errPlain     = errors.New("the server does not use TLS, which this farm requires between machines; check the address, and upgrade the server to the newest release")
 	errPlainNext = errors.New("the server uses plain text, as earlier releases do; the client will retry without TLS")
 )
 
-// client is the credentials of gRPC connections to one server.
+// client implements the transport credentials for gRPC connections to one server.
 type client struct {
 	config   *tls.Config
 	fallback *Fallback
@@ -35,7 +35,7 @@ func Dialing(address string, accept Accept, fallback *Fallback) credentials.Tran
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (c *client) ClientHandshake(ctx context.Context, _ string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if c.fallback.take() {
+	if c.fallback.takePlain() {
 		return insecure.NewCredentials().ClientHandshake(ctx, "", raw)
 	}
 	conn := tls.Client(raw, c.config)
@@ -71,5 +71,6 @@ func (c *client) Clone() credentials.TransportCredentials {
 	return &client{c.config.Clone(), c.fallback}
 }
 
-// OverrideServerName implements credentials.TransportCredentials. Certificates name no hosts.
+// OverrideServerName implements credentials.TransportCredentials. It does nothing, because coordinators' certificates
+// name no hosts.
 func (*client) OverrideServerName(string) error { return nil }

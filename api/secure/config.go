@@ -2,11 +2,11 @@ package secure
 
 import "crypto/tls"
 
-// Protocol is what a connection is for. Both sides name it, so that nobody can lead a connection to
-// another port of the same coordinator.
+// Protocol is the ALPN name of a connection's application protocol. Both sides state it, so that an attacker cannot
+// redirect a connection to another port of the same coordinator.
 type Protocol string
 
-// The protocols, by their names in ALPN.
+// These are the protocols, by their ALPN names.
 const (
 	GRPC Protocol = "h2"
 	Raft Protocol = "gavel-raft"
@@ -16,8 +16,9 @@ func base(p Protocol) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{string(p)}}
 }
 
-// clientConfig is for the side that connects. It shows certificate, unless that is nil, to a server
-// that asks for one. It must name no server and offer TLS 1.3 alone: see foreign.
+// clientConfig returns the TLS configuration for the side that connects. It presents certificate, unless nil, to a
+// server that asks for one. The configuration must send no server name and offer only TLS 1.3, because servers
+// recognise gavel's clients by that; see isForeignClient.
 func clientConfig(p Protocol, certificate *tls.Certificate, accept Accept) *tls.Config {
 	c := base(p)
 	if certificate != nil {
@@ -28,7 +29,8 @@ func clientConfig(p Protocol, certificate *tls.Certificate, accept Accept) *tls.
 	return c
 }
 
-// serverConfig is for the side that is connected to. If accept is nil, callers need no certificate.
+// serverConfig returns the TLS configuration for the side that accepts connections. If accept is nil, clients need no
+// certificate.
 func serverConfig(p Protocol, certificate *tls.Certificate, accept Accept) *tls.Config {
 	c := base(p)
 	c.Certificates = []tls.Certificate{*certificate}
@@ -39,7 +41,8 @@ func serverConfig(p Protocol, certificate *tls.Certificate, accept Accept) *tls.
 	return c
 }
 
-// verifier checks a connection's other side, also if the connection resumes an earlier session.
+// verifier returns a function that checks the peer's certificate. It is used as VerifyConnection, so it also runs when
+// a connection resumes an earlier session.
 func verifier(accept Accept) func(tls.ConnectionState) error {
 	return func(c tls.ConnectionState) error {
 		who, err := identify(c)

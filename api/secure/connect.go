@@ -11,17 +11,16 @@ import (
 
 // Caller connects to other coordinators without gRPC.
 type Caller struct {
-	// Protocol is what the connections are for.
+	// Protocol is the application protocol of the connections.
 	Protocol Protocol
-	// Certificate is the caller's own.
+	// Certificate is the TLS certificate that the caller presents.
 	Certificate *tls.Certificate
 	// Open opens a TCP connection to a HOST:PORT.
 	Open func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Connect connects to a coordinator: in plain text if its address is a loopback address, and in TLS
-// otherwise. If plain is not nil, it is told of a server that takes no TLS, and the connection is then
-// in plain text.
+// Connect connects to a coordinator: in plain text if its address is a loopback address, and over TLS otherwise. If the
+// server does not support TLS and `plain` is not nil, Connect calls plain and then connects in plain text.
 func (c *Caller) Connect(ctx context.Context, address string, accept Accept, plain func()) (net.Conn, error) {
 	raw, err := c.Open(ctx, address)
 	if err != nil || Loopback(address) {
@@ -33,16 +32,16 @@ func (c *Caller) Connect(ctx context.Context, address string, accept Accept, pla
 		return conn, nil
 	}
 	_ = raw.Close() // the handshake's error counts
-	if plain == nil || !knowsNoTLS(err) {
+	if plain == nil || !isNoTLSError(err) {
 		return nil, err
 	}
 	plain()
 	return c.Open(ctx, address)
 }
 
-// knowsNoTLS reports whether a handshake failed as it does at a server that knows no TLS: it answered
-// something else, or hung up.
-func knowsNoTLS(err error) bool {
+// isNoTLSError reports whether a handshake error means that the server does not support TLS: the server answered with
+// something else, or closed the connection.
+func isNoTLSError(err error) bool {
 	header := tls.RecordHeaderError{}
 	return errors.As(err, &header) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }

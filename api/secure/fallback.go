@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Fallback lets a client go on in plain text with one server of an earlier release, after the server
-// has answered TLS with something else. Each new connection tries TLS first, because the server may
-// have been upgraded.
+// Fallback lets a client fall back to plain text with one server of an earlier release, after that server has failed to
+// answer TLS. Each new connection tries TLS first, because the server may have been upgraded.
 type Fallback struct {
 	// Report, unless nil, is called the first time that a connection is in plain text.
 	Report func()
@@ -19,8 +18,8 @@ type Fallback struct {
 	reported sync.Once
 }
 
-// Through returns open, and remembers how to open a second connection to the same place. Without it the
-// connection fails, and the caller's next one is in plain text.
+// Through wraps the dialer `open`, so that the Fallback can immediately dial the same address again in plain text.
+// Without the wrapper, the first connection fails, and the caller's next connection uses plain text.
 func (f *Fallback) Through(open func(context.Context, string) (net.Conn, error)) func(context.Context, string) (net.Conn, error) {
 	if f == nil {
 		return open
@@ -32,8 +31,8 @@ func (f *Fallback) Through(open func(context.Context, string) (net.Conn, error))
 	}
 }
 
-// take reports whether the connection that begins is in plain text.
-func (f *Fallback) take() bool {
+// takePlain reports whether the connection that is starting should use plain text, and resets that request.
+func (f *Fallback) takePlain() bool {
 	if f == nil || !f.plain.Swap(false) {
 		return false
 	}
@@ -41,7 +40,8 @@ func (f *Fallback) take() bool {
 	return true
 }
 
-// reopen returns a connection in plain text, or an error after which the next one is.
+// reopen dials the server again for a plain-text connection. If it has no dialer, it returns an error, and makes the
+// next connection use plain text.
 func (f *Fallback) reopen(ctx context.Context) (net.Conn, error) {
 	if f == nil {
 		return nil, errPlain

@@ -5,16 +5,17 @@ import (
 	"slices"
 )
 
-// foreign reports whether a caller is another program than gavel. Every release of gavel names no server
-// and offers TLS 1.3 alone. The name alone would not tell: Java sends none for an IP address, or for a
-// host without a dot. A caller that is mistaken for the other kind refuses the certificate that it gets.
-func foreign(hello *tls.ClientHelloInfo) bool {
+// isForeignClient reports whether a TLS client is a program other than gavel. Every release of gavel sends no server name and
+// offers only TLS 1.3. The server name alone is not enough to decide, because Java sends none for an IP address or for
+// a host without a dot. A misclassified client refuses the certificate that it gets.
+func isForeignClient(hello *tls.ClientHelloInfo) bool {
 	return hello.ServerName != "" || !slices.Equal(hello.SupportedVersions, []uint16{tls.VersionTLS13})
 }
 
-// configFor returns the configuration for a foreign caller, or nil for the Door's usual one.
+// configFor returns the TLS configuration for a client that is not gavel, or nil to use the Door's default
+// configuration.
 func (d *Door) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	if d.Foreign == nil || !foreign(hello) {
+	if d.Foreign == nil || !isForeignClient(hello) {
 		return nil, nil
 	}
 	c := d.config.Clone()

@@ -10,19 +10,20 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// ErrStranger says that the other side of a connection is not a coordinator that may be there.
+// ErrStranger says that the peer of a connection is not one of the expected coordinators.
 var ErrStranger = errors.New("the server is not the expected coordinator")
 
-// Identity is whom a certificate speaks for.
+// Identity names the coordinator to which a certificate belongs, and its cluster.
 type Identity struct {
 	Cluster     [32]byte // the cluster's id
 	Coordinator [32]byte // the hash of the coordinator's identity key
 }
 
-// Accept returns an error that wraps ErrStranger if a connection may not go on with a coordinator.
+// Accept decides whether a connection to a coordinator may continue. If not, it returns an error that wraps
+// ErrStranger.
 type Accept func(Identity) error
 
-// Only accepts the given coordinators of a cluster.
+// Only returns an Accept that accepts only the given coordinators of a cluster.
 func Only(cluster [32]byte, coordinators ...[32]byte) Accept {
 	return func(i Identity) error {
 		switch {
@@ -35,8 +36,8 @@ func Only(cluster [32]byte, coordinators ...[32]byte) Accept {
 	}
 }
 
-// identify reads the certificate of a connection's other side. TLS has checked already that the other
-// side has the certificate's key.
+// identify returns the Identity in the peer's certificate. TLS has already checked that the peer holds the
+// certificate's private key.
 func identify(c tls.ConnectionState) (Identity, error) {
 	if len(c.PeerCertificates) == 0 {
 		return Identity{}, fmt.Errorf("%w: it sent no certificate", ErrStranger)
@@ -50,19 +51,19 @@ func identify(c tls.ConnectionState) (Identity, error) {
 	return Identity{}, fmt.Errorf("%w: its certificate is not a coordinator's; check whether a proxy replaces certificates", ErrStranger)
 }
 
-// AuthInfo is what gRPC knows of an encrypted connection.
+// AuthInfo is the credentials.AuthInfo that gRPC attaches to an encrypted connection.
 type AuthInfo struct {
 	credentials.CommonAuthInfo
-	// Peer is whom the server's certificate speaks for. Servers do not know it of their callers, who
-	// show tokens.
+	// Peer is the identity in the server's certificate. It is not set on the server's side, because clients authenticate
+	// with tokens.
 	Peer Identity
 }
 
 // AuthType implements credentials.AuthInfo.
 func (AuthInfo) AuthType() string { return "tls" }
 
-// IdentityOf returns whom the server of a call showed itself to be, and false if the call went over a
-// connection in plain text.
+// IdentityOf returns the identity that the server of a gRPC call has proved. It returns false if the call used a
+// plain-text connection.
 func IdentityOf(p *peer.Peer) (Identity, bool) {
 	info, ok := p.AuthInfo.(AuthInfo)
 	return info.Peer, ok

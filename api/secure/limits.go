@@ -3,10 +3,10 @@ package secure
 import "time"
 
 const (
-	// maxKeyBytes is far above a public key in PKIX DER: 44 bytes for Ed25519, 91 for P-256.
+	// maxKeyBytes limits the size of a public key in PKIX DER. An Ed25519 key has 44 bytes, and a P-256 key 91.
 	maxKeyBytes = 512
-	// handshakeTimeout is how long the other side of a connection may take to agree on keys, once it
-	// has begun. It is for connections for which nobody else sets a limit.
+	// handshakeTimeout limits how long a peer may take for a TLS handshake that it has begun. It applies to connections for
+	// which nothing else sets a limit.
 	handshakeTimeout = 10 * time.Second
 	// reportEvery is the shortest time between two reports of refused connections. Programs that are
 	// refused usually try again at once.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Loopback reports whether a HOST:PORT is one of this machine that no other machine reaches.
+// Loopback reports whether a HOST:PORT has a loopback host, which no other machine can reach.
 func Loopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -16,9 +16,9 @@ func Loopback(address string) bool {
 	return strings.EqualFold(host, "localhost") || err == nil && ip.Unmap().IsLoopback()
 }
 
-// within reports whether both ends of a connection are on this machine: its other end has a loopback
-// address, or the same address as this end.
-func within(c net.Conn) bool {
+// isSameMachine reports whether both ends of a connection are on this machine: the remote address is a loopback address, or
+// equals the local address.
+func isSameMachine(c net.Conn) bool {
 	remote, ok := c.RemoteAddr().(*net.TCPAddr)
 	if !ok {
 		return false

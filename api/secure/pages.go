@@ -5,8 +5,9 @@ import (
 	"net/url"
 )
 
-// Pages returns scheme and host at which a reader who has logged in finds a coordinator's web pages,
-// given the URL of its log. Beyond loopback that is TLS at the same port. It returns "" if there are none.
+// Pages returns the scheme and host of a coordinator's web pages for a logged-in user, given the URL of its
+// transparency log. Except on loopback addresses, the pages use TLS on the same port. Pages returns "" if the
+// coordinator has no web pages.
 func Pages(logURL string) string {
 	u, err := url.Parse(logURL)
 	if err != nil || u.Host == "" {

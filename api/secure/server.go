@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// server is the credentials of a gRPC server.
+// server implements the transport credentials of a gRPC server.
 type server struct{ mux *Door }
 
-// Serving returns the credentials with which a gRPC server takes connections by a Door.
+// Serving returns the credentials with which a gRPC server accepts TLS and plain-text connections through d.
 func Serving(d *Door) credentials.TransportCredentials { return server{d} }
 
-// ServerHandshake implements credentials.TransportCredentials. gRPC calls it on a goroutine of the
-// connection's own, and limits its time.
+// ServerHandshake implements credentials.TransportCredentials. It may block, because gRPC calls it on a separate
+// goroutine for each connection, and limits its time.
 func (s server) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, encrypted, err := s.mux.open(raw)
 	if err != nil {
@@ -45,5 +45,6 @@ func (server) Info() credentials.ProtocolInfo {
 // Clone implements credentials.TransportCredentials.
 func (s server) Clone() credentials.TransportCredentials { return s }
 
-// OverrideServerName implements credentials.TransportCredentials. Certificates name no hosts.
+// OverrideServerName implements credentials.TransportCredentials. It does nothing, because coordinators' certificates
+// name no hosts.
 func (server) OverrideServerName(string) error { return nil }

@@ -17,17 +17,18 @@ const recordHandshake = 0x16
 // ErrPlainRefused says that a connection in plain text came from another machine.
 var ErrPlainRefused = errors.New("plain text from another machine is refused, because this farm's setting \"secure\" is on; upgrade that machine to the newest release of gavel")
 
-// Door takes connections of one protocol at one port, in TLS and in plain text. It tells them apart by
-// their first byte.
+// Door accepts both TLS and plain-text connections of one protocol on one port. It tells them apart by their first
+// byte.
 type Door struct {
-	// Secure refuses plain text from other machines.
+	// Secure makes the Door refuse plain text from other machines.
 	Secure bool
-	// OnlyTLS refuses plain text from this machine too, where a load balancer or a tunnel may pass it on.
+	// OnlyTLS makes the Door refuse plain text from this machine too, because a local load balancer or tunnel may forward
+	// it from elsewhere.
 	OnlyTLS bool
-	// Refused, unless nil, is told why a connection was refused, at most once a minute.
+	// Refused, unless nil, is called with the reason why a connection was refused, at most once a minute.
 	Refused func(from net.Addr, why error)
-	// Foreign, unless nil, returns the certificate for other programs than gavel, such as Bazel. They
-	// check names and authorities, so they refuse a coordinator's usual certificate.
+	// Foreign, unless nil, returns the certificate for programs other than gavel, such as Bazel. Such programs check host
+	// names and certificate authorities, so they refuse a coordinator's usual certificate.
 	Foreign func() *tls.Certificate
 
 	config *tls.Config
@@ -36,25 +37,27 @@ type Door struct {
 	last   time.Time // guarded by mu; when Refused was called
 }
 
-// NewDoor returns a Door that shows a certificate. If accept is not nil, callers in TLS must show a
-// certificate too, and be accepted. A connection of Accepted ends when its caller no longer is.
+// NewDoor returns a Door that presents the given certificate. If accept is not nil, TLS clients must also present a
+// certificate that accept allows. A connection from Door.Accepted then fails as soon as accept stops allowing its
+// client.
 func NewDoor(p Protocol, certificate *tls.Certificate, accept Accept) *Door {
 	d := &Door{config: serverConfig(p, certificate, accept), accept: accept}
 	d.config.GetConfigForClient = d.configFor
 	return d
 }
 
-// open waits for a connection's first byte, and returns the connection as its two ends see it.
+// open waits for a connection's first byte. It returns a TLS server connection if that byte begins a handshake, and
+// otherwise the plain connection.
 func (d *Door) open(raw net.Conn) (_ net.Conn, encrypted bool, err error) {
 	var first [1]byte
 	if _, err := io.ReadFull(raw, first[:]); err != nil {
 		return nil, false, err
 	}
-	whole := &resumed{Conn: raw, first: first[:]}
+	whole := &peekedConn{Conn: raw, first: first[:]}
 	if first[0] == recordHandshake {
 		return tls.Server(whole, d.config), true, nil
 	}
-	if d.OnlyTLS || d.Secure && !within(raw) {
+	if d.OnlyTLS || d.Secure && !isSameMachine(raw) {
 		err := fmt.Errorf("a connection from %s: %w", raw.RemoteAddr(), ErrPlainRefused)
 		d.report(raw.RemoteAddr(), err)
 		return nil, false, err
@@ -71,14 +74,14 @@ func (d *Door) report(from net.Addr, why error) {
 	}
 }
 
-// resumed is a connection of which some bytes were read already.
-type resumed struct {
+// peekedConn is a connection whose first bytes have already been read. Its Read returns those bytes again.
+type peekedConn struct {
 	net.Conn
 	first []byte // what was read, until it is read again
 }
 
 // Read implements net.Conn.
-func (r *resumed) Read(p []byte) (int, error) {
+func (r *peekedConn) Read(p []byte) (int, error) {
 	if len(r.first) == 0 {
 		return r.Conn.Read(p)
 	}

@@ -8,31 +8,32 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// voucherID is the certificate extension that holds a voucher. Below 2.25 everybody may choose a
-// number. Go reads none above 31 bits, so it is not the number of a random UUID.
+// voucherID is the OID of the certificate extension that holds a voucher. Anybody may choose a number below the arc
+// 2.25. The number is not a random UUID, as is usual there, because Go cannot parse numbers above 31 bits.
 var voucherID = asn1.ObjectIdentifier{2, 25, 1735814193}
 
-// voucher is what a coordinator says of the TLS key in its certificate: that the key is its own.
+// voucher is a coordinator's signed statement that the TLS key in its certificate is its own.
 type voucher struct {
 	Cluster   [32]byte
 	Key       []byte // the coordinator's identity key in PKIX DER
 	Signature []byte
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the voucher in the canonical wire format.
 func (v *voucher) Code(c *wire.Coder) {
 	c.Bytes32(&v.Cluster)
 	c.Blob(&v.Key, maxKeyBytes)
 	c.Blob(&v.Signature, build.MaxSignatureBytes)
 }
 
-// signingBytes is H("tls" ‖ cluster ‖ coordinator ‖ TLS key in PKIX DER).
+// signingBytes returns the message that the coordinator signs: H("tls" ‖ cluster ‖ coordinator ‖ TLS key in PKIX
+// DER).
 func (v *voucher) signingBytes(tlsKey []byte) []byte {
 	h := wire.NewHasher("tls").Fixed(v.Cluster).Fixed(build.AccountID(v.Key)).Var(tlsKey).Sum()
 	return h[:]
 }
 
-// readVoucher decodes an extension and checks it against the TLS key of its certificate.
+// readVoucher decodes a certificate's voucher extension, and checks that it signs the certificate's TLS key.
 func readVoucher(extension, tlsKey []byte) (Identity, error) {
 	var v voucher
 	if err := wire.Decode(extension, &v); err != nil {

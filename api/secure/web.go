@@ -5,10 +5,10 @@ import (
 	"net"
 )
 
-// HTTP is the protocol of browsers and of readers of the log.
+// HTTP is the protocol for browsers and for readers of the transparency log.
 const HTTP Protocol = "http/1.1"
 
-// Listener returns a listener whose connections are those of Accepted.
+// Listener returns a listener that wraps each connection of l with d.Accepted.
 func (d *Door) Listener(l net.Listener) net.Listener { return muxListener{l, d} }
 
 type muxListener struct {
@@ -25,8 +25,8 @@ func (l muxListener) Accept() (net.Conn, error) {
 	return l.mux.Accepted(raw), nil
 }
 
-// TLSState returns the TLS of a connection of Accepted, or nil if it is in plain text. It waits for
-// the connection's first byte.
+// TLSState returns the TLS state of a connection from Door.Accepted, or nil if the connection uses plain text. It waits
+// for the connection's first byte.
 func TLSState(c net.Conn) *tls.ConnectionState {
 	if a, ok := c.(*accepted); ok && a.pass() == nil {
 		if encrypted, ok := a.through.(*tls.Conn); ok {

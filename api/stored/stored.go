@@ -1,6 +1,6 @@
-// Package stored reads what a farm's store holds under a digest: an action with its command,
-// and an image. It never builds or unpacks anything. Whatever it returns was checked against
-// its digest, and what is larger than its kind may be is refused before it is read.
+// Package stored reads actions with their commands, and images, from a farm's store by digest. It never builds or
+// unpacks anything. Everything that it returns has been checked against its digest. A blob that exceeds the size limit
+// for its kind is refused before it is read.
 package stored
 
 import (
@@ -14,7 +14,7 @@ import (
 	"gavel/sandbox"
 )
 
-// ErrRefused is wrapped by errors about what was stored, rather than about reading it.
+// ErrRefused is wrapped by errors that mean that the stored data is invalid, as opposed to errors in reading it.
 var ErrRefused = errors.New("the stored data cannot be used")
 
 // Reader reads a small blob and checks its digest.
@@ -50,8 +50,8 @@ func small(ctx context.Context, from Reader, d cas.Digest, limit int64) ([]byte,
 	return from.Read(ctx, d)
 }
 
-// Image returns an image whose config and uncompressed layers, oldest first, are in a store.
-// It reads only the config. The sandbox checks the layers against it.
+// Image returns an image whose config and uncompressed layers, oldest first, are in a store. It reads only the config.
+// The sandbox checks the layers against that config.
 func Image(ctx context.Context, from cas.Store, config cas.Digest, layers []cas.Digest) (sandbox.Image, error) {
 	if config.Size > sandbox.MaxImageConfigBytes {
 		return sandbox.Image{}, fmt.Errorf("%w: the image's config has %d bytes, but at most %d are allowed", ErrRefused, config.Size, sandbox.MaxImageConfigBytes)

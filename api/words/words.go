@@ -1,6 +1,5 @@
-// Package words puts numbers, sizes, durations and paths into words for people. It never
-// decides what is said, and never writes anywhere. The same value always gives the same words,
-// so that tests and scripts can rely on them.
+// Package words formats numbers, sizes, durations and paths for messages. It never chooses a message's content, and
+// never writes output. The same value always gives the same text, so that tests and scripts can rely on it.
 package words
 
 import (
@@ -55,13 +54,14 @@ func PeriodRange(first, last uint8) string {
 	return fmt.Sprintf("periods %d to %d", first, last)
 }
 
-// FarmSeconds is a farm time for people.
+// FarmSeconds formats a farm time in seconds, such as "1.5 s".
 func FarmSeconds(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) }
 
-// FarmNow returns the farm time now, with which readers compare the times beside it.
+// FarmNow returns a phrase that states the current farm time, so that readers can compare other times with it.
 func FarmNow(millis int64) string { return "it is " + FarmSeconds(millis) + " of farm time" }
 
-// Lasting formats a duration without the zeros at its end, and counts days if it is very long.
+// Lasting formats a duration without trailing zero units, such as "2h" for 2h0m0s. A very long duration is given in
+// days.
 func Lasting(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d > 100*day {
@@ -79,7 +79,7 @@ func Lasting(d time.Duration) string {
 
 func LastingMillis(n int64) string { return Lasting(time.Duration(n) * time.Millisecond) }
 
-// Size is a size for people.
+// Size formats a number of bytes for people, such as "1.5 MB".
 func Size(n int64) string {
 	if n < 100_000 {
 		return strconv.FormatInt(n, 10) + " bytes"

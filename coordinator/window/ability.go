@@ -22,15 +22,15 @@ func (a shownAbility) Troubled() bool {
 	return a.CanBuild == poolsize.No || a.CanBuild == poolsize.Waits
 }
 
-// Tone returns the class of the answer's colour.
+// Tone returns the CSS class for the colour of the pool's status.
 func (a shownAbility) Tone() string {
 	return map[string]string{poolsize.Yes: "good", poolsize.Waits: "warn", poolsize.No: "bad"}[a.CanBuild]
 }
 
-// Sentence returns the answer with its reason.
+// Sentence returns a sentence that says whether the pool can build, and why.
 func (a shownAbility) Sentence() string { return strings.ToUpper(a.Says[:1]) + a.Says[1:] + "." }
 
-// Short returns the answer for a badge.
+// Short returns the pool's status as a short text for a badge.
 func (a shownAbility) Short() string {
 	if len(a.Needs) > 0 {
 		return "can build: needs " + strings.Join(a.Needs, ", ")

@@ -14,7 +14,7 @@ import (
 // A login may hold a second account: the owner of a private farm also has the key of local, as which Bazel builds
 // without a proxy. A page about a build or an invocation of the second account is read as that account.
 
-// readersOf returns the accounts of a login whose keys still count, the first account first.
+// readersOf returns the accounts of a login whose keys are still valid, in the login's order.
 func (w *Window) readersOf(ctx context.Context, l *login) (all []reader) {
 	for each := l; each != nil; each = each.second {
 		if who, err := w.readerOf(ctx, each); err == nil {
@@ -25,7 +25,8 @@ func (w *Window) readersOf(ctx context.Context, l *login) (all []reader) {
 	return all
 }
 
-// readerFor returns the account of a login as which a request is answered.
+// readerFor chooses the account of a login as which a request is served. That is the account that owns the requested
+// build or invocation, or else `first`.
 func (w *Window) readerFor(r *http.Request, l *login, first reader) reader {
 	if l.second != nil {
 		for _, who := range w.readersOf(r.Context(), l) {
@@ -52,7 +53,8 @@ func (w *Window) isAbout(r *http.Request, account build.ID) bool {
 	return b != nil && b.Requester == account
 }
 
-// visits returns a visit for each account of the reader's login, or v alone.
+// visits returns one copy of the request for each account of the user's login, or only v if the login has a single
+// account.
 func (w *Window) visits(v *visit) (all []*visit) {
 	if v.Reader.login == nil || v.Reader.login.second == nil {
 		return []*visit{v}

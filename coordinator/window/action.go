@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// blobs reads the store as a page's reader. It implements stored.Reader.
+// blobs reads the farm's store with the permissions of the user who views a page. It implements stored.Reader.
 type blobs struct{ view cas.Store }
 
 func (w *Window) blobsOf(v *visit) blobs {
@@ -36,19 +36,20 @@ func (b blobs) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
 	return cas.ReadAll(ctx, b.view, d)
 }
 
-// unbuiltPage is an action that has no build.
+// unbuiltPage is the data of the page for a Bazel action that has no build on the farm.
 type unbuiltPage struct {
-	noted
-	Why *why
+	runNote
+	Why *rerunReasons
 }
 
-// shiftRow is an action in the list of its shift.
+// shiftRow is one action in the list of actions of a shift (a build of many short actions).
 type shiftRow struct {
 	shownBuild
 	Row int
 }
 
-// Inputs is the directory of the build's inputs that the page's action has.
+// Inputs returns the directory of the build's input tree that holds the inputs of the page's action. It is "" unless
+// the page shows one action of a shift.
 func (p *buildPage) Inputs() string {
 	if p.Row < 0 {
 		return ""
@@ -56,7 +57,7 @@ func (p *buildPage) Inputs() string {
 	return action.RowInputs(p.Row)
 }
 
-// fillOverview finds what the page is about: a build, or one action of a shift.
+// fillOverview sets the page's subject and its summary. The subject is a whole build, or one action of a shift.
 func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 	f := p.facts
 	p.Row, p.Action, p.Overview = -1, f.Action, f.Whole()
@@ -70,7 +71,7 @@ func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 		}
 		p.Action, p.Overview = nil, f.Row(p.Row, nil)
 	}
-	names := w.names(v, p.Build)
+	names := w.namingNotes(v, p.Build)
 	p.Overview.Call(names, p.Id, p.Row)
 	if f.Action == nil || f.RowCount() == 0 {
 		return nil
@@ -100,7 +101,8 @@ func (w *Window) fillOverview(v *visit, p *buildPage) (err error) {
 	return nil
 }
 
-// fillNote adds what the invocation ?of= says about the action: its target, and what Bazel was told.
+// fillNote adds the action's target and the outcome that Bazel received. It takes them from the Bazel invocation that
+// the query parameter "of" names.
 func (w *Window) fillNote(v *visit, p *buildPage) (err error) {
 	if p.Run, err = w.findRun(v, v.URL.Query().Get("of")); p.Run == nil {
 		return err
@@ -121,7 +123,7 @@ func (w *Window) fillNote(v *visit, p *buildPage) (err error) {
 	return nil
 }
 
-// rowOf returns the number of a note's action in its shift, or -1.
+// rowOf returns the row number of a note's action in its shift, or -1 if the action was not part of a shift.
 func rowOf(n *gavelv1.InvocationNote) int {
 	if n.Row == nil {
 		return -1
@@ -129,17 +131,17 @@ func rowOf(n *gavelv1.InvocationNote) int {
 	return int(*n.Row)
 }
 
-// fillPrinted shows as the log of a shift's action what it printed.
-func (w *Window) fillPrinted(v *visit, p *buildPage) error {
+// fillRowOutput shows the console output of a single action of a shift as the page's log.
+func (w *Window) fillRowOutput(v *visit, p *buildPage) error {
 	if !p.Reads() || p.Row < 0 {
 		return nil
 	}
-	return w.showPrinted(v, p)
+	return w.showConsoleOutput(v, p)
 }
 
-// showPrinted shows an action's streams in place of its log.
-func (w *Window) showPrinted(v *visit, p *buildPage) error {
-	text, err := w.printed(v, p.Build, p.Row)
+// showConsoleOutput shows an action's stdout and stderr in place of the page's log.
+func (w *Window) showConsoleOutput(v *visit, p *buildPage) error {
+	text, err := w.consoleOutput(v, p.Build, p.Row)
 	if status.Code(err) == codes.FailedPrecondition {
 		p.NoLog = status.Convert(err).Message()
 		return nil
@@ -152,9 +154,9 @@ func (w *Window) showPrinted(v *visit, p *buildPage) error {
 	return err
 }
 
-// printed returns the standard output and error of an action, and gavel's remarks. An error with the code
-// FailedPrecondition tells the reader why they are not shown.
-func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ error) {
+// consoleOutput returns the standard output and error of an action, and gavel's remarks. If they cannot be shown, it returns
+// an error with the code FailedPrecondition and a reason for the user.
+func (w *Window) consoleOutput(v *visit, b *gavelv1.Build, row int) (text []byte, _ error) {
 	if v.Reader.logKey == nil {
 		return nil, status.Error(codes.FailedPrecondition, "the console output is encrypted, and this login has no log key because you logged in with --no-logs")
 	}
@@ -185,7 +187,7 @@ func (w *Window) printed(v *visit, b *gavelv1.Build, row int) (text []byte, _ er
 	return text, nil
 }
 
-// annexOf returns what an action has left beside its result.
+// annexOf returns an action's annex: the record of its console output and reports, which is stored beside its result.
 func (w *Window) annexOf(v *visit, b *gavelv1.Build, row int) (left annex.Run, _ error) {
 	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
 		return left, status.Error(codes.FailedPrecondition, "the farm does not have this action's console output")

@@ -19,16 +19,16 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// actionRows is the length of one page of actions, targets or tests. A row has up to 3 KB.
+// actionRows is the number of actions, targets or tests on one page of a table. A row has up to 3 KB.
 const actionRows = 25
 
 // run is an invocation of Bazel.
 type run struct{ *invocation.Run }
 
-// Path returns the address of its page.
+// Path returns the URL path of the invocation's page.
 func (r run) Path() string { return "/bazel/" + url.PathEscape(r.ID) }
 
-// Title returns its command, if Bazel sent its events.
+// Title returns the invocation's title. That is Bazel's command, if Bazel has sent its build events.
 func (r run) Title() string {
 	if r.Jobs() {
 		return "gavel run"
@@ -39,21 +39,24 @@ func (r run) Title() string {
 	return "bazel " + visible(r.Command)
 }
 
-// Millis returns how long it took by Bazel's clock, or else for how long the farm heard of it.
+// Millis returns the invocation's duration as Bazel measured it, or else the time between the farm's first and last
+// record of it.
 func (r run) Millis() int64 { return cmp.Or(r.TookMillis, r.Last.Sub(r.First).Milliseconds()) }
 
-// changes reports whether more notes may come. Those about verdicts come after Bazel has ended.
-func (r run) changes() bool { return time.Since(r.Last) < buildevents.Silence }
+// mayChange reports whether more notes about the invocation may still arrive. Notes about verdicts arrive even after
+// Bazel has ended.
+func (r run) mayChange() bool { return time.Since(r.Last) < buildevents.Silence }
 
-// Count returns the number of its actions.
+// Count returns the number of the invocation's actions.
 func (r run) Count() int { return r.Cached + r.Built + r.Failed }
 
-// CachedPercent returns the share of its actions that the cache answered.
+// CachedPercent returns the percentage of the invocation's actions that were cache hits.
 func (r run) CachedPercent() int { return 100 * r.Cached / max(1, r.Count()) }
 
-// Rejections returns the trust that follows from the results that were rejected, or "".
+// Rejections returns the trust badge for the invocation's rejected results: a forger was caught, or a worker was
+// outvoted. It returns "" if no result was rejected.
 func (r run) Rejections() (how overview.Trust) {
-	for _, n := range r.Rows(without(r.Catches, r.flakyTests())) {
+	for _, n := range r.Rows(withoutTests(r.Catches, r.flakyTests())) {
 		if how = n.How(); how == overview.ForgerCaught {
 			break
 		}
@@ -61,39 +64,40 @@ func (r run) Rejections() (how overview.Trust) {
 	return how
 }
 
-// Irreproducible returns how many of its actions have results that differ from run to run. Flaky tests are
-// not among them.
+// Irreproducible returns the number of the invocation's actions whose results differ from run to run. It does not count
+// flaky tests.
 func (r run) Irreproducible() int { return r.Differing - len(r.Refutations) - r.DifferingTests }
 
-// ListedFailures returns how many failed actions the cards stand for.
+// ListedFailures returns the number of failed actions that the page's problem cards cover, including repeated failures.
 func (r run) ListedFailures() int { return len(r.Failures) + r.RepeatedFailures }
 
-// Flaky returns the first of these actions. A refuted answer is none of them, and a flaky test has its own card.
+// Flaky returns the first few actions whose results differ from run to run. It omits refuted answers, and flaky tests,
+// which have their own cards.
 func (r run) Flaky() []*gavelv1.InvocationNote {
-	return slices.DeleteFunc(without(r.Differences, r.flakyTests()), func(n *gavelv1.InvocationNote) bool { return slices.Contains(r.Refutations, n) })
+	return slices.DeleteFunc(withoutTests(r.Differences, r.flakyTests()), func(n *gavelv1.InvocationNote) bool { return slices.Contains(r.Refutations, n) })
 }
 
-// noted is an action, a target or a test of a run.
-type noted struct {
+// runNote is the farm's note about one action, target or test of a Bazel invocation, together with that invocation.
+type runNote struct {
 	*gavelv1.InvocationNote
 	Run run
 }
 
-// Rows returns the first notes of a list for a table.
-func (r run) Rows(notes []*gavelv1.InvocationNote) (rows []noted) {
+// Rows returns the first notes of a list as rows for a table, at most actionRows.
+func (r run) Rows(notes []*gavelv1.InvocationNote) (rows []runNote) {
 	for _, n := range notes[:min(len(notes), actionRows)] {
-		rows = append(rows, noted{InvocationNote: n, Run: r})
+		rows = append(rows, runNote{InvocationNote: n, Run: r})
 	}
 	return rows
 }
 
-// Title names it.
-func (n noted) Title() string {
+// Title returns the name of the note's action, target or test.
+func (n runNote) Title() string {
 	return visible(cmp.Or(overview.Name(n.Target, "", n.Output), n.Mnemonic, "An action"))
 }
 
-// Outcome says whether it worked.
-func (n noted) Outcome() overview.Outcome {
+// Outcome returns whether the note's action, target or test passed or failed. A refuted result counts as failed.
+func (n runNote) Outcome() overview.Outcome {
 	refuted := func(r *gavelv1.InvocationNote) bool {
 		return r.Target == n.Target && (r.Output == n.Output || n.Kind == gavelv1.InvocationNote_KIND_TARGET)
 	}
@@ -103,36 +107,39 @@ func (n noted) Outcome() overview.Outcome {
 	return overview.Passed
 }
 
-// FirstOutput names its first output. It is empty for a test whose first one is only a marker of Bazel.
-func (n noted) FirstOutput() string {
+// FirstOutput returns the name of the action's first output. It returns "" for a test whose first output is only
+// Bazel's marker file.
+func (n runNote) FirstOutput() string {
 	if path.Base(n.Output) == "test.exited_prematurely" {
 		return ""
 	}
 	return overview.Name("", "", n.Output)
 }
 
-// OfFailedTest reports whether an action has passed for a test that failed, as the one that writes its report does.
-func (n noted) OfFailedTest() bool {
+// OfFailedTest reports whether the action passed although the test to which it belongs failed. The action that writes a
+// failed test's report is an example.
+func (n runNote) OfFailedTest() bool {
 	failed := func(test *gavelv1.InvocationNote) bool { return test.Target == n.Target && invocation.Bad(test) }
 	return n.Mnemonic == testMnemonic && n.Outcome() == overview.Passed && (slices.ContainsFunc(n.Run.Tests, failed) || slices.ContainsFunc(n.Run.Failures, failed))
 }
 
-// How reads the detail of a note of KIND_CAUGHT, such as "forger caught: worker-1".
-func (n noted) How() overview.Trust {
+// How returns whether a forger was caught or a worker was only outvoted. It parses the detail of a KIND_CAUGHT note,
+// such as "forger caught: worker-1".
+func (n runNote) How() overview.Trust {
 	if strings.HasPrefix(n.Detail, string(overview.ForgerCaught)) {
 		return overview.ForgerCaught
 	}
 	return overview.WorkerOutvoted
 }
 
-// Workers names those whose result was rejected.
-func (n noted) Workers() string { return strings.TrimPrefix(n.Detail, string(n.How())+": ") }
+// Workers returns the names of the workers whose result was rejected.
+func (n runNote) Workers() string { return strings.TrimPrefix(n.Detail, string(n.How())+": ") }
 
 // Path returns the address of an action's page.
-func (n noted) Path() string { return invocation.ActionPage(n.Run.ID, n.InvocationNote) }
+func (n runNote) Path() string { return invocation.ActionPage(n.Run.ID, n.InvocationNote) }
 
-// invocations returns the runs with an id, or all if id is empty, that an account of the login may see. The newest
-// comes first.
+// invocations returns the invocations with the given id that any account of the user's login may see, newest first. An
+// empty id selects all.
 func (w *Window) invocations(v *visit, id string) (all []*invocation.Run, _ error) {
 	for _, each := range w.visits(v) {
 		runs, err := w.Farm.TeamInvocations(each.Context(), id)
@@ -156,15 +163,15 @@ func (w *Window) bazelList(v *visit) (*view, error) {
 	}
 	listed := partOf(v, list, listRows)
 	if err == nil {
-		err = w.loadTroubled(v, listed.Rows)
+		err = w.loadNotesOfTroubled(v, listed.Rows)
 	}
 	data := map[string]any{"Listed": listed, "Reader": v.Reader.Name, "Pages": secure.Pages(w.Farm.LogURL)}
 	return &view{Template: "bazel", Title: "Bazel", Tab: "Bazel", Live: true, Data: data}, err
 }
 
-// loadTroubled loads the runs of a list whose notes say whether a worker was convicted, an answer was refuted, or a test
-// is flaky.
-func (w *Window) loadTroubled(v *visit, rows []run) (err error) {
+// loadNotesOfTroubled loads the full notes of those invocations in rows that may have had a problem. The notes show whether a
+// worker was convicted, an answer was refuted, or a test is flaky.
+func (w *Window) loadNotesOfTroubled(v *visit, rows []run) (err error) {
 	for i, r := range rows {
 		if err == nil && (r.Caught > 0 || r.Differing > 0 || r.Failed > 0 && r.State == buildevents.Succeeded) {
 			rows[i].Run = new(*r.Run)
@@ -174,7 +181,8 @@ func (w *Window) loadTroubled(v *visit, rows []run) (err error) {
 	return err
 }
 
-// findRun returns the reader's invocation with an id, else the first that its team has told, else nil.
+// findRun returns the user's own invocation with the given id. If there is none, it returns the oldest such invocation
+// of the user's team, or nil.
 func (w *Window) findRun(v *visit, id string) (*run, error) {
 	if id == "" {
 		return nil, nil
@@ -193,7 +201,8 @@ func (w *Window) findRun(v *visit, id string) (*run, error) {
 	return &run{r}, nil
 }
 
-// runOf returns the invocation of a path. To other teams it looks like one that does not exist.
+// runOf returns the invocation that the request's path names. Users of other teams get the same error as for an
+// invocation that does not exist.
 func (w *Window) runOf(v *visit) (*run, error) {
 	if v.Reader.Name == "" {
 		return nil, status.Error(codes.Unauthenticated, "only the account that ran Bazel and its team can see an invocation.")
@@ -206,27 +215,27 @@ func (w *Window) runOf(v *visit) (*run, error) {
 	return r, err
 }
 
-// howToLogIn ends a sentence for a reader who has logged in as the wrong account.
+// howToLogIn returns the end of a sentence that tells a user with the wrong account how to log in with the right one.
 func (w *Window) howToLogIn() string {
 	text := "log in with that account's key: gavel login --web --key KEY."
-	if w.private() {
+	if w.isPrivate() {
 		text += " For Bazel without gavel proxy, run this on the farm's machine: gavel login --web --farm DIRECTORY"
 	}
 	return text
 }
 
-// invocationPage is one run of Bazel, with its failures first.
+// invocationPage is the data of the page for one run of Bazel. The page shows the failures first.
 type invocationPage struct {
 	Run            *run
 	Problems       []problem
-	Catch          *catch     // nil if no result was rejected
-	Waterfall      *waterfall // nil if the farm ran nothing
+	Catch          *rejectedResults // nil if no result was rejected
+	Waterfall      *waterfall       // nil if the farm ran nothing
 	Checks         checks
-	Why            *why     // nil if no action ran
-	End            [][]span // of the console
-	NoConsole      string   // why it is not shown
-	Hint           string   // why the problems come without what was printed
-	Query, Sort    string   // they arrange the tests, the targets and the actions
+	Why            *rerunReasons // nil if no action ran
+	End            [][]span      // of the console
+	NoConsole      string        // why it is not shown
+	Hint           string        // why the problems come without what was printed
+	Query, Sort    string        // they arrange the tests, the targets and the actions
 	Tests, Targets []*gavelv1.InvocationNote
 	Listed         listPart[*gavelv1.InvocationNote]
 }
@@ -238,18 +247,18 @@ func (w *Window) bazelPage(v *visit) (*view, error) {
 	}
 	timing := r.Timing()
 	p := &invocationPage{Run: r, Query: v.FormValue("q"), Sort: v.FormValue("sort"), Hint: w.whyUnread(v, r)}
-	p.Catch, p.Waterfall, p.Checks = w.catchOf(v, r), newWaterfall(r, timing), checksOf(r, timing)
-	p.Listed = partOf(v, arrange(r.Actions, p.Query, p.Sort), actionRows)
-	p.Tests, p.Targets = arrange(r.Tests, p.Query, p.Sort), arrange(r.otherTargets(), p.Query, p.Sort)
+	p.Catch, p.Waterfall, p.Checks = w.rejectedResultsOf(v, r), newWaterfall(r, timing), checksOf(r, timing)
+	p.Listed = partOf(v, filterAndSort(r.Actions, p.Query, p.Sort), actionRows)
+	p.Tests, p.Targets = filterAndSort(r.Tests, p.Query, p.Sort), filterAndSort(r.otherTargets(), p.Query, p.Sort)
 	console, why := w.console(v, r)
 	p.End, p.NoConsole = lastLines(console), why
-	p.Problems = problemsOf(r, console, func(n *gavelv1.InvocationNote) remains { return w.remainsOf(v, n) })
+	p.Problems = problemsOf(r, console, func(n *gavelv1.InvocationNote) actionOutput { return w.outputOfAction(v, n) })
 	p.Why = w.whyRun(v, r)
-	return &view{Template: "invocation", Title: r.Title(), Tab: "Bazel", Live: r.changes(), Data: p}, nil
+	return &view{Template: "invocation", Title: r.Title(), Tab: "Bazel", Live: r.mayChange(), Data: p}, nil
 }
 
-// otherTargets returns the targets that did not run as tests. A test that has failed is not also shown as built.
-// Bazel says "failed" of a target that Ctrl-C has interrupted, so that is left out.
+// otherTargets returns the targets that did not run as tests, so that a failed test is not also shown as built. It
+// omits targets that Ctrl-C interrupted, because Bazel reports those as failed.
 func (r run) otherTargets() []*gavelv1.InvocationNote {
 	tests := map[string]bool{}
 	for _, n := range r.Tests {
@@ -260,7 +269,7 @@ func (r run) otherTargets() []*gavelv1.InvocationNote {
 	})
 }
 
-// checks counts how well the actions that a run has built were checked.
+// checks counts an invocation's built actions by how well other machines checked them.
 type checks struct {
 	Built, Reproduced, Pending int
 	By                         int // the fewest confirmations of a reproduced one
@@ -272,14 +281,14 @@ func checksOf(r *run, t invocation.Timing) (c checks) {
 		switch {
 		case s.Confirmations > 0:
 			c.Reproduced, c.By = c.Reproduced+1, min(cmp.Or(c.By, s.Confirmations), s.Confirmations)
-		case s.Pending && r.changes():
+		case s.Pending && r.mayChange():
 			c.Pending++
 		}
 	}
 	return c
 }
 
-// Badge returns the trust of the whole run, or "" if its actions have no common one.
+// Badge returns the text of the trust badge for the whole invocation, or "" if its actions have different trust levels.
 func (p *invocationPage) Badge() string {
 	switch c := p.Checks; {
 	case p.Run.Irreproducible() > 0:
@@ -297,19 +306,21 @@ func (p *invocationPage) Badge() string {
 	return ""
 }
 
-// heading is a column's name, which sorts the tables.
+// heading is the heading of a table column, with a link that sorts the tables by that column.
 type heading struct {
 	Name, Link string
 	Current    bool
 }
 
-// Heading returns the heading of a column that has an order of arrange. Its link leads back to a section.
+// Heading returns the heading of a column whose link sorts the tables by `order` (see filterAndSort). The link jumps
+// back to the given section of the page.
 func (p *invocationPage) Heading(name, order, section string) heading {
 	return heading{name, "?" + url.Values{"q": {p.Query}, "sort": {order}}.Encode() + "#" + section, order == p.Sort}
 }
 
-// arrange returns the notes that have a text in their names, in an order: by "time", by "name", or the failed first.
-func arrange(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.InvocationNote {
+// filterAndSort returns the notes whose names contain text. `order` is "time" or "name"; any other value sorts failed notes
+// first.
+func filterAndSort(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.InvocationNote {
 	text = strings.ToLower(text)
 	notes := slices.DeleteFunc(slices.Clone(all), func(n *gavelv1.InvocationNote) bool {
 		return text != "" && !strings.Contains(strings.ToLower(n.Target+" "+n.Mnemonic+" "+n.Output), text)
@@ -326,7 +337,8 @@ func arrange(all []*gavelv1.InvocationNote, text, order string) []*gavelv1.Invoc
 	return notes
 }
 
-// lastLines returns the end of a text. A console begins with what every invocation prints.
+// lastLines returns the last lines of a console's text, with their colours. The beginning is less useful, because every
+// invocation prints the same there.
 func lastLines(text []byte) (lines [][]span) {
 	for text = bytes.TrimRight(text, "\r\n"); len(text) > 0 && len(lines) < consoleLines; {
 		from := bytes.LastIndexByte(text, '\n')
@@ -349,7 +361,8 @@ func (w *Window) consolePage(v *visit) (*view, error) {
 	return &view{Template: "console", Title: "Console of " + r.Title(), Tab: "Bazel", Live: r.Outcome() == overview.Running, Data: data}, err
 }
 
-// unbuiltAction shows an action that has no build: a refused one, an uploaded result, or a direct answer.
+// unbuiltAction shows the page of an action that has no build: a refused action, an uploaded result, or a direct
+// answer.
 func (w *Window) unbuiltAction(v *visit) (*view, error) {
 	r, err := w.runOf(v)
 	if err != nil {
@@ -357,7 +370,7 @@ func (w *Window) unbuiltAction(v *visit) (*view, error) {
 	}
 	for _, n := range slices.Backward(r.Actions) {
 		if n.Build == nil && invocation.ActionKey(n) == v.PathValue("key") {
-			a := noted{InvocationNote: n, Run: *r}
+			a := runNote{InvocationNote: n, Run: *r}
 			return &view{Template: "action", Title: a.Title(), Tab: "Bazel", Data: unbuiltPage{a, w.whyAction(v, r, n)}}, nil
 		}
 	}

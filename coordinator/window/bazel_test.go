@@ -26,7 +26,7 @@ func invocationOf(t *testing.T, console, printed string, notes ...*gavelv1.Invoc
 	shown, err := h.bazelPage(v)
 	h.must(err)
 	p := shown.Data.(*invocationPage)
-	p.End, p.Problems = lastLines([]byte(console)), problemsOf(p.Run, []byte(console), func(*gavelv1.InvocationNote) remains { return remains{[]byte(printed), []byte(printed)} })
+	p.End, p.Problems = lastLines([]byte(console)), problemsOf(p.Run, []byte(console), func(*gavelv1.InvocationNote) actionOutput { return actionOutput{[]byte(printed), []byte(printed)} })
 	return p.Run, rendered(t, "invocation", "main", p)
 }
 
@@ -44,7 +44,7 @@ func TestAFailedInvocationIsNotGreenAndStaysText(t *testing.T) {
 		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Target: markup, Output: markup, Detail: markup},
 		&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: markup, Mnemonic: markup, Output: markup, Detail: markup, AskedWallMillis: 1, AnswerMillis: 9},
 	)
-	for _, page := range []string{page, rendered(t, "action", "main", unbuiltPage{noted: r.Rows(r.Actions)[0]})} {
+	for _, page := range []string{page, rendered(t, "action", "main", unbuiltPage{runNote: r.Rows(r.Actions)[0]})} {
 		if strings.Contains(page, "<img") || strings.Contains(page, "good") || !strings.Contains(page, `"badge bad">failed`) {
 			t.Errorf("a page is green, or has markup:\n%s", page)
 		}
@@ -119,7 +119,7 @@ func TestProblemsAreNamed(t *testing.T) {
 			r.Failed, r.Failures = 1, append(r.Failures, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_FAILED, Target: "//:a", Mnemonic: c.mnemonic})
 		}
 		got := ""
-		for _, p := range problemsOf(r, []byte(c.console), func(*gavelv1.InvocationNote) remains { return remains{printed: []byte(c.printed)} }) {
+		for _, p := range problemsOf(r, []byte(c.console), func(*gavelv1.InvocationNote) actionOutput { return actionOutput{printed: []byte(c.printed)} }) {
 			got += p.Headline + p.Advice + "|"
 			for _, line := range p.Snippet {
 				for _, s := range line {
@@ -199,7 +199,7 @@ func TestACatchTellsLimitsFromWrongResultsAndNamesWarmOnes(t *testing.T) {
 	}}
 	n := &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_CAUGHT, Detail: "forger caught: w-2"}
 	r := &run{new(invocation.Run)}
-	c := &catch{noted: noted{n, *r}, Votes: votesOf(b), WarmOnly: onlyWarm(b, n)}
+	c := &rejectedResults{runNote: runNote{n, *r}, Votes: votesOf(b), WarmOnly: onlyWarm(b, n)}
 	page := rendered(t, "invocation", "main", &invocationPage{Run: r, Catch: c})
 	for _, want := range []string{">agrees<", ">rejected<", `class="rejected"`, ">timed out<", ">out of memory<", "forger caught, only warm"} {
 		if strings.Count(page, want) != 1 {

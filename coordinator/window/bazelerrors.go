@@ -10,9 +10,10 @@ import (
 )
 
 var (
-	// otherMessage matches the lines of a console that end an error's text.
+	// otherMessage matches the console lines that begin another message of Bazel, and so end the text of an error.
 	otherMessage = regexp.MustCompile(`^(INFO: |WARNING: |DEBUG: |FAIL(ED)?: |Use --|Loading: |Analyzing: |Target \S+ (failed|up-to-date)|\[[\d,]+ / [\d,]+\]|(//|@)\S+ +[A-Z(]|Executed \d+ out of )`)
-	// actionError matches what Bazel says about a failed action, and summaryError what it says after other errors.
+	// actionError matches Bazel's message about a failed action. summaryError matches the summaries that Bazel prints after
+	// other errors.
 	actionError  = regexp.MustCompile(` failed:? \((Exit|Segm|Abort|Kill|Time)|\bfailed: \(`)
 	summaryError = regexp.MustCompile(`^ERROR: (Build did NOT|Build failed|command succeeded, but|Couldn't start the build|Analysis of target \S+ failed; build aborted(: Analysis.*)?$|.* input file\(s\) do not exist)`)
 )
@@ -23,7 +24,7 @@ type bazelError struct {
 	head, body []byte
 }
 
-// bazelErrors returns the errors of a console, each once. It skips the logs of tests.
+// bazelErrors returns the distinct errors in Bazel's console output. It skips the logs of tests.
 func bazelErrors(console []byte) (all []bazelError) {
 	open, inTest, seen := false, false, map[string]bool{}
 	for line := range bytes.Lines(console) {
@@ -46,8 +47,9 @@ func bazelErrors(console []byte) (all []bazelError) {
 	return all
 }
 
-// bazelProblems describes the errors in a console that no other card shows. Other cards explain so many failed
-// actions, which have printed a text. others says whether there is another card at all.
+// bazelProblems returns a card for the errors in Bazel's console that no other card of the page shows. `explained` is
+// the number of failed actions that other cards explain, and `printed` is the output of those actions. `others` says
+// whether the page has any other card.
 func bazelProblems(console, printed []byte, explained int, others bool) []problem {
 	all := bazelErrors(console)
 	rest := slices.DeleteFunc(slices.Clone(all), func(e bazelError) bool { return actionError.Match(e.plain) })

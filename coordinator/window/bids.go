@@ -11,10 +11,12 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// bidsWidthPercent leaves room for a line at the end of the axis.
+// bidsWidthPercent is the part of the bid chart's width that the axis uses. The rest leaves room for a line at the end
+// of the axis.
 const bidsWidthPercent = 98
 
-// bidChart draws one auction. It clears nothing: the winner, the reference and the payment are the record's.
+// bidChart is the bar chart of one auction's bids. It does not recompute the auction: the winner, the second price and
+// the payment come from the build's record.
 type bidChart struct {
 	Summary  string // who won, and which price follows
 	Scored   bool   // the bars are scores, and the highest wins
@@ -24,19 +26,20 @@ type bidChart struct {
 	Unlisted int
 }
 
-// bidBar is one bid. Left and Width are percentages of the chart's width.
+// bidBar is the bar of one bid. Left and Width are percentages of the chart's width.
 type bidBar struct {
 	*gavelv1.Bid // nil if the bid is sealed
 	Mark         bidMark
 	Left, Width  int64
 }
 
-// bidMark says what became of a bid. Class draws the bar, and Text says the same in words.
+// bidMark describes the outcome of a bid. Class is the CSS class of its bar, and Text is the same outcome in words.
 type bidMark struct{ Class, Text string }
 
 var passedOver = bidMark{"out", "passed over"}
 
-// bidLevel is a line across all bars, at a percentage of the chart's width.
+// bidLevel is a reference line across all bars of the bid chart, such as the second price. At is a percentage of the
+// chart's width.
 type bidLevel struct {
 	Class, Name string
 	Amount, At  int64
@@ -45,12 +48,12 @@ type bidLevel struct {
 // Many reports whether the bars need two columns.
 func (c *bidChart) Many() bool { return len(c.Bars) > bidsPerColumn }
 
-// PassedOver reports whether a bar has that mark, which needs a key.
+// PassedOver reports whether any bar is marked "passed over", so that the chart needs a legend for that mark.
 func (c *bidChart) PassedOver() bool {
 	return slices.ContainsFunc(c.Bars, func(b bidBar) bool { return b.Mark == passedOver })
 }
 
-// amount is the length of an opened bid's bar.
+// amount returns the value that a revealed bid's bar shows: its score, or else its price.
 func (b bidBar) amount() int64 {
 	if b.Score != nil {
 		return *b.Score
@@ -58,14 +61,15 @@ func (b bidBar) amount() int64 {
 	return b.Price
 }
 
-// auctioned is a build as its reader may see it, with its record. Before the verdict only the record's terms
-// and passes may be shown. After it, the public transcript has the whole record.
+// auctioned combines the user's view of a build with the build's full record. Before the verdict, a page may show only
+// the terms and the passes from the record. After the verdict, the whole record is public in the transcript.
 type auctioned struct {
 	*gavelv1.Build
 	record *build.Build
 }
 
-// chartOfBids returns nil if the lane has set the price.
+// chartOfBids returns the chart of a build's auction. It returns nil if the pool's lane set the price without an
+// auction.
 func chartOfBids(view *gavelv1.Build, record *build.Build) *bidChart {
 	if record.Posted {
 		return nil
@@ -89,13 +93,14 @@ func chartOfBids(view *gavelv1.Build, record *build.Build) *bidChart {
 func (a auctioned) scored() bool { return a.GetScoring().GetFalls() }
 func (a auctioned) drawn() bool  { return a.GetScoring().GetChance() > 1 }
 
-// succeeded says that an earlier winner of this auction has defaulted.
-func (a auctioned) succeeded() bool { return len(a.record.Penalties) > 0 && len(a.Defaulted) > 0 }
+// hasSuccessor reports whether an earlier winner of this auction has defaulted, so that another bidder took over.
+func (a auctioned) hasSuccessor() bool { return len(a.record.Penalties) > 0 && len(a.Defaulted) > 0 }
 
-// worth is the highest price that can win, if the build's value does not fall with time.
+// worth returns the highest price that can win, assuming that the build's value does not fall with time.
 func (a auctioned) worth() int64 { return int64(a.record.Terms.Value.At(0)) }
 
-// score is in the unit of the record's reference. A price below the negative maximum counts as that.
+// score returns a bid's score, in the same unit as the record's Reference. A price below minus the maximum price is
+// treated as that limit.
 func (a auctioned) score(bid *gavelv1.Bid) int64 {
 	if bid.Score != nil {
 		return *bid.Score
@@ -103,7 +108,8 @@ func (a auctioned) score(bid *gavelv1.Bid) int64 {
 	return a.worth() - max(bid.Price, -a.MaximumPrice)
 }
 
-// ceiling is 0 if the auction had none, and before the verdict.
+// ceiling returns the upper limit on the auction's price. It returns 0 if the auction had no ceiling, and before the
+// verdict.
 func (a auctioned) ceiling() int64 {
 	if a.Verdict == "" {
 		return 0
@@ -111,7 +117,8 @@ func (a auctioned) ceiling() int64 {
 	return int64(a.record.Ceiling)
 }
 
-// openedBars returns the bids that the reader may see, the best first. Before the verdict that is at most the winner's price.
+// openedBars returns the bars of the revealed bids that the user may see, best first. Before the verdict, at most the
+// winner's price is visible.
 func (a auctioned) openedBars() (bars []bidBar) {
 	if a.Verdict == "" && a.Winner != "" && !a.scored() {
 		return []bidBar{{Bid: &gavelv1.Bid{Worker: a.Winner, Price: a.Price}, Mark: bidMark{"won", "won"}}}
@@ -133,7 +140,8 @@ func (a auctioned) openedBars() (bars []bidBar) {
 	return bars
 }
 
-// mark explains each bid that is better than the reference and has lost, and finds those that equal the reference.
+// mark returns the outcome of a bid. It gives the reason for each bid that lost although it was better than the
+// reference (the bid that sets the price), and marks the bids that equal the reference.
 func (a auctioned) mark(bid *gavelv1.Bid, recorded *build.Bid) bidMark {
 	score := a.score(bid)
 	switch {
@@ -175,7 +183,8 @@ func (a auctioned) worthName() string {
 	return "maximum price"
 }
 
-// levels returns the lines that decide the payment. rival says that a shown bid equals the reference.
+// levels returns the chart's reference lines for the amounts that decide the payment. rival says that a shown bid
+// equals the reference (the second price or score).
 func (a auctioned) levels(rival bool) (levels []bidLevel) {
 	switch {
 	case a.Winner == "", a.scored() && (a.Verdict == "" || !rival):
@@ -209,7 +218,7 @@ func (a auctioned) summary(rival bool) string {
 func (a auctioned) award() string {
 	how := "won"
 	switch {
-	case a.succeeded():
+	case a.hasSuccessor():
 		how = "took over after a default,"
 	case a.drawn() && a.Bids > 2: // one bid stays out of the draw
 		how = fmt.Sprintf("was drawn among at most %d best bids,", a.Scoring.Chance)
@@ -226,7 +235,7 @@ func (a auctioned) price(rival bool) string {
 		return fmt.Sprintf(" The price is the value of its finish less the %s, %s.", a.referenceName(), escrow.Credits(a.Reference))
 	case a.scored():
 		return " No other " + a.DomainKind + " competed with a score above 0, so the price is the value of its finish."
-	case contested && a.succeeded() && a.State == build.Settled.String() && a.Payment != a.worth()-a.Reference:
+	case contested && a.hasSuccessor() && a.State == build.Settled.String() && a.Payment != a.worth()-a.Reference:
 		return fmt.Sprintf(" The %s is %s, but a default raises the price only as far as the successor's bid.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
 	case contested:
 		return fmt.Sprintf(" The %s is %s.", a.referenceName(), escrow.Credits(a.worth()-a.Reference))
@@ -240,7 +249,8 @@ func (a auctioned) price(rival bool) string {
 	return fmt.Sprintf(" No other %s competed below the %s, %s.", a.DomainKind, a.worthName(), escrow.Credits(a.worth()))
 }
 
-// payment says what the winner got. The record has that only after the settlement.
+// payment returns a sentence about the winner's payment. It returns "" before the settlement, because the record has no
+// payment until then.
 func (a auctioned) payment() string {
 	paid := escrow.Credits(a.Payment)
 	switch {
@@ -291,5 +301,5 @@ func (c *bidChart) scale(maximum int64) {
 	}
 }
 
-// BidCount says how many workers have bid.
+// BidCount returns the number of bids as text, such as "3 sealed bids".
 func (p *buildPage) BidCount() string { return words.Count(p.Bids, "sealed bid") }

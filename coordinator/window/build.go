@@ -17,7 +17,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// buildPage is all that a reader may see of one build.
+// buildPage is the data of a build's page. It holds only what the current user may see.
 type buildPage struct {
 	shownBuild
 	Info   *gavelv1.InfoResponse
@@ -30,7 +30,7 @@ type buildPage struct {
 	Rows  listPart[shiftRow]      // of a whole shift
 	Run   *run                    // the invocation whose link the reader has followed, or nil
 	Note  *gavelv1.InvocationNote // what that invocation says about the action, or nil
-	Rerun *why                    // nil if it did not run again
+	Rerun *rerunReasons           // nil if it did not run again
 
 	Action               *action.Action // nil if the reader cannot read it; so are Log and Outputs
 	Command, Environment string
@@ -47,10 +47,10 @@ type buildPage struct {
 	Commands     []proofCommand
 }
 
-// Reads reports whether the reader may see the build's log.
+// Reads reports whether the current user may see the build's log.
 func (p *buildPage) Reads() bool { return p.Own || p.Team.Shared }
 
-// getBuild returns the build of a path, as the reader may see it.
+// getBuild returns the build that the request's path names, as the current user may see it.
 func (w *Window) getBuild(v *visit) (*gavelv1.Build, error) {
 	id, err := w.buildID(v)
 	if err != nil {
@@ -73,7 +73,7 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	if p.facts, err = overview.Read(v.Context(), w.blobsFor(v, b), b); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillLog, w.fillPrinted, w.fillOutputs, w.fillMarket, w.fillProof} {
+	for _, fill := range []func(*visit, *buildPage) error{w.fillOverview, w.fillNote, w.fillWhy, w.fillWaiting, w.fillAction, w.fillLog, w.fillRowOutput, w.fillOutputs, w.fillMarket, w.fillProof} {
 		if err := fill(v, p); err != nil && !errors.Is(err, cas.ErrNotFound) { // the store hides what the reader may not read
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (w *Window) oneBuild(v *visit) (*view, error) {
 	return &view{Template: "build", Title: p.Title(), Tab: "Builds", Live: !p.Logged, Data: p}, nil
 }
 
-// fillMarket draws the bids and the payments.
+// fillMarket adds the charts of the bids and the payments to a build's page.
 func (w *Window) fillMarket(v *visit, p *buildPage) error {
 	if p.House {
 		return nil
@@ -98,7 +98,8 @@ func (w *Window) fillMarket(v *visit, p *buildPage) error {
 	return nil
 }
 
-// ErrorBelow reports whether a failed build's error stands in its log or its list of actions, and not in the first card.
+// ErrorBelow reports whether the page shows a failed build's error in its log or its list of actions, instead of in the
+// first card.
 func (p *buildPage) ErrorBelow() bool {
 	return p.Overview.Outcome == overview.Failed && (p.Rows.Count > 0 || p.Log != nil && p.Log.Cause() == nil)
 }

@@ -32,20 +32,20 @@ type fileEntry struct {
 	Digest cas.Digest
 }
 
-// Name is the path as it is shown.
+// Name returns the entry's path in a form that is safe to show.
 func (e fileEntry) Name() string { return visible(e.Path) }
 
-// Size is a file's size for people.
+// Size returns the file's size, formatted for people.
 func (e fileEntry) Size() string { return words.Size(e.Digest.Size) }
 
-// listing is one page of entries.
+// listing is one page of a directory listing.
 type listing struct {
 	Address, Path string
 	Entries       []fileEntry
 	Next, Total   int // Next is 0 on the last page
 }
 
-// entryMarkupBytes is what parts/listing.html writes around an entry, at most.
+// entryMarkupBytes is the maximum size of the HTML that parts/listing.html writes around one entry.
 const entryMarkupBytes = 450
 
 func newListing(id []byte, side, dir string, all []fileEntry, from int) *listing {
@@ -131,7 +131,8 @@ func (w *Window) findInput(v *visit, b *gavelv1.Build, at string) (e fileEntry, 
 	return e, in, nil
 }
 
-// readDirectory returns the entries in an input. The farm has checked its size at the submission.
+// readDirectory returns the entries of a directory among a build's inputs. It needs no size limit, because the farm
+// checked the directory's size when the build was submitted.
 func (w *Window) readDirectory(v *visit, dir fileEntry) (in []fileEntry, _ error) {
 	if !dir.Dir {
 		return nil, nil
@@ -166,7 +167,8 @@ func (w *Window) copyBlob(to io.Writer, v *visit, as build.ID, d cas.Digest) err
 	return err
 }
 
-// filePage shows a directory, a text, or the first bytes of another file.
+// filePage is the data of a page that shows a directory, a text file, or a hex dump of the first bytes of any other
+// file.
 type filePage struct {
 	fileEntry
 	Build   []byte
@@ -177,7 +179,7 @@ type filePage struct {
 	Dump    string
 }
 
-// buildFiles serves the "inputs" or the "outputs" of builds.
+// buildFiles returns the handler that serves the files of builds. side is "inputs" or "outputs".
 func (w *Window) buildFiles(side string, find fileFinder) func(http.ResponseWriter, *visit) error {
 	return func(out http.ResponseWriter, v *visit) error {
 		b, err := w.getBuild(v)
@@ -195,19 +197,20 @@ func (w *Window) buildFiles(side string, find fileFinder) func(http.ResponseWrit
 		case e.Dir:
 			p.Listing = newListing(b.Id, side, e.Path, in, v.position("from"))
 		case v.URL.Query().Has("download"):
-			return v.unreadable(b, attach(out, path.Base(e.Name()), func(to io.Writer) error { return w.copyBlob(to, v, as, e.Digest) }))
+			return v.explainUnreadable(b, attach(out, path.Base(e.Name()), func(to io.Writer) error { return w.copyBlob(to, v, as, e.Digest) }))
 		default:
 			err = w.fillContent(v, as, p)
 		}
 		if err != nil {
-			return v.unreadable(b, err)
+			return v.explainUnreadable(b, err)
 		}
 		return w.render(out, v, http.StatusOK, &view{Template: "file", Title: cmp.Or(e.Name(), "The "+side), Tab: "Builds", Data: p})
 	}
 }
 
-// unreadable explains why the store did not give a build's blob to the reader. Other errors stay.
-func (v *visit) unreadable(b *gavelv1.Build, err error) error {
+// explainUnreadable replaces a "not found" error for a build's blob by an error that tells the user why the blob cannot be
+// read. It returns other errors unchanged.
+func (v *visit) explainUnreadable(b *gavelv1.Build, err error) error {
 	switch {
 	case !errors.Is(err, cas.ErrNotFound):
 		return err
@@ -219,7 +222,8 @@ func (v *visit) unreadable(b *gavelv1.Build, err error) error {
 	return status.Error(codes.NotFound, "the farm's store no longer has these files")
 }
 
-// largeReads has a value for each large file that is read for a page. Each keeps a processor busy.
+// largeReads is a semaphore that limits how many large files are read for pages at once. Each read keeps a processor
+// busy.
 var largeReads = make(chan struct{}, maxLargeReads)
 
 func (w *Window) fillContent(v *visit, as build.ID, p *filePage) error {

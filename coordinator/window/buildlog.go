@@ -18,8 +18,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// buildLog is the stream to which the service sends a log. It decrypts each chunk once, however often
-// the log is read.
+// buildLog is an in-process gRPC stream that receives a build's log from package service, and decrypts it. It decrypts
+// each chunk only once, however often the log is read.
 type buildLog struct {
 	grpc.ServerStream // nil: the service calls only Context and Send
 	visit             *visit
@@ -76,7 +76,7 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 	if status.Code(err) == codes.PermissionDenied && !p.Own { // the team did not share this log
 		p.NoLog = status.Convert(err).Message()
 		if len(p.Annex) > 0 {
-			return w.showPrinted(v, p)
+			return w.showConsoleOutput(v, p)
 		}
 		return nil
 	}
@@ -91,7 +91,8 @@ func (w *Window) fillLog(v *visit, p *buildPage) error {
 	return err
 }
 
-// wholeLog sends a log as the command wrote it. A last line says what the log lacks.
+// wholeLog serves a build's entire log as a download, exactly as the command wrote it. If the log is incomplete, an
+// added last line says so.
 func (w *Window) wholeLog(out http.ResponseWriter, v *visit) error {
 	id, err := w.buildID(v)
 	if err != nil {

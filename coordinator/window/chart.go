@@ -8,13 +8,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// The area between a chart's axes, in the units of the viewBox in parts/chart.html.
+// These constants give the plot area between a chart's axes, in the units of the viewBox in parts/chart.html.
 const (
 	chartLeft, chartWidth    = 60, 480
 	chartBottom, chartHeight = 200, 180
 )
 
-// chart is a drawing of amounts over time or over units. A table beside it has the same figures as text.
+// chart is an SVG chart of amounts over time or over units. A table beside it shows the same numbers as text.
 type chart struct {
 	Title  string
 	Lines  []chartLine
@@ -36,12 +36,12 @@ type chartPoint struct {
 	y escrow.Credits
 }
 
-// newChart makes a chart for x between from and to, and for amounts up to most.
+// newChart returns a chart whose x axis runs from `from` to `to`, for amounts of credits up to `most`.
 func newChart(title string, from, to int64, most escrow.Credits) *chart {
 	return newChartOf(title, from, to, int64(most), func(n int64) string { return escrow.Credits(n).String() })
 }
 
-// newChartOf is newChart for amounts of any unit, which label writes.
+// newChartOf is like newChart, for amounts of any unit. label formats an amount for the y axis.
 func newChartOf(title string, from, to, most int64, label func(int64) string) *chart {
 	step := roundStep(most)
 	c := &chart{Title: title, from: from, to: to, top: (max(0, most)/step + 1) * step}
@@ -51,7 +51,8 @@ func newChartOf(title string, from, to, most int64, label func(int64) string) *c
 	return c
 }
 
-// roundStep returns the least of 1, 2, 5, 10, 20, … of which five are more than most.
+// roundStep returns the spacing of an axis's ticks: the smallest of 1, 2, 5, 10, 20, … for which five steps exceed
+// `most`.
 func roundStep(most int64) int64 {
 	for power := int64(1); ; power *= 10 {
 		for _, step := range []int64{power, 2 * power, 5 * power} {
@@ -62,7 +63,7 @@ func roundStep(most int64) int64 {
 	}
 }
 
-// scaled returns length × n ÷ whole, held between 0 and length.
+// scaled returns length × n ÷ whole, clamped between 0 and length.
 func scaled(n, whole, length int64) int64 {
 	if whole <= 0 {
 		return length / 2
@@ -77,7 +78,7 @@ func (c *chart) y(n escrow.Credits) int64 { return chartBottom - scaled(int64(n)
 
 func (c *chart) mark(x int64, text string) { c.Xs = append(c.Xs, chartMark{c.x(x), text}) }
 
-// steps returns an SVG path that keeps each point's amount until the next point.
+// steps returns the SVG path of a step line, which stays at each point's amount until the next point.
 func (c *chart) steps(points ...chartPoint) string {
 	var path strings.Builder
 	format := "M%d %d"
@@ -88,7 +89,7 @@ func (c *chart) steps(points ...chartPoint) string {
 	return path.String()
 }
 
-// dots returns an SVG path that has a dot at each point, if its line has round ends.
+// dots returns an SVG path that shows a dot at each point. The path must be drawn with round line caps.
 func (c *chart) dots(points ...chartPoint) string {
 	var path strings.Builder
 	for _, p := range points {
@@ -97,7 +98,8 @@ func (c *chart) dots(points ...chartPoint) string {
 	return path.String()
 }
 
-// bars returns an SVG path with a bar from x to x+1 for each amount that is not negative. The bar of 0 is a thin line.
+// bars returns an SVG path with a bar from x to x+1 for each amounts[x] that is not negative. An amount of 0 is drawn
+// as a thin line.
 func (c *chart) bars(amounts []int64) string {
 	var path strings.Builder
 	for i, n := range amounts {

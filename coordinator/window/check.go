@@ -20,7 +20,7 @@ import (
 	checking "gavel/verify/page"
 )
 
-// checkRoutes serves the page that checks in the reader's browser, and what it fetches.
+// checkRoutes registers the page that verifies a file in the user's browser, and the paths that this page fetches.
 func (w *Window) checkRoutes() {
 	w.mux.Handle("GET /check", checking.Handler())
 	w.handleAnybody("GET /build/{id}/dossier", w.serveDossier)
@@ -28,11 +28,12 @@ func (w *Window) checkRoutes() {
 	w.handleAnybody("GET /check/header", w.serveHeader)
 }
 
-// serveHeader sends the tabs and the reader's name. The checking page has the same bytes at every farm, so it asks for them.
+// serveHeader sends the navigation tabs and the user's name as JSON. The verification page fetches them separately,
+// because that page has the same bytes on every farm.
 func (w *Window) serveHeader(out http.ResponseWriter, v *visit) error {
 	var shown [][2]string
 	for _, tab := range tabs {
-		if !tab.Market || w.trades() {
+		if !tab.Market || w.hasPrices() {
 			shown = append(shown, [2]string{tab.Name, tab.Path})
 		}
 	}
@@ -41,8 +42,8 @@ func (w *Window) serveHeader(out http.ResponseWriter, v *visit) error {
 	return nil
 }
 
-// serveProof sends the proof of the file with a SHA-256. A reader who may not read the file's steps is sent to the
-// dossier of a build that made it, which has only what the log shows.
+// serveProof sends the proof for the file with a given SHA-256. A user who may not read the file's build steps is
+// redirected to the dossier of a build that made the file. The dossier has only public data from the transparency log.
 func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
 	out.Header().Set("Access-Control-Allow-Origin", "*") // as for a dossier
 	file, err := hex.DecodeString(v.PathValue("sha256"))
@@ -71,7 +72,8 @@ func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
 	return status.Error(codes.NotFound, "no build of this farm made the file")
 }
 
-// proofFor returns the proof that one account of a login gets for a file, or nil if none may read its steps.
+// proofFor returns the proof for a file, using the first account of the user's login that may read the file's build
+// steps. It returns nil if no account may.
 func (w *Window) proofFor(v *visit, file lineage.Sum) (_ []byte, pending error) {
 	prover := signer.Of(v.Context())
 	if prover == nil || v.Reader.Name == "" {
@@ -89,8 +91,8 @@ func (w *Window) proofFor(v *visit, file lineage.Sum) (_ []byte, pending error) 
 	return nil, pending
 }
 
-// serveDossier sends the files that gavel verify reads, as JSON: name, and content in base64. The
-// workers' statements are among them only if the reader may see them.
+// serveDossier sends the files that gavel verify reads, as a JSON object that maps each name to its content in base64.
+// It includes the workers' statements only if the user may see them.
 func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 	// A saved page may read the public part. With "*", a browser gives no other site an answer for
 	// which it sent the reader's cookie.
@@ -118,8 +120,9 @@ func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 	return nil
 }
 
-// attestationsFor returns all that the reader may see of a build's attestations. A failure is an error
-// for a reader with a login, who would otherwise take the public part for the whole.
+// attestationsFor returns those of a build's attestations that the user may see. For a logged-in user it returns a
+// failure as an error instead of falling back to the public attestations, which the user would mistake for the full
+// set.
 func (w *Window) attestationsFor(v *visit, id [32]byte) (*gavelv1.AttestationsResponse, error) {
 	if v.Reader.Name != "" {
 		got, err := w.Farm.Attestations(v.Context(), &gavelv1.GetBuildRequest{Build: id[:]})

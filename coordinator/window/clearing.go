@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// maxOffers bounds the offers in the table of a clearing.
+// maxOffers limits the number of offers in the table of an auction's outcome.
 const maxOffers = 20
 
-// offer is a step of a supply curve.
+// offer is one worker's bid or ask, shown as a step of the supply curve.
 type offer struct {
 	Worker         string
 	Price          escrow.Credits // of a unit
@@ -21,7 +21,8 @@ type offer struct {
 	Paid           escrow.Credits // for each unit sold, on average
 }
 
-// clearing is an auction, or a lot of a batch pool's epoch.
+// clearing holds the supply, the demand and the payments of one auction, or of one lot in an epoch (round) of a batch
+// pool.
 type clearing struct {
 	Title   string
 	Build   []byte // of an auction
@@ -29,11 +30,12 @@ type clearing struct {
 	Reserve escrow.Credits
 	Offers  []offer // the cheapest first
 	LeftOut int     // bids that could not win, and so are no supply
-	// Payments say what the winners in the table are paid, and why. Only a lot has them.
+	// Payments has a sentence for each winner in the table, about its pay and the reason for it. It is set only for a lot
+	// of a batch pool.
 	Payments []string
 }
 
-// lotClearing returns a lot of the pool's last cleared epoch.
+// lotClearing returns the outcome of one lot in the pool's last cleared epoch (round).
 func (p *poolMarket) lotClearing(lot int) *clearing {
 	last := p.Market.Epoch.Last
 	l, _ := last.Lot(lot)
@@ -47,10 +49,11 @@ func (p *poolMarket) lotClearing(lot int) *clearing {
 	return c
 }
 
-// wasAuctioned says that an auction set the pay of a build's builder. A drawn or leased builder has made no bid.
+// wasAuctioned reports whether an auction set the pay of a build's builder. A builder that was drawn or leased has made
+// no bid.
 func wasAuctioned(b loggedBuild) bool { return b.Priced() && !b.Build.Posted && len(b.Build.Bids) > 0 }
 
-// auctionClearing returns the auction of a build whose builder was paid.
+// auctionClearing returns the outcome of a build's auction. The build's builder must have been paid.
 func auctionClearing(b loggedBuild) *clearing {
 	c := &clearing{Title: "The last auction", Build: b.Build.ID[:], Units: 1, Reserve: b.Build.Terms.Reserve}
 	for i, bid := range b.Build.Bids {
@@ -73,8 +76,8 @@ func auctionClearing(b loggedBuild) *clearing {
 // Cheapest returns the offers that the table lists.
 func (c *clearing) Cheapest() []offer { return c.Offers[:min(len(c.Offers), maxOffers)] }
 
-// Chart draws demand, supply and what the winners are paid. It shows the part near the crossing, so a
-// reserve or a capacity far beyond it leaves the drawing.
+// Chart draws demand, supply and the winners' payments. It shows only the area near the point where the curves cross,
+// so a reserve price or a capacity far beyond that point is cut off.
 func (c *clearing) Chart() *chart {
 	units := int64(c.Units)
 	widest := 3*units + 9

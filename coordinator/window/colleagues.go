@@ -7,7 +7,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// accessTo returns what the reader may see of a colleague's build. A build that cannot be read now gives no access.
+// accessTo returns the user's access to the logs of a teammate's build. If the build cannot be read at the moment, it
+// returns no access.
 func (w *Window) accessTo(v *visit, b *gavelv1.Build) (a service.LogAccess) {
 	if v.Reader.Name == "" || v.owns(b) || !b.House {
 		return a
@@ -18,11 +19,14 @@ func (w *Window) accessTo(v *visit, b *gavelv1.Build) (a service.LogAccess) {
 	return a
 }
 
-// reads reports whether the reader may see a build's command, log and outputs.
-func (w *Window) reads(v *visit, b *gavelv1.Build) bool { return v.owns(b) || w.accessTo(v, b).Shared }
+// mayRead reports whether the user may see a build's command, log and outputs.
+func (w *Window) mayRead(v *visit, b *gavelv1.Build) bool {
+	return v.owns(b) || w.accessTo(v, b).Shared
+}
 
-// viewerOf returns the account as which a build's command, streams and outputs are read: its requester if the team
-// shares logs, and else the reader. Use it only for digests that the build names. Inputs are always read as the reader.
+// viewerOf returns the account with whose permissions a build's command, console output and output files are read. That
+// is the build's requester if the team shares logs, and otherwise the current user. Use it only for digests that the
+// build names. Inputs are always read with the user's own permissions.
 func (w *Window) viewerOf(v *visit, b *gavelv1.Build) build.ID {
 	if w.accessTo(v, b).Shared {
 		return build.ID(b.Requester)
@@ -30,7 +34,7 @@ func (w *Window) viewerOf(v *visit, b *gavelv1.Build) build.ID {
 	return v.Reader.Account
 }
 
-// blobsFor returns the store as viewerOf sees it.
+// blobsFor returns a view of the store with the permissions of the account that viewerOf chooses.
 func (w *Window) blobsFor(v *visit, b *gavelv1.Build) blobs {
 	if v.Reader.Name == "" {
 		return blobs{}
@@ -38,8 +42,8 @@ func (w *Window) blobsFor(v *visit, b *gavelv1.Build) blobs {
 	return blobs{w.Farm.Blobs.View(w.viewerOf(v, b))}
 }
 
-// accessToRun returns what the reader may see of a colleague's invocation. If the invocation built in a pool with
-// prices, no command of the admin would help, and priced is true.
+// accessToRun returns the user's access to the logs of a teammate's invocation. priced is true if the invocation built
+// in a pool with prices, where not even the admin can make a team share logs.
 func (w *Window) accessToRun(v *visit, r *run) (a service.LogAccess, priced bool) {
 	a = w.Farm.AccessTo(v.Reader.Account, r.Account, r.Rule)
 	for _, n := range r.Actions {
@@ -50,10 +54,10 @@ func (w *Window) accessToRun(v *visit, r *run) (a service.LogAccess, priced bool
 			break
 		}
 	}
-	return a, !w.private()
+	return a, !w.isPrivate()
 }
 
-// whyUnread says why the reader does not see what a run's actions printed, or returns "".
+// whyUnread returns the reason why the user cannot see the output of an invocation's actions, or "".
 func (w *Window) whyUnread(v *visit, r *run) string {
 	if r.Account != v.Reader.Account {
 		switch a, priced := w.accessToRun(v, r); {

@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// pen is how a terminal would write the next character.
+// pen is a terminal's current text style: its colour, and whether it is bold.
 type pen struct {
 	colour string // one of inks, or empty
 	bold   bool
@@ -16,16 +16,16 @@ type pen struct {
 // inks are the CSS classes of a terminal's colours. Bits 0 to 2 of the index are red, green and blue.
 var inks = [8]string{"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}
 
-// span is text in one pen.
+// span is a piece of text in a single style.
 type span struct {
 	Text, Class string
 	Found       bool // the reader has searched for it
 }
 
-// escapes matches the sequences of ECMA-48: control sequences, operating system commands, and the rest.
+// escapes matches the escape sequences of ECMA-48: control sequences, operating system commands, and all others.
 var escapes = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]?|\][^\a\x1b]*\a?|[ -/]*[0-~]?)`)
 
-// paint splits a line by its colours, and drops all other escape sequences. Text after a carriage
+// paint splits a line into spans by its colour codes, and drops all other escape sequences. Text after a carriage
 // return replaces the line, so a progress bar shows its last state.
 func (p *pen) paint(line string) (spans []span) {
 	returned := false
@@ -57,8 +57,8 @@ func (p *pen) paint(line string) (spans []span) {
 	return spans
 }
 
-// set applies the parameters of "select graphic rendition". It ignores backgrounds and takes the nearest
-// of inks for any colour, so that no text can be made invisible.
+// set applies the parameters of an SGR (select graphic rendition) escape sequence. It ignores background colours, and
+// maps every colour to the nearest of the eight in `inks`, so that no text can be made invisible.
 func (p *pen) set(parameters string) {
 	var codes []int
 	for field := range strings.SplitSeq(parameters, ";") {
@@ -87,7 +87,8 @@ func (p *pen) set(parameters string) {
 	}
 }
 
-// nearestInk reads a colour as 5;INDEX or 2;RED;GREEN;BLUE.
+// nearestInk parses an extended colour, 5;INDEX or 2;RED;GREEN;BLUE. It returns the CSS class of the nearest of the
+// eight basic colours, and the remaining parameters.
 func nearestInk(c []int) (ink string, rest []int) {
 	switch {
 	case len(c) >= 4 && c[0] == 2:
@@ -103,7 +104,7 @@ func nearestInk(c []int) (ink string, rest []int) {
 	return inks[0], c[2:] // greys
 }
 
-// visible replaces invalid UTF-8, control characters, and characters that reorder text.
+// visible makes text safe to show. It replaces invalid UTF-8, control characters, and characters that reorder text.
 func visible(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\t' && r != '\n' || r > unicode.MaxASCII && unicode.Is(unicode.Bidi_Control, r) {

@@ -13,7 +13,7 @@ import (
 	"gavel/verify/diff"
 )
 
-// differencePage shows what gavel diff finds, with a column for each side.
+// differencePage is the data of the page that shows the findings of gavel diff, with a column for each of two results.
 type differencePage struct {
 	shownBuild
 	Pairs   []resultPair
@@ -37,9 +37,9 @@ func (w *Window) difference(v *visit) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &differencePage{shownBuild: w.shown(v, b)}
-	if !w.reads(v, b) {
-		return nil, v.unreadable(b, cas.ErrNotFound)
+	p := &differencePage{shownBuild: w.showBuild(v, b)}
+	if !w.mayRead(v, b) {
+		return nil, v.explainUnreadable(b, cas.ErrNotFound)
 	}
 	if !p.Differs() {
 		return nil, status.Error(codes.NotFound, "this build has no results that differ")
@@ -66,7 +66,8 @@ func (w *Window) difference(v *visit) (*view, error) {
 	return &view{Template: "difference", Title: fmt.Sprintf("Differences in build %.6x", b.Id), Tab: "Builds", Live: len(p.Pairs) == 0, Data: p}, nil
 }
 
-// pairOf returns as many rows as fit into room bytes of HTML.
+// pairOf converts a comparison of two results to table rows. It returns only as many rows as fit into `room` bytes of
+// HTML.
 func pairOf(r *diff.Report, room int) resultPair {
 	p := resultPair{A: r.A, B: r.B, Unlisted: r.Omitted}
 	for _, leaf := range r.Leaves() {
@@ -99,7 +100,8 @@ func sideSize(n int64) string {
 	return fmt.Sprintf("%d bytes", n)
 }
 
-// markDifference marks what lies between the common beginning and the common end of two texts.
+// markDifference splits two texts into spans, and highlights the part between their common prefix and their common
+// suffix.
 func markDifference(a, b []rune) (x, y []span) {
 	head, tail, n := 0, 0, min(len(a), len(b))
 	for head < n && a[head] == b[head] {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// attach sends a file that a browser saves and never shows or runs. If write fails after its first
-// byte, the connection breaks, so that nobody takes a part for the whole.
+// attach sends a file as a download, which a browser saves and never shows or runs. If write fails after its first
+// byte, attach aborts the connection, so that the user cannot mistake a partial file for a complete one.
 func attach(out http.ResponseWriter, name string, write func(io.Writer) error) error {
 	a := &attachment{out: out, name: name}
 	err := write(a)
@@ -27,7 +27,8 @@ type attachment struct {
 	begun bool
 }
 
-// Write implements io.Writer. A download may take any time, as long as it moves.
+// Write implements io.Writer. It extends the write deadline each time, so a download may take any time as long as it
+// makes progress.
 func (a *attachment) Write(p []byte) (int, error) {
 	h := a.out.Header()
 	if !a.begun {

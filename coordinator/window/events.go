@@ -16,10 +16,10 @@ import (
 
 const eventStream = "text/event-stream"
 
-// stream answers a request for a page's server-sent events. "main" has the page's content whenever
-// that has changed, "end" says that it is final, and "reload" that the login has ended. "reader" comes
-// first and names who is logged in, because a login may also end between two streams.
-func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*view, error)) error {
+// serveEvents streams live updates of a page as server-sent events. The event "reader" comes first and names the logged-in
+// user, because a login may end between two streams. The event "main" carries the page's content whenever that has
+// changed. "end" says that the content is final, and "reload" says that the login has ended.
+func (w *Window) serveEvents(out http.ResponseWriter, v *visit, show func(*visit) (*view, error)) error {
 	leave, ok := w.openStream(v)
 	if !ok {
 		return status.Error(codes.ResourceExhausted, "too many open pages are receiving live updates from this coordinator")
@@ -62,7 +62,7 @@ func (w *Window) stream(out http.ResponseWriter, v *visit, show func(*visit) (*v
 	return nil
 }
 
-// dataLines keeps every kind of line end inside an event's data.
+// dataLines encodes every kind of line end so that it stays inside the data of a server-sent event.
 var dataLines = strings.NewReplacer("\r\n", "\ndata: ", "\r", "\ndata: ", "\n", "\ndata: ")
 
 func sendEvent(to io.Writer, name, data string) {

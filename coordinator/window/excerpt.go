@@ -13,8 +13,8 @@ import (
 	"gavel/internal/base/errorlines"
 )
 
-// excerpt is a writer that keeps as much of a text as one page shows: the lines from a number on, or
-// else the last ones. With a Query it keeps only lines that have it, in any case of letters.
+// excerpt is a writer that keeps as much of a text as one page shows: the lines from a given line number on, or else
+// the last lines. If Query is set, it keeps only the lines that contain Query, ignoring case.
 type excerpt struct {
 	Query string
 	Path  string // of the file, for links; empty for a log
@@ -53,7 +53,8 @@ func (e *excerpt) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Cause returns the error of a log that has ended, with its context. It is nil if the log is short or shows none.
+// Cause returns the lines of a finished log that show its error, with their context. It returns nil if the log is short
+// or shows no error.
 func (e *excerpt) Cause() [][]span {
 	if lines := e.errors.Lines(); e.Total > errorlines.MaxLines && slices.ContainsFunc(lines, errorlines.IsError) {
 		return snippet(lines)
@@ -77,7 +78,7 @@ func (e *excerpt) endLine() {
 	spans := e.pen.paint(string(e.rest))
 	e.rest = e.rest[:0]
 	if e.Query != "" {
-		if spans = e.find(spans); spans == nil {
+		if spans = e.highlightMatches(spans); spans == nil {
 			return
 		}
 		e.Matches++
@@ -96,8 +97,9 @@ func (e *excerpt) endLine() {
 	e.bytes, e.Lines = e.bytes+l.bytes, append(e.Lines, l)
 }
 
-// find returns a line with marks in place of its colours, or nil if it does not have the query.
-func (e *excerpt) find(spans []span) (marked []span) {
+// highlightMatches returns a line's spans with the matches of the query highlighted, and without colours. It returns nil if the
+// line does not contain the query.
+func (e *excerpt) highlightMatches(spans []span) (marked []span) {
 	if e.sought == "" {
 		e.sought = folded(visible(e.Query))
 	}
@@ -120,8 +122,8 @@ func (e *excerpt) find(spans []span) (marked []span) {
 	return append(marked, span{Text: text})
 }
 
-// folded returns valid UTF-8 in lower case. A letter stays if that would change its length, so that every
-// character keeps its place.
+// folded converts valid UTF-8 to lower case. It leaves a letter unchanged if its length in bytes would change, so that
+// every character keeps its offset.
 func folded(text string) string {
 	return strings.Map(func(r rune) rune {
 		if lower := unicode.ToLower(unicode.ToUpper(r)); utf8.RuneLen(lower) == utf8.RuneLen(r) {
@@ -131,10 +133,11 @@ func folded(text string) string {
 	}, text)
 }
 
-// What parts/excerpt.html writes around a line and around a span, at most.
+// lineMarkupBytes and spanMarkupBytes are the maximum sizes of the HTML that parts/excerpt.html writes around a line
+// and around a span.
 const lineMarkupBytes, spanMarkupBytes = 110, 28
 
-// fill takes as many spans as a line has room for.
+// fill adds spans to the line until it reaches the size limit maxShownLineBytes, and cuts off the rest.
 func (l *textLine) fill(spans []span) {
 	limit := l.bytes + maxShownLineBytes
 	for _, s := range spans {
@@ -149,7 +152,7 @@ func (l *textLine) fill(spans []span) {
 	}
 }
 
-// htmlBytes is the length of a text after html/template has escaped it, at most.
+// htmlBytes returns an upper bound on the length of text after html/template has escaped it.
 func htmlBytes(text string) int {
 	n := len(text)
 	for i := range len(text) {
@@ -161,15 +164,15 @@ func htmlBytes(text string) int {
 	return n
 }
 
-// linesBefore is how many lines a link to a line shows above it.
+// linesBefore is the number of context lines that a link to a line shows above that line.
 const linesBefore = 5
 
-// LinkTo is the address of a line. It stays good while the text grows.
+// LinkTo returns the URL of a line. The URL stays valid while the text grows.
 func (e *excerpt) LinkTo(line int) string {
 	return fmt.Sprintf("%s#L%d", e.address(line-linesBefore, ""), line)
 }
 
-// Earlier is the address of the lines before these; it is empty if there are none.
+// Earlier returns the URL of the lines before this excerpt, or "" if there are none.
 func (e *excerpt) Earlier() string {
 	if e.Query != "" || len(e.Lines) == 0 || e.Lines[0].Number == 1 {
 		return ""
@@ -177,13 +180,13 @@ func (e *excerpt) Earlier() string {
 	return e.address(e.Lines[0].Number-max(len(e.Lines), linesBefore), "") + "#text"
 }
 
-// Later is the address of the lines from Next on.
+// Later returns the URL of the lines after this excerpt, which begin at line e.Next.
 func (e *excerpt) Later() string { return e.address(e.Next, e.Query) + "#text" }
 
-// Start is the address of the first lines.
+// Start returns the URL of the text's first lines.
 func (e *excerpt) Start() string { return e.address(1, "") + "#text" }
 
-// Follows reports whether the excerpt is the text's end.
+// Follows reports whether the excerpt shows the end of the text, and so follows the text as it grows.
 func (e *excerpt) Follows() bool { return e.from == 0 && e.Query == "" }
 
 func (e *excerpt) address(from int, query string) string {

@@ -154,7 +154,7 @@ func TestLongQueryIsFoundAtItsPlace(t *testing.T) {
 	}
 	// İ has two bytes, and i has one.
 	want := []span{{Text: "İ" + run}, {Text: strings.ToUpper(run) + "ä", Found: true}, {Text: "!"}}
-	if got := e.find([]span{{Text: want[0].Text + want[1].Text + want[2].Text}}); e.Matches != 0 || !slices.Equal(got, want) {
+	if got := e.highlightMatches([]span{{Text: want[0].Text + want[1].Text + want[2].Text}}); e.Matches != 0 || !slices.Equal(got, want) {
 		t.Errorf("%d lines match that lack the query, and the line that has it is cut into %.20v", e.Matches, got)
 	}
 }

@@ -16,12 +16,13 @@ import (
 // testRun matches the directory of one run of a test under --runs_per_test. The group is the number of runs.
 var testRun = regexp.MustCompile(`/run_\d+_of_(\d+)/`)
 
-// flakyTests returns the targets of the tests that both passed and failed with the same inputs. A rejected result
-// is held against its worker only if that worker alone was convicted, or also differed in an action that is no test.
+// flakyTests returns the targets of the tests that both passed and failed with the same inputs. A rejected test result
+// normally counts as flakiness. It is blamed on its worker only if that worker alone was convicted, or if the worker
+// also differed in an action that is not a test.
 func (r run) flakyTests() map[string]bool {
 	flaky, suspect := map[string]bool{}, map[string]bool{}
 	for _, note := range r.Catches {
-		n := noted{note, r}
+		n := runNote{note, r}
 		elsewhere := func(c *gavelv1.InvocationNote) bool { return c.Mnemonic != testMnemonic && c.Detail == n.Detail }
 		if n.How() == overview.ForgerCaught && !strings.Contains(n.Workers(), ", ") || slices.ContainsFunc(r.Catches, elsewhere) {
 			suspect[n.Target] = true
@@ -55,7 +56,7 @@ func (r run) flakyTests() map[string]bool {
 	return flaky
 }
 
-// FlakyNames names the flaky tests for a list, or returns "".
+// FlakyNames returns a short text that names the invocation's flaky tests, or "" if there are none.
 func (r run) FlakyNames() string {
 	names := slices.Sorted(maps.Keys(r.flakyTests()))
 	switch len(names) {
@@ -76,12 +77,13 @@ func testOf(target string) func(*gavelv1.InvocationNote) bool {
 	return func(n *gavelv1.InvocationNote) bool { return n.Target == target && n.Mnemonic == testMnemonic }
 }
 
-// without returns the notes that are not about a run of these tests.
-func without(notes []*gavelv1.InvocationNote, tests map[string]bool) []*gavelv1.InvocationNote {
+// withoutTests returns the notes, except those about a run of one of the given tests.
+func withoutTests(notes []*gavelv1.InvocationNote, tests map[string]bool) []*gavelv1.InvocationNote {
 	return slices.DeleteFunc(slices.Clone(notes), func(n *gavelv1.InvocationNote) bool { return tests[n.Target] && n.Mnemonic == testMnemonic })
 }
 
-// flakyProblem is the one card of a flaky test. p describes a failed attempt, if Bazel was given one.
+// flakyProblem returns the single problem card for a flaky test. p describes a failed attempt of the test, if Bazel
+// received one.
 func (r run) flakyProblem(target string, p problem) problem {
 	p.Headline, p.Advice = "Test "+visible(target)+" is flaky", "It both passed and failed with the same inputs."
 	if slices.ContainsFunc(r.Refutations, testOf(target)) {

@@ -11,7 +11,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// formats are the functions of all templates. What only one page needs is a method of its data.
+// formats holds the functions that all templates can call. A function that only one page needs is a method of that
+// page's data instead.
 var formats = template.FuncMap{
 	"hex":     func(id any) string { return fmt.Sprintf("%x", id) },
 	"short":   func(id any) string { return fmt.Sprintf("%.6x", id) },
@@ -24,10 +25,10 @@ var formats = template.FuncMap{
 	"join":    strings.Join,
 }
 
-// tones are the CSS classes of outcomes. Nothing else colours a build.
+// tones maps each outcome to the CSS class of its colour. Only the outcome determines a build's colour.
 var tones = map[overview.Outcome]string{overview.Passed: "good", overview.Failed: "bad", overview.Running: "busy"}
 
-// clip returns a name for a list. A long one keeps its end.
+// clip shortens a name for a list. It keeps the end of a long name.
 func clip(name string) string {
 	if len(name) > maxNameBytes {
 		name = "…" + strings.ToValidUTF8(name[len(name)-maxNameBytes:], "")
@@ -35,7 +36,7 @@ func clip(name string) string {
 	return visible(name)
 }
 
-// times says how often something happened.
+// times formats a count as "once" or "N times".
 func times(n any) string {
 	if text := fmt.Sprint(n); text != "1" {
 		return text + " times"

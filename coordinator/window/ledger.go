@@ -7,7 +7,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// ledgerSums is the ledger with the sums of its columns.
+// ledgerSums holds the ledger's accounts, and the totals of its columns.
 type ledgerSums struct {
 	*gavelv1.AccountsResponse
 	Listed                 listPart[*gavelv1.Account]
@@ -15,10 +15,10 @@ type ledgerSums struct {
 	largestStake           int64
 }
 
-// Balanced reports whether the accounts have exactly the credits that exist.
+// Balanced reports whether the accounts' total equals the credits that were minted minus those that were burned.
 func (l *ledgerSums) Balanced() bool { return l.Total == l.Minted-l.Burned }
 
-// Bar returns a stake in hundredths of the largest.
+// Bar returns a stake as a percentage of the largest stake.
 func (l *ledgerSums) Bar(stake int64) int64 { return scaled(stake, l.largestStake, 100) }
 
 // ledgerPage shows every account, those with the largest stakes first.

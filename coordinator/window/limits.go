@@ -3,28 +3,33 @@ package window
 import "time"
 
 const (
-	// linkLife is enough to carry a link to a browser, and loginLife is a working day.
+	// linkLife is how long a login link is valid: long enough to paste it into a browser. loginLife is how long a login
+	// lasts: a working day.
 	linkLife  = 5 * time.Minute
 	loginLife = 12 * time.Hour
-	// maxLoginsEach bounds the links and logins of one account; a further one ends the oldest.
-	// maxLogins bounds their memory.
+	// maxLoginsEach limits the login links and logins of one account; adding another ends the oldest. maxLogins limits
+	// their total number, and so their memory.
 	maxLoginsEach = 16
 	maxLogins     = 1 << 14
-	// maxLoginAccounts is how many accounts one login holds: a private farm's owner, and local.
+	// maxLoginAccounts is the maximum number of accounts in one login. The two are a private farm's owner, and its account
+	// "local".
 	maxLoginAccounts = 2
 
-	// maxStreams bounds the streams of events for readers with a login, and again for those without.
-	// Together they leave half of a coordinator's HTTP connections to the log.
+	// maxStreams limits the live-update streams of logged-in users, and separately those of anonymous users. Both together
+	// leave half of a coordinator's HTTP connections for the transparency log.
 	maxStreams = 64
-	// streamLife ends a stream before the server's timeouts do. The browser then opens another.
+	// streamLife is how long a live-update stream stays open. It is shorter than the server's timeouts. The browser then
+	// opens another stream.
 	streamLife = 4 * time.Minute
-	// eventPause is the shortest time between two events of a stream, and eventRest the longest time
-	// between two looks. A page that is slow to make pauses eventShare times as long as it took.
+	// eventPause is the shortest time between two events of a stream. eventRest is the longest wait for a change of the
+	// farm before the page is rendered again. After a page that is slow to render, the pause is eventShare times the
+	// rendering time.
 	eventPause = 400 * time.Millisecond
 	eventRest  = 2 * time.Second
 	eventShare = 5
 
-	// These keep a page below 200 KB. maxExcerptBytes, maxShownLineBytes and maxListBytes count HTML.
+	// These limits keep a page below 200 KB. maxExcerptBytes, maxShownLineBytes and maxListBytes are measured in bytes of
+	// HTML.
 	maxExcerptLines   = 300
 	maxExcerptBytes   = 70 << 10
 	maxShownLineBytes = 8 << 10
@@ -36,32 +41,38 @@ const (
 	recentBuilds      = 8
 	recentRuns        = 5
 
-	// These keep the picture of an auction within a laptop's first screen. glance.css has bidsPerColumn too.
+	// These limits make the chart of an auction fit on a laptop's screen without scrolling. glance.css repeats the value of
+	// bidsPerColumn.
 	bidsPerColumn  = 16
 	maxPayeesInRow = 8
 
-	// An invocation's page shows the errors of its first failed actions, as many of Bazel's own, and the console's end.
+	// These limits apply to an invocation's page. It shows the errors of the first maxSnippets failed actions, as many of
+	// Bazel's own errors, and the console's last consoleLines lines.
 	maxSnippets         = 3
 	consoleLines        = 14
 	maxSnippetLineBytes = 400
-	// A failed test shows its first failed cases, from a test.xml of up to maxStreamBytes.
+	// maxCases limits how many failed cases are shown for a failed test, and maxCaseLines limits the lines of each. They
+	// come from a test.xml of up to maxStreamBytes.
 	maxCases     = 3
 	maxCaseLines = 8
-	// maxStreamBytes bounds a stream of an action that a page shows. It is decrypted in memory.
+	// maxStreamBytes limits the size of an action's stdout or stderr that a page shows, because the stream is decrypted in
+	// memory.
 	maxStreamBytes = 8 << 20
 
-	// maxLineBytes is how much of one line is searched, and maxViewedBytes how much of one file.
+	// maxLineBytes limits how much of one line is searched. maxViewedBytes limits how much of one file is read.
 	maxLineBytes   = 64 << 10
 	maxViewedBytes = 64 << 20
-	// maxLargeReads is how many files above largeFileBytes a process reads for pages at once. Others wait.
+	// maxLargeReads limits how many files larger than largeFileBytes a process reads for pages at once. Further requests
+	// wait.
 	maxLargeReads  = 2
 	largeFileBytes = 1 << 20
-	// sniffBytes is how much of a file tells whether it is text, and is shown if it is not.
+	// sniffBytes is how much of a file is read to decide whether it is text. For a binary file, only that much is shown.
 	sniffBytes = 1 << 10
-	// downloadStall ends a download that does not move.
+	// downloadStall is how long a download may make no progress before it is ended.
 	downloadStall = time.Minute
 
-	// A comparison of results unpacks what strangers made, so one runs at a time, within these bounds.
+	// These constants limit the time and the decompressed size of a comparison of results. A comparison unpacks untrusted
+	// files, so only one runs at a time.
 	compareTimeout   = 30 * time.Second
 	maxComparedBytes = 256 << 20
 )

@@ -20,7 +20,7 @@ import (
 	"gavel/raftfsm"
 )
 
-// Register registers the gRPC service that gives out links.
+// Register registers the gRPC service that issues login links for the web pages.
 func (w *Window) Register(g grpc.ServiceRegistrar) { gavelv1.RegisterWindowServer(g, linkServer{w: w}) }
 
 type linkServer struct {
@@ -66,13 +66,14 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 	return out, nil
 }
 
-// confidential reports whether nobody on a network can read a request and its answer.
+// confidential reports whether a request is safe from eavesdroppers, because it uses TLS or comes from a loopback
+// address.
 func confidential(r *http.Request) bool { return r.TLS != nil || secure.Loopback(r.RemoteAddr) }
 
 var errOldLink = status.Error(codes.Unauthenticated, "this link was used already, or is too old.")
 
-// linked returns the login that the opened link stands for, and the link's secrets: one for each account.
-func (w *Window) linked(v *visit) (secrets []string, l *login, err error) {
+// loginOfLink returns the login that the opened login link grants, and the link's secrets, one for each account.
+func (w *Window) loginOfLink(v *visit) (secrets []string, l *login, err error) {
 	secrets = v.URL.Query()["link"]
 	if len(secrets) == 0 || len(secrets) > maxLoginAccounts {
 		return nil, nil, errOldLink
@@ -91,13 +92,13 @@ func (w *Window) linked(v *visit) (secrets []string, l *login, err error) {
 	return secrets, l, nil
 }
 
-// askLogin says how to log in, or shows the button that uses a link. Opening a link does not use it,
-// because browsers and chat programs open links by themselves. A browser that has the link's login already goes on to
-// the link's page.
+// askLogin serves the login page. It explains how to log in, or shows the button that redeems a login link. Merely
+// opening a link does not redeem it, because browsers and chat programs open links by themselves. A browser that
+// already has the link's login is redirected to the link's target page.
 func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
 	data := map[string]any{"Address": w.Farm.Address}
 	if v.URL.Query().Has("link") {
-		secrets, l, err := w.linked(v)
+		secrets, l, err := w.loginOfLink(v)
 		if err != nil {
 			return err
 		}
@@ -119,7 +120,7 @@ func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
 
 // logIn exchanges a link for a cookie, and sends the browser to the page that asked for the login.
 func (w *Window) logIn(out http.ResponseWriter, v *visit) error {
-	secrets, l, err := w.linked(v)
+	secrets, l, err := w.loginOfLink(v)
 	if err != nil {
 		return err
 	}
@@ -141,7 +142,7 @@ func (w *Window) logOut(out http.ResponseWriter, v *visit) error {
 	return nil
 }
 
-// replaceCookie ends the login that a browser had, and gives it another.
+// replaceCookie ends the browser's previous login, and sets a cookie with the new secret.
 func (w *Window) replaceCookie(out http.ResponseWriter, v *visit, secret string, seconds int) {
 	if old, err := v.Cookie(w.cookieName()); err == nil {
 		w.logins.end(old.Value)
@@ -156,11 +157,11 @@ func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string
 	})
 }
 
-// bazelLink matches the addresses that Bazel prints. A login returns to no other, because every port of a host
-// can set the cookie that names it.
+// bazelLink matches the paths of the links that Bazel prints. After a login, the browser is sent back only to such a
+// path, because a server on any port of the same host can set the cookie that stores the path.
 var bazelLink = regexp.MustCompile(`^/(bazel|build)/[\w/-]{1,100}(\?of=[\w-]{1,100})?$`)
 
-// askedPage returns the page to which a link of --web leads, or "".
+// askedPage returns the target page in a login link from the flag --web, or "".
 func askedPage(v *visit) string {
 	if page := v.URL.Query().Get("page"); page == "/builds" || bazelLink.MatchString(page) {
 		return page
@@ -168,14 +169,15 @@ func askedPage(v *visit) string {
 	return ""
 }
 
-// rememberPage notes in a cookie which link of a build or of Bazel the reader could not open.
+// rememberPage stores in a cookie the path of the build or invocation that the user could not open, so that a later
+// login can return there.
 func (w *Window) rememberPage(out http.ResponseWriter, v *visit) {
 	if page := v.URL.RequestURI(); bazelLink.MatchString(page) {
 		w.setCookie(out, v, w.cookieName()+"-page", page, int(linkLife.Seconds()))
 	}
 }
 
-// rememberedPage returns the page of rememberPage once, and otherwise the first page.
+// rememberedPage returns the path that rememberPage stored, and clears the cookie. It returns "/" if there is none.
 func (w *Window) rememberedPage(out http.ResponseWriter, v *visit) string {
 	c, err := v.Cookie(w.cookieName() + "-page")
 	if err != nil || !bazelLink.MatchString(c.Value) {
@@ -185,7 +187,8 @@ func (w *Window) rememberedPage(out http.ResponseWriter, v *visit) string {
 	return c.Value
 }
 
-// cookieName differs between coordinators, because all ports of a host share their cookies.
+// cookieName returns the name of the login cookie. Each coordinator uses a different name, because all ports of a host
+// share their cookies.
 func (w *Window) cookieName() (name string) {
 	w.Farm.FSM.Read(func(st *raftfsm.State) { name = fmt.Sprintf("gavel-%.4x-%s", st.Cluster(), w.Farm.Name) })
 	return name

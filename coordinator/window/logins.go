@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// login is what the secret of a link or of a cookie stands for. It never changes.
+// login is the session that the secret of a login link or of a cookie identifies. It never changes.
 type login struct {
 	key    build.ID         // the AccountID of the key that asked for it
 	logKey *seal.PrivateKey // nil if it was withheld
@@ -24,7 +24,8 @@ type login struct {
 	expiry *time.Timer
 }
 
-// covers reports whether a login, which may be nil, shows all that a link for one account would.
+// covers reports whether login l already gives all the access that `link` would give. It is false if link has more than
+// one account. l may be nil.
 func (l *login) covers(link *login) bool {
 	for each := l; each != nil; each = each.second {
 		if each.key == link.key && each.logKey != nil {
@@ -34,13 +35,14 @@ func (l *login) covers(link *login) bool {
 	return false
 }
 
-// logins are kept in memory only, by the digests of their secrets. The zero value has none.
+// logins stores the current logins in memory, keyed by the digests of their secrets. The zero value is an empty store.
 type logins struct {
 	mu  sync.Mutex
 	all map[[32]byte]*login
 }
 
-// add returns the secret of a new login. A timer removes it, so that no log key outlives its login.
+// add stores a new login, and returns its secret. A timer removes the login after `life`, so that no log key stays in
+// memory longer than its login.
 func (s *logins) add(l login, life time.Duration) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +60,7 @@ func (s *logins) add(l login, life time.Duration) (string, error) {
 	return secret, nil
 }
 
-// makeRoom ends the oldest login of a key that has too many. The caller holds mu.
+// makeRoom ends the oldest login of a key that has too many logins. The caller holds mu.
 func (s *logins) makeRoom(key build.ID) {
 	var oldest [32]byte
 	n := 0
@@ -86,7 +88,7 @@ func (s *logins) find(secret string, link bool) *login {
 	return nil
 }
 
-// end removes a login. It returns true to one caller at most.
+// end removes a login, and reports whether it existed. Of several concurrent callers, at most one gets true.
 func (s *logins) end(secret string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

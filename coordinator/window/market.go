@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxDraws bounds the rows of a table of draws.
+	// maxDraws limits the number of rows in a table of draws.
 	maxDraws = 5
-	// priceSamples is how many builds are read to draw the prices of the whole log.
+	// priceSamples is how many builds are sampled from the transparency log for the chart of prices.
 	priceSamples = 32
 )
 

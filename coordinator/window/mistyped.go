@@ -21,17 +21,17 @@ import (
 	"gavel/verify/tlog"
 )
 
-// shortID matches the beginning of a build's id, as commands take it and pages show it.
+// shortID matches a short build id, the prefix that commands accept and pages show.
 var shortID = regexp.MustCompile(`^[0-9a-f]{8,63}$`)
 
-// movedError is the path that has what a reader asked for.
+// movedError is an error that redirects the user to the path that it holds.
 type movedError string
 
 // Error implements error.
 func (m movedError) Error() string { return "the page is at " + string(m) }
 
-// buildID reads the {id} of a path. A short one sends the reader to the same address with the whole id, which also
-// decides as which account of the login it is read.
+// buildID parses the {id} in the request's path. For a short id it returns a redirect to the same URL with the full id.
+// The full id is needed to choose the account of the login as which the build is read.
 func (w *Window) buildID(v *visit) (build.ID, error) {
 	digits := strings.ToLower(v.PathValue("id"))
 	if id, whole := shortid.Whole(digits); whole {
@@ -43,10 +43,11 @@ func (w *Window) buildID(v *visit) (build.ID, error) {
 	return build.ID{}, w.completeID(v, digits)
 }
 
-// completeID returns a movedError if the id of exactly one build begins with these digits.
+// completeID returns a redirect (a movedError) to the full id if exactly one build's id begins with these digits.
+// Otherwise it returns an error for the user.
 func (w *Window) completeID(v *visit, digits string) (err error) {
 	var underWay []*gavelv1.Build
-	if v.Reader.Name != "" || !w.private() { // others may know only the log
+	if v.Reader.Name != "" || !w.isPrivate() { // others may know only the log
 		if underWay, _, err = w.Farm.UnderWay(v.Context(), client.ListedBuilds); err != nil {
 			return err
 		}
@@ -70,7 +71,8 @@ func (w *Window) completeID(v *visit, digits string) (err error) {
 	return status.Errorf(codes.InvalidArgument, "the ids of several builds begin with %s: give more digits", digits)
 }
 
-// logOrNoPage serves the transparency log. A browser that asks for something else gets a page with links.
+// logOrNoPage returns the handler that serves the transparency log's files. A browser that asks for a path that is not
+// in the log gets an error page with links.
 func (w *Window) logOrNoPage() http.HandlerFunc {
 	return func(out http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet && wantsHTML(r) && r.URL.RawQuery == "" && w.logLacks(r) {

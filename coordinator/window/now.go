@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// nowPage is the farm at this moment.
+// nowPage is the data of the front page, which shows the farm's current state.
 type nowPage struct {
 	Info                          *gavelv1.InfoResponse
 	Cluster                       *gavelv1.ClusterResponse
@@ -24,7 +24,7 @@ type nowPage struct {
 	Slots, Engaged                uint32
 }
 
-// stage is a column of the page, with its oldest builds.
+// stage is one column of the front page: a stage of a build's life, with the oldest builds in that stage.
 type stage struct {
 	Name   string
 	Count  int
@@ -40,7 +40,7 @@ func (p *nowPage) Age(b shownBuild) string {
 }
 
 func (w *Window) now(v *visit) (_ *view, err error) {
-	p := &nowPage{Market: w.trades()}
+	p := &nowPage{Market: w.hasPrices()}
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (w *Window) fillRuns(v *visit, p *nowPage) error {
 	for _, r := range all[:min(len(all), recentRuns)] {
 		p.Runs = append(p.Runs, run{r})
 	}
-	return w.loadTroubled(v, p.Runs)
+	return w.loadNotesOfTroubled(v, p.Runs)
 }
 
 func (w *Window) fillStages(v *visit, p *nowPage) error {
@@ -81,11 +81,11 @@ func (w *Window) fillStages(v *visit, p *nowPage) error {
 	var all []shownBuild
 	for _, b := range builds {
 		if s := &p.Stages[stageOf(b.State)]; len(s.Builds) < buildsPerStage {
-			shown := w.shown(v, b)
+			shown := w.showBuild(v, b)
 			s.Builds, all = append(s.Builds, shown), append(all, shown)
 		}
 	}
-	w.name(v, all...)
+	w.nameBuilds(v, all...)
 	p.Queue = p.Stages[0].Builds
 	for i := range p.Queue {
 		if err := w.explainWaiting(v, &p.Queue[i]); err != nil {
@@ -95,7 +95,7 @@ func (w *Window) fillStages(v *visit, p *nowPage) error {
 	return nil
 }
 
-// explainWaiting says why a build is queued, in the words of gavel status.
+// explainWaiting sets b.Waiting to the reasons why a build is queued, in the same words as gavel status.
 func (w *Window) explainWaiting(v *visit, b *shownBuild) error {
 	if b.State != build.Queued.String() {
 		return nil
@@ -143,7 +143,7 @@ func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
 	return nil
 }
 
-// firstRows returns what a table shows of a list, and how many it leaves out.
+// firstRows returns the first items of a list that fit into a table, and the number of the omitted items.
 func firstRows[T any](all []T) (shown []T, unlisted int) {
 	n := min(len(all), maxTableRows)
 	return all[:n], len(all) - n

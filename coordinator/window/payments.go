@@ -6,7 +6,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// payments draws the transfers of one build.
+// payments is the data for the chart of one build's transfers of credits.
 type payments struct {
 	Held     int64     // what the requester put into escrow
 	Paid     []payment // by escrow
@@ -15,7 +15,7 @@ type payments struct {
 	Unlisted int
 }
 
-// payment is equal transfers of one payer for one purpose.
+// payment groups the transfers that have the same payer, purpose and amount.
 type payment struct {
 	Purpose, From string
 	To            []string
@@ -23,10 +23,10 @@ type payment struct {
 	Width         int64 // of all, as a percentage of the escrow
 }
 
-// escrowName is what a view calls a build's escrow. No account may take that name.
+// escrowName is the name under which a build's escrow appears in its transfers. No account may have that name.
 const escrowName = "escrow"
 
-// paymentsOf sorts the transfers that the reader may see.
+// paymentsOf groups the transfers of a build that the user may see, by payer and purpose.
 func paymentsOf(view *gavelv1.Build) *payments {
 	p := &payments{}
 	for _, t := range view.Transfers {
@@ -60,7 +60,7 @@ func withTransfer(list []payment, t *gavelv1.Transfer) []payment {
 	return append(list, payment{Purpose: t.Purpose, From: t.From, To: []string{t.To}, Amount: t.Amount})
 }
 
-// OnePayer returns who paid all of Others, or "" if several did.
+// OnePayer returns the name of the account that made all payments in p.Others, or "" if several accounts did.
 func (p *payments) OnePayer() string {
 	if len(p.Others) == 0 || slices.ContainsFunc(p.Others, func(o payment) bool { return o.From != p.Others[0].From }) {
 		return ""
@@ -68,7 +68,7 @@ func (p *payments) OnePayer() string {
 	return p.Others[0].From
 }
 
-// rank puts the price before the fees.
+// rank returns the sort key of a payment, which puts the builder's price before the fees.
 func (p payment) rank() int {
 	if p.Purpose == "price" {
 		return 0

@@ -39,10 +39,10 @@ func (p *poolMarket) Path() string { return "/pool/" + url.PathEscape(p.Rules.Na
 // Name returns the name of an account of the market.
 func (p *poolMarket) Name(id build.ID) string { return p.Names[hex.EncodeToString(id[:])] }
 
-// When says how far a farm time is from now.
+// When formats a farm time relative to now.
 func (p *poolMarket) When(at int64) string { return poolwords.When(p.now, at) }
 
-// Unit returns what the pool's prices are for.
+// Unit returns the unit to which the pool's prices refer: "a build" or "a core-second".
 func (p *poolMarket) Unit() string {
 	if p.Rules.Batch.Metered || p.Rules.Lane == build.LaneRate {
 		return "a core-second"
@@ -58,7 +58,7 @@ var pricingWords = map[auction.Pricing]string{
 	auction.PricingFirst:       "their own price",
 }
 
-// Sentence says the pool's rules and settings.
+// Sentence returns a text that describes the pool's rules and settings.
 func (p *poolMarket) Sentence() string {
 	text := p.lane()
 	for _, line := range append(poolwords.Rate(&p.Rules), poolwords.Settings(&p.Rules)...) {
@@ -89,12 +89,12 @@ func (p *poolMarket) lane() string {
 	return "Workers make sealed bids for each build; the cheapest wins and is paid the second-lowest price."
 }
 
-// Rates returns the rates that stand in a rate pool.
+// Rates returns the workers' current price offers in a rate pool.
 func (p *poolMarket) Rates() []poolwords.Standing {
 	return poolwords.Rates(&p.Rules, &p.Market, p.Name)
 }
 
-// LastPaid says what a build was paid last, or "" before the first.
+// LastPaid returns the pool's most recently paid price with its unit, or "" if nothing has been paid yet.
 func (p *poolMarket) LastPaid() string {
 	for _, q := range slices.Backward(p.Market.Index) {
 		if q.Kind == build.QuotePaid {
@@ -104,7 +104,8 @@ func (p *poolMarket) LastPaid() string {
 	return ""
 }
 
-// Prices draws the pool's price index, a line for each kind of price. It returns nil if there is none.
+// Prices returns a chart of the pool's price index, with a line for each kind of price. It returns nil if the index is
+// empty.
 func (p *poolMarket) Prices() *chart {
 	index := p.Market.Index
 	if len(index) == 0 {
@@ -128,7 +129,7 @@ func (p *poolMarket) Prices() *chart {
 // priceRow has all prices of one kind, the oldest first.
 type priceRow struct{ Kind, Prices string }
 
-// PriceRows returns the text of Prices.
+// PriceRows returns the data of the chart Prices as table rows.
 func (p *poolMarket) PriceRows() (rows []priceRow) {
 	kinds := map[build.QuoteKind][]byte{}
 	for _, q := range p.Market.Index {
@@ -140,12 +141,12 @@ func (p *poolMarket) PriceRows() (rows []priceRow) {
 	return rows
 }
 
-// Leases returns the leases that begin first.
+// Leases returns the pool's earliest leases, as many as fit on one page.
 func (p *poolMarket) Leases() []build.Reservation {
 	return p.Market.Leases[:min(len(p.Market.Leases), listRows)]
 }
 
-// poolPage shows a pool's prices, its last clearing and its last draws.
+// poolPage shows a pool's prices, the outcome of its last auction, and its last draws.
 func (w *Window) poolPage(v *visit) (*view, error) {
 	name := v.PathValue("name")
 	found, err := w.Farm.Pools(v.Context(), &gavelv1.PoolsRequest{Name: name, ReadsRules: uint32(build.NewestRules)})

@@ -12,10 +12,11 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// fullSentence makes a sentence of a line of poolwords that begins with no name.
+// fullSentence capitalises a line from package poolwords, and adds a full stop. The line must not begin with a name.
 func fullSentence(line string) string { return strings.ToUpper(line[:1]) + line[1:] + "." }
 
-// Next says when the pool has its next outcome. It returns "" for a lane without epochs, lease auctions or tickets.
+// Next returns a sentence that says when the pool's next epoch, lease auction or ticket draw takes place. It returns ""
+// for a pool that has none of these.
 func (p *poolMarket) Next() string {
 	if p.Pool.Closed {
 		return ""
@@ -59,7 +60,7 @@ type closedAuction struct {
 	LeftOut         int        // earlier bids
 }
 
-// ClosedAuction returns nil before the first lease auction has closed.
+// ClosedAuction returns the lease auction that closed last, or nil if none has closed yet.
 func (p *poolMarket) ClosedAuction() *closedAuction {
 	rules, last := &p.Rules.Lease, p.Market.Candle.Last
 	if last == nil {

@@ -18,25 +18,26 @@ import (
 // problem is one reason why an invocation failed.
 type problem struct {
 	Headline  string
-	Action    *noted // nil if Bazel itself reports the problem
+	Action    *runNote // nil if Bazel itself reports the problem
 	Cases     []failedCase
 	MoreCases int
 	Snippet   [][]span
 	Advice    string
 }
 
-// remains are what a failed action has left. Both parts may be nil.
-type remains struct{ printed, testXML []byte }
+// actionOutput holds a failed action's console output and its test.xml. Either may be nil.
+type actionOutput struct{ printed, testXML []byte }
 
 // testPreamble matches the lines that Bazel's wrapper prints before every test.
 var testPreamble = regexp.MustCompile(`\A(?:exec \$\{PAGER.*\n)?Executing tests from .*\n-+\n`)
 
 const testMnemonic = invocation.TestMnemonic
 
-// problemsOf returns what has failed in a run. The attempts of a test are one problem, and flaky tests come last.
-func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remains) (all []problem) {
+// problemsOf returns a problem card for each failure of an invocation. All attempts of a test share one card, and flaky
+// tests come last.
+func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) actionOutput) (all []problem) {
 	flaky, ends := r.flakyTests(), map[string]string{}
-	for _, n := range r.Rows(without(r.Refutations, flaky)) {
+	for _, n := range r.Rows(withoutTests(r.Refutations, flaky)) {
 		all = append(all, problem{
 			Headline: "Bazel was given a wrong result for " + n.Title(), Action: &n,
 			Advice: "Other machines refuted this early answer. Run bazel clean and build again.",
@@ -47,8 +48,8 @@ func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remai
 	}
 	var failed []problem
 	var printed []byte
-	describe := func(n noted) problem {
-		var e remains
+	describe := func(n runNote) problem {
+		var e actionOutput
 		if len(failed) < maxSnippets {
 			e = read(n.InvocationNote)
 		}
@@ -56,7 +57,7 @@ func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remai
 		return actionProblem(n, ends[n.Target], e)
 	}
 	seen, explained := map[string]bool{}, 0
-	for _, n := range r.Rows(without(r.Failures, flaky)) {
+	for _, n := range r.Rows(withoutTests(r.Failures, flaky)) {
 		if shard := n.Target + " " + invocation.ShardOf(n.InvocationNote); n.Mnemonic != testMnemonic || !seen[shard] {
 			p := describe(n)
 			failed, seen[shard] = append(failed, p), seen[shard] || n.Mnemonic == testMnemonic
@@ -73,7 +74,7 @@ func problemsOf(r *run, console []byte, read func(*gavelv1.InvocationNote) remai
 	for _, target := range slices.Sorted(maps.Keys(flaky))[:min(len(flaky), actionRows)] {
 		var p problem
 		if i := slices.IndexFunc(r.Failures, testOf(target)); i >= 0 {
-			p = describe(noted{r.Failures[i], *r})
+			p = describe(runNote{r.Failures[i], *r})
 		}
 		failed = append(failed, r.flakyProblem(target, p))
 	}
@@ -90,8 +91,9 @@ func of(target string) func(*gavelv1.InvocationNote) bool {
 	return func(n *gavelv1.InvocationNote) bool { return n.Target == target }
 }
 
-// actionProblem describes a failed action. testEnd is how Bazel says that its test ended, or "".
-func actionProblem(n noted, testEnd string, e remains) problem {
+// actionProblem returns the problem card for a failed action. testEnd is the status that Bazel reported for the
+// action's test, or "".
+func actionProblem(n runNote, testEnd string, e actionOutput) problem {
 	p := problem{Headline: n.Title() + " failed", Action: &n, Snippet: snippet(errorlines.In(testPreamble.ReplaceAll(e.printed, nil)))}
 	p.Cases, p.MoreCases = failedCases(e.testXML)
 	switch {
@@ -107,7 +109,7 @@ func actionProblem(n noted, testEnd string, e remains) problem {
 	return p
 }
 
-// snippet paints lines of a log. The error is bold.
+// snippet converts lines of a log to coloured spans. The lines of the error are bold.
 func snippet(lines []errorlines.Line) (painted [][]span) {
 	for _, l := range lines {
 		if len(l.Text) > maxSnippetLineBytes {
@@ -122,7 +124,7 @@ func snippet(lines []errorlines.Line) (painted [][]span) {
 	return painted
 }
 
-// bareProblem describes a failure whose errors the reader cannot see.
+// bareProblem returns the problem card for a failed invocation whose error messages the user cannot see.
 func bareProblem(r *run) problem {
 	if len(r.Targets) > 0 && invocation.Bad(r.Targets[0]) {
 		return problem{Headline: visible(r.Targets[0].Target) + " failed to build"}
@@ -130,13 +132,14 @@ func bareProblem(r *run) problem {
 	return problem{Headline: "Bazel failed before the farm saw an action fail"}
 }
 
-// remainsOf returns what the reader may see of a failed action. The action's own page says why there is nothing.
-func (w *Window) remainsOf(v *visit, n *gavelv1.InvocationNote) (e remains) {
+// outputOfAction returns the console output and the test report of a failed action, as far as the user may see them. It
+// ignores errors, because the action's own page explains why nothing is shown.
+func (w *Window) outputOfAction(v *visit, n *gavelv1.InvocationNote) (e actionOutput) {
 	b := w.buildOfNote(v, n)
-	if b == nil || !w.reads(v, b) {
+	if b == nil || !w.mayRead(v, b) {
 		return e
 	}
-	e.printed, _ = w.printed(v, b, rowOf(n))
+	e.printed, _ = w.consoleOutput(v, b, rowOf(n))
 	if n.Mnemonic == testMnemonic && v.Reader.logKey != nil {
 		e.testXML = w.testXML(v, b, rowOf(n))
 	}
@@ -155,14 +158,14 @@ func (w *Window) buildOfNote(v *visit, n *gavelv1.InvocationNote) *gavelv1.Build
 	return w.Farm.ViewFor(v.Reader.Account, found)
 }
 
-// catch is the results that the farm has rejected in a run.
-type catch struct {
-	noted          // the first one, or the first of a convicted worker
-	Others []noted // the rest
-	Votes  []vote  // on the first one
-	// Spread says that Bazel had a wrong result before the verdict.
+// rejectedResults holds the workers' results that the farm has rejected in one invocation.
+type rejectedResults struct {
+	runNote           // the first one, or the first of a convicted worker
+	Others  []runNote // the rest
+	Votes   []vote    // on the first one
+	// Spread says that Bazel received a wrong result before the verdict.
 	Spread bool
-	// WarmOnly says that no machine built the accepted result cold.
+	// WarmOnly says that every machine that got the accepted result used directories kept from earlier builds.
 	WarmOnly bool
 }
 
@@ -173,7 +176,8 @@ type vote struct {
 	Says         string // how it compares with the accepted result
 }
 
-// votesOf returns the results of a build's workers. A worker that only hit a limit has sent no wrong result.
+// votesOf returns the results of a build's workers. A worker that only hit a time or memory limit is not marked as
+// rejected.
 func votesOf(b *gavelv1.Build) (votes []vote) {
 	for _, a := range b.GetAttempts() {
 		if len(a.Result) == 0 || a.Round == build.RoundRecheck.String() {
@@ -194,12 +198,13 @@ func votesOf(b *gavelv1.Build) (votes []vote) {
 	return votes
 }
 
-// Badge returns the trust that follows from the rejected results.
-func (c *catch) Badge() string {
+// Badge returns the text of the trust badge for the rejected results.
+func (c *rejectedResults) Badge() string {
 	return (&overview.Overview{Trust: c.How(), WarmOnly: c.WarmOnly}).Badge()
 }
 
-// onlyWarm reports whether no machine built the result of an action cold. b is the action's build, or nil.
+// onlyWarm reports whether every machine that got an action's result used directories kept from earlier builds. b is
+// the action's build, or nil.
 func onlyWarm(b *gavelv1.Build, n *gavelv1.InvocationNote) bool {
 	row := -1
 	if n.Row != nil {
@@ -208,14 +213,14 @@ func onlyWarm(b *gavelv1.Build, n *gavelv1.InvocationNote) bool {
 	return b != nil && assured.OfRow(b, row).Warm
 }
 
-// catchOf returns nil if no result was rejected.
-func (w *Window) catchOf(v *visit, r *run) *catch {
-	all := r.Rows(without(r.Catches, r.flakyTests()))
+// rejectedResultsOf returns the rejected results of an invocation, or nil if there are none.
+func (w *Window) rejectedResultsOf(v *visit, r *run) *rejectedResults {
+	all := r.Rows(withoutTests(r.Catches, r.flakyTests()))
 	if len(all) == 0 {
 		return nil
 	}
-	first := max(0, slices.IndexFunc(all, func(n noted) bool { return n.How() == overview.ForgerCaught }))
-	c := &catch{noted: all[first], Spread: len(r.Refutations) > 0}
+	first := max(0, slices.IndexFunc(all, func(n runNote) bool { return n.How() == overview.ForgerCaught }))
+	c := &rejectedResults{runNote: all[first], Spread: len(r.Refutations) > 0}
 	c.Others = slices.Delete(all, first, first+1)
 	b := w.buildOfNote(v, c.InvocationNote)
 	c.Votes, c.WarmOnly = votesOf(b), onlyWarm(b, c.InvocationNote)

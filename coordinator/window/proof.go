@@ -16,7 +16,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// proofCommand is what a reader pastes into a shell.
+// proofCommand is a shell command that a user can paste to check a build's result, with its purpose.
 type proofCommand struct{ Purpose, Text string }
 
 func (w *Window) fillProof(v *visit, p *buildPage) error {
@@ -40,15 +40,15 @@ func (w *Window) fillProof(v *visit, p *buildPage) error {
 	return nil
 }
 
-// cosignPolicy is the policy of docs/spec/ATTESTATIONS.md, in jq's language. cosign checks a blob's signature and
-// subject, and takes no policy for it.
+// cosignPolicy is the policy of docs/spec/ATTESTATIONS.md as a jq expression. jq is needed because cosign checks only a
+// blob's signature and subject, and accepts no policy for blobs.
 const cosignPolicy = `.dsseEnvelope.payload | @base64d | fromjson | .subject[0].name as $first | .predicate
     | .verificationResult == "PASSED" and (.verifiedLevels[0] | startswith("GAVEL_REPRODUCED_"))
     and .gavel_result.status == "exited" and .gavel_result.exitCode == 0
     and (has("gavel_ends") or $first != "ends")`
 
-// proofCommands returns the commands that check the first file of a result. They leave out a file with
-// control characters in its name, because a terminal acts on those even between quotes.
+// proofCommands returns the shell commands that check the first file of a result. It skips files with control
+// characters in their names, because a terminal acts on those characters even between quotes.
 func proofCommands(id, cluster []byte, m *build.Manifest) []proofCommand {
 	i := slices.IndexFunc(m.Outputs, func(o build.Output) bool {
 		return o.Type == build.OutputFile && visible(o.Path) == o.Path && !strings.ContainsAny(o.Path, "\t\n")

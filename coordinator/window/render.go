@@ -19,7 +19,7 @@ import (
 //go:embed pages parts static
 var files embed.FS
 
-// view is a page before it is rendered.
+// view holds the template name, the title and the data of a page that is about to be rendered.
 type view struct {
 	Template string // pages/NAME.html
 	Title    string
@@ -28,11 +28,11 @@ type view struct {
 	Data     any    // the dot of the template "main"
 }
 
-// page registers a page.
+// page registers an HTML page at pattern. show returns the page's data.
 func (w *Window) page(pattern string, show func(*visit) (*view, error)) {
 	w.handle(pattern, func(out http.ResponseWriter, v *visit) error {
 		if v.Header.Get("Accept") == eventStream {
-			return w.stream(out, v, show)
+			return w.serveEvents(out, v, show)
 		}
 		p, err := show(v)
 		if err != nil {
@@ -42,8 +42,8 @@ func (w *Window) page(pattern string, show func(*visit) (*view, error)) {
 	})
 }
 
-// templates holds the pages that were parsed, by name. Parsing waits for the first reader, because
-// every gavel command would otherwise pay for it at its start.
+// templates caches the parsed page templates by name. A template is parsed on its first request, because parsing at
+// start-up would slow down every gavel command.
 var templates sync.Map
 
 func execute(to io.Writer, page, part string, data any) error {
@@ -60,7 +60,7 @@ func execute(to io.Writer, page, part string, data any) error {
 
 func (w *Window) render(out http.ResponseWriter, v *visit, code int, p *view) error {
 	var page bytes.Buffer
-	err := execute(&page, p.Template, "layout", map[string]any{"View": p, "Reader": v.Reader, "Tabs": tabs, "Market": w.trades(), "Node": w.Farm.Name})
+	err := execute(&page, p.Template, "layout", map[string]any{"View": p, "Reader": v.Reader, "Tabs": tabs, "Market": w.hasPrices(), "Node": w.Farm.Name})
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,8 @@ var httpStatus = map[codes.Code]int{
 
 func wantsHTML(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-// printedBuild returns the id in the link that gavel prints for a build, or "". It is safe in a command line.
+// printedBuild returns the build id from the request's path if the URL is the link that gavel prints for a build, and
+// otherwise "". The id is safe to put into a command line.
 func printedBuild(v *visit) string {
 	if id, ok := strings.CutPrefix(v.URL.Path, "/build/"); ok && shortid.Valid(id) && v.URL.RawQuery == "" {
 		return id
@@ -87,8 +88,8 @@ func printedBuild(v *visit) string {
 	return ""
 }
 
-// fail shows an error. The text of an unexpected one may name this machine's files, so only the node's
-// log gets it.
+// fail responds with an error page. The text of an unexpected error goes only to the node's log, because it may name
+// files on this machine.
 func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 	if v.Context().Err() != nil {
 		return

@@ -24,7 +24,8 @@ func (r *router) Handle(pattern string, h http.Handler) {
 
 func (r *router) ServeHTTP(out http.ResponseWriter, q *http.Request) { r.mux.ServeHTTP(out, q) }
 
-// Routes returns the patterns that a Window serves, in the syntax of http.ServeMux. docs/spec/ACCESS.md says whom each serves.
+// Routes returns the URL patterns that a Window serves, in the syntax of http.ServeMux. docs/spec/ACCESS.md lists who
+// may access each.
 func Routes() []string {
 	var w Window
 	w.routes()

@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	// foundRows is the length of one page of a search. A row may list some actions too.
+	// foundRows is the number of builds on one page of search results. Each row may also list some actions.
 	foundRows = 25
 	// maxSearchBytes bounds each field of the search form.
 	maxSearchBytes = 300
-	// maxLiveSearched is how many builds of each state a search looks at among those that have not settled.
+	// maxLiveSearched is how many unsettled builds of each state a search examines.
 	maxLiveSearched = 100
-	// uniqueDigits is the length from which the beginning of an id is taken to mean only that build.
+	// uniqueDigits is the number of hex digits from which a prefix of an id is assumed to be unique.
 	uniqueDigits = 8
 )
 
-// outcomes are the choices of the filter.
+// outcomes lists the choices of the search form's outcome filter.
 var outcomes = []overview.Outcome{overview.Passed, overview.Failed, overview.Running, overview.Ended}
 
 // buildsPage is the list of builds, with or without a search.
@@ -56,9 +56,9 @@ func (p *buildsPage) With(name string, value any) string {
 	return "?" + query.Encode()
 }
 
-// buildsList shows a page of the log's builds, or those that the search form selects.
+// buildsList shows a page of the builds in the transparency log, or of the builds that the search form selects.
 func (w *Window) buildsList(v *visit) (_ *view, err error) {
-	p := &buildsPage{Form: url.Values{}, Outcomes: outcomes, Reader: v.Reader.Name, Market: w.trades(), Before: uint64(v.position("before"))}
+	p := &buildsPage{Form: url.Values{}, Outcomes: outcomes, Reader: v.Reader.Name, Market: w.hasPrices(), Before: uint64(v.position("before"))}
 	q, err := w.readSearch(v, p)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (w *Window) buildsList(v *visit) (_ *view, err error) {
 	return &view{Template: "builds", Title: "Builds", Tab: "Builds", Data: p}, err
 }
 
-// queryOf returns the query that selects all builds for a visit's reader.
+// queryOf returns a query that selects all builds, with the permissions of the current user.
 func (w *Window) queryOf(v *visit) *buildindex.Query {
 	q := &buildindex.Query{Readers: map[build.ID]cas.Opener{}}
 	for _, each := range w.visits(v) {
@@ -84,7 +84,7 @@ func (w *Window) queryOf(v *visit) *buildindex.Query {
 	return q
 }
 
-// readSearch reads the form. Links of earlier releases have ?id= in place of ?q=.
+// readSearch parses the search form. It also accepts ?id= in place of ?q=, as in the links of earlier releases.
 func (w *Window) readSearch(v *visit, p *buildsPage) (_ *buildindex.Query, err error) {
 	given := v.URL.Query()
 	given.Set("q", cmp.Or(given.Get("q"), given.Get("id")))
@@ -122,7 +122,8 @@ func (w *Window) readSearch(v *visit, p *buildsPage) (_ *buildindex.Query, err e
 	return q, nil
 }
 
-// dayOf returns the beginning of the day that is so many days after a date. It is zero for an empty text.
+// dayOf parses a date, and returns the start of the day that is `after` days later. It returns the zero time for an
+// empty date.
 func dayOf(date string, after int) (time.Time, error) {
 	if date == "" {
 		return time.Time{}, nil
@@ -134,7 +135,7 @@ func dayOf(date string, after int) (time.Time, error) {
 	return day.AddDate(0, 0, after), nil
 }
 
-// accountNamed returns the account that has a name now, or zero.
+// accountNamed returns the id of the account that currently has the given name, or zero.
 func (w *Window) accountNamed(name string) (id build.ID) {
 	w.Farm.FSM.Read(func(st *raftfsm.State) {
 		for _, a := range st.Accounts() {
@@ -188,14 +189,15 @@ func (w *Window) search(v *visit, q *buildindex.Query, p *buildsPage) (err error
 	return nil
 }
 
-// add lists a hit, unless the page has it: a build may settle during a search.
+// add adds a search hit to the page, unless the page already lists that build. Duplicates occur if a build settles
+// during a search.
 func (p *buildsPage) add(h *buildindex.Hit) {
 	if !slices.ContainsFunc(p.Builds, func(b listedBuild) bool { return string(b.Id) == string(h.Build.Id) }) {
 		p.Builds = append(p.Builds, listedHit(h))
 	}
 }
 
-// addMatching lists those of some settled builds that the query selects.
+// addMatching adds to the page those of the given settled builds that match the query.
 func (w *Window) addMatching(v *visit, q *buildindex.Query, p *buildsPage, ids []build.ID) error {
 	for _, id := range ids {
 		t, err := w.Farm.SettledBuild(id)
@@ -213,7 +215,7 @@ func (w *Window) addMatching(v *visit, q *buildindex.Query, p *buildsPage, ids [
 	return nil
 }
 
-// searchLive lists the builds under way that the query selects.
+// searchLive adds to the page the unsettled builds that match the query.
 func (w *Window) searchLive(v *visit, q *buildindex.Query, p *buildsPage) error {
 	live, counts, err := w.Farm.UnderWay(v.Context(), maxLiveSearched)
 	for _, n := range counts {

@@ -11,29 +11,30 @@ import (
 )
 
 const (
-	// One search lists foundRunRows invocations, each with foundNotes of its targets.
+	// foundRunRows is how many invocations one search lists. foundNotes is how many matching targets it shows for each.
 	foundRunRows = 10
 	foundNotes   = 3
-	// It stops when it has read maxNotesSearched notes. An invocation counts for at least leastNotes.
+	// maxNotesSearched is how many invocation notes a search reads before it stops. Each invocation counts as at least
+	// leastNotes notes.
 	maxNotesSearched = 100_000
 	leastNotes       = 200
 )
 
-// foundRuns is the part of a search that is about invocations.
+// foundRuns holds the Bazel invocations that a search has found.
 type foundRuns struct {
 	Rows []foundRun
-	// Searched counts the invocations up to the last one that was looked at.
+	// Searched is the number of invocations that have been examined or skipped so far. Count is their total number.
 	Searched, Count int
 }
 
 // foundRun is an invocation with the targets that match.
 type foundRun struct {
 	Run     run
-	Targets []noted
+	Targets []runNote
 	More    int
 }
 
-// searchRuns looks at the invocations of the reader's team, but not at the newest skip ones.
+// searchRuns searches the invocations of the user's team. It skips the newest `skip` invocations.
 func (w *Window) searchRuns(v *visit, q *buildindex.Query, skip int) (*foundRuns, error) {
 	all, err := w.invocations(v, "")
 	out := &foundRuns{Searched: min(skip, len(all)), Count: len(all)}
@@ -74,14 +75,15 @@ func matchRun(r *invocation.Run, text buildindex.Text) (hit foundRun, found bool
 		if len(hit.Targets) == foundNotes {
 			hit.More++
 		} else {
-			hit.Targets = append(hit.Targets, noted{InvocationNote: n, Run: hit.Run})
+			hit.Targets = append(hit.Targets, runNote{InvocationNote: n, Run: hit.Run})
 		}
 	}
 	return hit, whole || len(notes) > 0
 }
 
-// PathOf returns the page that says most about a target: that of its action, or else the invocation's.
-func (f foundRun) PathOf(n noted) string {
+// PathOf returns the path of the most specific page for a search hit: the page of its action, or else the page of the
+// invocation.
+func (f foundRun) PathOf(n runNote) string {
 	if n.Kind == gavelv1.InvocationNote_KIND_TARGET || n.Kind == gavelv1.InvocationNote_KIND_TEST {
 		return f.Run.Path()
 	}

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// listRows is the length of one page of a list.
+// listRows is the number of rows on one page of a list.
 const listRows = 50
 
-// loggedBuild is a settled build as the log has it.
+// loggedBuild is a settled build as the transparency log records it.
 type loggedBuild struct{ *build.Transcript }
 
 // Name returns the name that a party had when the build settled.
@@ -30,7 +30,7 @@ func (b loggedBuild) When() string { return time.UnixMilli(b.WallMillis).UTC().F
 // Priced reports whether a builder was paid.
 func (b loggedBuild) Priced() bool { return b.Pool.Lane != build.LaneHouse && b.Build.Payment > 0 }
 
-// Drawn returns the attempts of the workers that were drawn to build again.
+// Drawn returns the attempts of the workers that were drawn as validators or for a panel.
 func (b loggedBuild) Drawn() (out []*build.Attempt) {
 	for i := range b.Build.Attempts {
 		if a := &b.Build.Attempts[i]; a.Round == build.RoundFirst && a.Seat > 0 || a.Round == build.RoundPanel {
@@ -53,7 +53,7 @@ type drawRow struct {
 	Shown shownBuild
 }
 
-// drawRows names the first builds of a list for the reader.
+// drawRows returns the table rows for the first maxDraws builds, with the names that the user may see.
 func (w *Window) drawRows(v *visit, builds []loggedBuild) (out []drawRow, _ error) {
 	var page []*build.Transcript
 	for _, b := range builds[:min(len(builds), maxDraws)] {
@@ -85,14 +85,14 @@ func listedHit(h *buildindex.Hit) listedBuild {
 	return row
 }
 
-// settledRows returns builds of the log for a list.
+// settledRows converts builds from the transparency log to rows of a list.
 func (w *Window) settledRows(v *visit, page []*build.Transcript) (rows []listedBuild, _ error) {
 	for _, t := range page {
 		b, err := w.Farm.Show(v.Context(), &t.Build)
 		if err != nil {
 			return nil, err
 		}
-		row := w.shown(v, b)
+		row := w.showBuild(v, b)
 		buildindex.Dated(row.Overview, t)
 		rows = append(rows, listedBuild{shownBuild: row})
 	}
@@ -100,13 +100,13 @@ func (w *Window) settledRows(v *visit, page []*build.Transcript) (rows []listedB
 	return rows, nil
 }
 
-// nameRows is name for rows, which may list actions.
+// nameRows gives the builds in rows, and the actions that they list, the names of their Bazel targets and jobs.
 func (w *Window) nameRows(v *visit, rows []listedBuild) {
 	var list []shownBuild
 	for _, row := range rows {
 		list = append(list, row.shownBuild)
 	}
-	notes := w.name(v, list...)
+	notes := w.nameBuilds(v, list...)
 	for _, row := range rows {
 		for _, a := range row.Actions {
 			a.Overview.Call(notes, a.Id, a.Row)
@@ -128,7 +128,7 @@ func (l listPart[T]) Link(from int) string {
 	return "?" + l.query.Encode()
 }
 
-// partOf returns the page that ?from= asks for.
+// partOf returns the page of a list that begins at the row that the query parameter "from" gives.
 func partOf[T any](v *visit, all []T, length int) listPart[T] {
 	from := min(v.position("from"), max(0, len(all)-1))
 	to := min(from+length, len(all))

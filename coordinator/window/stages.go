@@ -11,10 +11,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// stageNames are the stages that a build passes.
+// stageNames lists the stages of a build's life, in order.
 var stageNames = []string{"Queue", "Auction", "Run", "Draw", "Rebuild", "Verdict"}
 
-// stageOf returns the index in stageNames of a build state's name.
+// stageOf returns the index in stageNames of the stage to which a build state belongs.
 func stageOf(state string) int {
 	for i, states := range [][]build.State{
 		{build.Queued}, {build.Bidding, build.Revealing}, {build.Awarded, build.Running},
@@ -29,14 +29,14 @@ func stageOf(state string) int {
 	return len(stageNames) - 1
 }
 
-// shownBuild is a build with what pages say about it.
+// shownBuild is a build together with the summary that pages show for it.
 type shownBuild struct {
 	*gavelv1.Build
 	Overview *overview.Overview
 	Waiting  []string // why it is queued
 }
 
-// Title is the build's name. A reader who may not know that gets its requester's.
+// Title returns the build's name. A user who may not see that name gets "A build of" and the requester's name.
 func (b shownBuild) Title() string {
 	return cmp.Or(clip(b.Overview.Title()), "A build of "+b.RequesterName)
 }
@@ -52,19 +52,20 @@ func (b shownBuild) Cost() string {
 	return escrow.Credits(*b.Overview.Cost).String()
 }
 
-// shown returns a build for a list. A store that fails costs the list only its names.
-func (w *Window) shown(v *visit, b *gavelv1.Build) shownBuild {
+// showBuild returns a build with its summary, for a list. If the store fails, the summary only lacks the build's name.
+func (w *Window) showBuild(v *visit, b *gavelv1.Build) shownBuild {
 	facts := &overview.Facts{Build: b}
 	for _, each := range w.visits(v) {
-		if w.reads(each, b) {
+		if w.mayRead(each, b) {
 			facts, _ = overview.Read(each.Context(), blobs{w.Farm.Blobs.View(build.ID(b.Requester))}, b)
 		}
 	}
 	return shownBuild{Build: b, Overview: facts.Whole()}
 }
 
-// names returns what the invocations that a login may see call some builds. A store that fails costs only the names.
-func (w *Window) names(v *visit, builds ...*gavelv1.Build) (all []*gavelv1.InvocationNote) {
+// namingNotes returns the invocation notes that give names to the builds, from the invocations that the user's login may see.
+// It ignores errors of the store, so the names may be missing.
+func (w *Window) namingNotes(v *visit, builds ...*gavelv1.Build) (all []*gavelv1.InvocationNote) {
 	if v.Reader.Name == "" {
 		return nil
 	}
@@ -75,13 +76,14 @@ func (w *Window) names(v *visit, builds ...*gavelv1.Build) (all []*gavelv1.Invoc
 	return all
 }
 
-// name gives the builds of a list the names of their targets and jobs, and returns the notes that have them.
-func (w *Window) name(v *visit, list ...shownBuild) []*gavelv1.InvocationNote {
+// nameBuilds gives the builds in a list the names of their Bazel targets and jobs. It returns the invocation notes from which
+// the names come.
+func (w *Window) nameBuilds(v *visit, list ...shownBuild) []*gavelv1.InvocationNote {
 	var builds []*gavelv1.Build
 	for _, b := range list {
 		builds = append(builds, b.Build)
 	}
-	notes := w.names(v, builds...)
+	notes := w.namingNotes(v, builds...)
 	for _, b := range list {
 		b.Overview.Call(notes, b.Id, -1)
 	}
@@ -91,10 +93,10 @@ func (w *Window) name(v *visit, list ...shownBuild) []*gavelv1.InvocationNote {
 // Stopped reports whether a rate pool ended the command before its timeout.
 func (b shownBuild) Stopped() bool { return b.Status == sizing.Stopped }
 
-// Bill is nil unless it is a settled build of a rate pool.
+// Bill returns the itemised cost of a settled build in a rate pool, and nil for any other build.
 func (b shownBuild) Bill() *client.Bill { return client.NewBill(b.Build) }
 
-// Doing says what happens to a build without a verdict.
+// Doing describes the current activity of a build that has no verdict yet.
 func (b shownBuild) Doing() string {
 	what, _ := client.Doing(b.Build)
 	return what

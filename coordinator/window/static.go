@@ -11,7 +11,8 @@ import (
 	"gavel/internal/base/style"
 )
 
-// serveStatic serves an embedded file. "all.css" is the base style sheet, then the others in the order of their names.
+// serveStatic serves an embedded file. "all.css" is the base style sheet, followed by the other style sheets in the
+// order of their names.
 func serveStatic(out http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("file")
 	var parts []string

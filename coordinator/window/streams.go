@@ -5,14 +5,15 @@ import (
 	"sync"
 )
 
-// streams counts the open streams of events, so that one reader cannot take all of them.
+// streams counts the open live-update streams, so that one user cannot take all of them.
 type streams struct {
 	mu   sync.Mutex // guards what follows
 	all  int
 	held map[string]int // by reader
 }
 
-// open gives a reader a stream, if it has fewer than are free. The caller must call leave at its end.
+// open reserves a live-update stream for a user. It succeeds only if the user holds fewer streams than are still free.
+// The caller must call leave when the stream ends.
 func (s *streams) open(reader string) (leave func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,7 +35,7 @@ func (s *streams) open(reader string) (leave func(), ok bool) {
 	}, true
 }
 
-// openStream gives a visit a stream. A reader without a login is known by its address.
+// openStream reserves a live-update stream for a request. A user without a login is identified by the IP address.
 func (w *Window) openStream(v *visit) (leave func(), ok bool) {
 	if v.Reader.Name != "" {
 		return w.loginStreams.open(v.Reader.Name)

@@ -15,7 +15,7 @@ import (
 	"gavel/internal/base/errorlines"
 )
 
-// failedCase is a case of a test's report.
+// failedCase is a failed test case from a JUnit report.
 type failedCase struct {
 	Name    string
 	Message [][]span
@@ -41,8 +41,8 @@ func (w *Window) testXML(v *visit, b *gavelv1.Build, row int) []byte {
 	return nil
 }
 
-// failedCases returns the first failed cases of a report in JUnit's format, and counts the rest. It reads up to the
-// first fault in the XML.
+// failedCases returns the first few failed cases of a JUnit report, and the number of further ones. It stops at the
+// first syntax error in the XML.
 func failedCases(report []byte) (cases []failedCase, more int) {
 	type fault struct {
 		Message string `xml:"message,attr"`

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// progressStep is a stage as one build has met it. State is "done", "current", "skipped" or "ahead".
+// progressStep is the state of one stage for one build. State is "done", "current", "skipped" or "ahead".
 type progressStep struct{ Name, State string }
 
-// Steps says how far the build is.
+// Steps returns the build's progress through its stages.
 func (p *buildPage) Steps() (steps []progressStep) {
 	rebuilt := slices.ContainsFunc(p.Attempts, func(a *gavelv1.Attempt) bool { return !isBuilder(a) })
 	happened := []bool{true, p.Bids > 0, p.Winner != "", rebuilt || p.SampledOut || p.Verdict == "", rebuilt, true}
@@ -44,7 +44,7 @@ type period struct {
 	Left, Width        int64
 }
 
-// Timeline lists what took how long, in farm time.
+// Timeline returns the build's phases and runs with their durations, in farm time.
 func (p *buildPage) Timeline() (rows []period) {
 	end := cmp.Or(p.SettledMillis, p.Info.FarmMillis)
 	whole := max(1, end-p.SubmittedMillis)
@@ -73,7 +73,7 @@ func (p *buildPage) Timeline() (rows []period) {
 	return rows
 }
 
-// Part names a worker's part in the build.
+// Part returns a worker's role in the build, such as "builder" or "validator".
 func (p *buildPage) Part(a *gavelv1.Attempt) string {
 	switch {
 	case isBuilder(a):
@@ -84,7 +84,7 @@ func (p *buildPage) Part(a *gavelv1.Attempt) string {
 	return a.Round
 }
 
-// Why says how a worker came to its part.
+// Why returns the reason why a worker got its role in the build.
 func (p *buildPage) Why(a *gavelv1.Attempt) string {
 	switch {
 	case a.Undrawn:
@@ -116,7 +116,8 @@ func (p *buildPage) Why(a *gavelv1.Attempt) string {
 // badge is a word with the CSS class of its colour.
 type badge struct{ Tone, Text string }
 
-// Agreement says what became of a worker's run. It is empty for equal results of which none was delivered.
+// Agreement returns the badge for the outcome of a worker's run. The badge is empty if all results are equal but none
+// was delivered.
 func (p *buildPage) Agreement(a *gavelv1.Attempt) badge {
 	switch {
 	case len(a.Result) == 0:
@@ -135,7 +136,7 @@ func (p *buildPage) Agreement(a *gavelv1.Attempt) badge {
 	return badge{}
 }
 
-// Checking says who was drawn to build again, or why the page shows nobody.
+// Checking returns a sentence that says how many workers were drawn to rebuild the result, or why the page shows none.
 func (p *buildPage) Checking() string {
 	var validators, panel int
 	for _, a := range p.Attempts {

@@ -12,7 +12,8 @@ import (
 	"gavel/coordinator/internal/invocation"
 )
 
-// trendPeriod is a choice of ?period=. It has Steps bars, each for Step.
+// trendPeriod is a period that the query parameter "period" can select. Its charts have Steps bars, each for the
+// duration Step.
 type trendPeriod struct {
 	Name, Title, Unit string
 	Step              time.Duration
@@ -26,12 +27,12 @@ var trendPeriods = []trendPeriod{
 	{"year", "52 weeks", "week", 7 * 24 * time.Hour, 52, time.DateOnly},
 }
 
-// start returns the beginning of the first step. The last one has now.
+// start returns the start time of the period's first step. The last step contains `now`.
 func (p trendPeriod) start(now time.Time) time.Time {
 	return now.UTC().Truncate(p.Step).Add(-time.Duration(p.Steps-1) * p.Step)
 }
 
-// trendStep counts the farm's builds and the team's invocations of one step, or of the whole period.
+// trendStep counts the farm's builds and the team's invocations in one time step of a chart, or in the whole period.
 type trendStep struct {
 	Name string
 	buildindex.Totals
@@ -46,16 +47,18 @@ func (s *trendStep) addRun(r *invocation.Run) {
 	}
 }
 
-// maxRunMillis is a year. Bazel may report any time, and their sum must not overflow.
+// maxRunMillis caps an invocation's duration at a year. Bazel may report any duration, and the sum of the durations
+// must not overflow.
 const maxRunMillis = 365 * 24 * 3_600_000
 
-// measure is a mean time or a share. It is unknown if whole is 0.
+// measure is a mean time or a percentage, computed as part divided by whole. It is unknown if whole is 0.
 type measure struct {
 	part, whole int64
 	share       bool
 }
 
-// value returns milliseconds or percent. It rounds down, so only all of a whole is 100%.
+// value returns the measure in milliseconds or in percent. It rounds down, so it returns 100% only if part equals
+// whole.
 func (m measure) value() int64 {
 	if m.share {
 		return 100 * m.part / m.whole
@@ -78,7 +81,7 @@ func (m measure) String() string {
 	return m.format(m.value())
 }
 
-// Counts returns the numbers behind a share.
+// Counts returns the numbers behind a percentage, such as "3 of 4".
 func (m measure) Counts() string {
 	if m.whole == 0 {
 		return ""
@@ -95,12 +98,12 @@ func (s trendStep) RunTime() measure { return measure{s.RunMillis, s.Runs, false
 // Hits is the share of actions that the cache answered.
 func (s trendStep) Hits() measure { return measure{s.Cached, s.Actions, true} }
 
-// Reproduces is the share of the actions that were built again and gave the same result.
+// Reproduces returns the share of the rebuilt actions that gave the same result again.
 func (s trendStep) Reproduces() measure {
 	return measure{s.Reproduced, s.Reproduced + s.Differing, true}
 }
 
-// trendsPage is the trends of one period.
+// trendsPage is the data of the page that shows the farm's statistics over one period.
 type trendsPage struct {
 	Period  trendPeriod
 	Periods []trendPeriod
@@ -169,7 +172,8 @@ func newTrends(period trendPeriod, now time.Time, hours []buildindex.Totals, run
 	return p
 }
 
-// barChart draws a bar for each step that has a measure. It returns nil if none has.
+// barChart returns a chart with a bar for each step whose measure is known. It returns nil if no step has a known
+// measure.
 func barChart(title string, steps []trendStep, of func(trendStep) measure) *chart {
 	values, most, known := make([]int64, len(steps)), int64(0), false
 	for i, s := range steps {

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// reader is who looks at a page. All is zero for a reader who has not logged in.
+// reader is the user who views a page. It is the zero value for a user who has not logged in.
 type reader struct {
 	Account build.ID
 	Name    string
@@ -26,25 +26,27 @@ type reader struct {
 	login   *login
 }
 
-// visit is a request that was admitted. Calls of Window.Farm with its Context are made as the reader.
+// visit is an HTTP request together with its user. Calls of Window.Farm with its Context have that user's permissions.
 type visit struct {
 	*http.Request
 	Reader reader
 	log    *buildLog // what was read for the stream's events so far
 }
 
-// handle registers a GET path that answers with something else than a page. An error is shown as a
-// page, so serve returns one only before it has written. Its gRPC code decides the HTTP status.
+// handle registers a GET path whose handler writes its own response. On a private farm, the path needs a login. An
+// error from serve is shown as a page, so serve may return one only before it has written anything. The error's gRPC
+// code decides the HTTP status.
 func (w *Window) handle(pattern string, serve func(http.ResponseWriter, *visit) error) {
 	w.handleAnybody("GET "+pattern, func(out http.ResponseWriter, v *visit) error {
-		if v.Reader.Name == "" && w.private() {
+		if v.Reader.Name == "" && w.isPrivate() {
 			return status.Error(codes.Unauthenticated, "this farm is private, so its pages need a login.")
 		}
 		return serve(out, v)
 	})
 }
 
-// handleAnybody is handle for a pattern with a method that a private farm serves without a login.
+// handleAnybody is like handle, but the path needs no login even on a private farm. pattern must include the HTTP
+// method.
 func (w *Window) handleAnybody(pattern string, serve func(http.ResponseWriter, *visit) error) {
 	w.mux.Handle(pattern, new(http.CrossOriginProtection).Handler(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		out.Header().Set("Cache-Control", "no-store")
@@ -62,8 +64,8 @@ func (w *Window) handleAnybody(pattern string, serve func(http.ResponseWriter, *
 	})))
 }
 
-// private reports whether the farm was founded with a private pool as its default, or serves no customers now.
-func (w *Window) private() (private bool) {
+// isPrivate reports whether the farm was founded with a private pool as its default, or currently serves no customers.
+func (w *Window) isPrivate() (private bool) {
 	w.Farm.FSM.Read(func(st *raftfsm.State) {
 		pools := st.Genesis().Pools
 		private = len(pools) > 0 && pools[0].Lane == build.LaneHouse || !st.ServesCustomers()
@@ -71,22 +73,22 @@ func (w *Window) private() (private bool) {
 	return private
 }
 
-// trades reports whether the farm has a pool with prices.
-func (w *Window) trades() (priced bool) {
+// hasPrices reports whether the farm has a pool with prices.
+func (w *Window) hasPrices() (priced bool) {
 	w.Farm.FSM.Read(func(st *raftfsm.State) {
 		priced = slices.ContainsFunc(st.Pools(), func(p *build.Pool) bool { return p.Lane != build.LaneHouse })
 	})
 	return priced
 }
 
-// aboutLocalBazel reports whether a visit follows a link of Bazel, which on a private farm's machine builds as
-// the account local.
+// aboutLocalBazel reports whether a request follows a link that Bazel printed on a private farm. On such a farm's own
+// machine, Bazel builds as the account "local".
 func (w *Window) aboutLocalBazel(v *visit) bool {
-	return w.private() && (strings.HasPrefix(v.URL.Path, "/bazel") || v.URL.Query().Has("of"))
+	return w.isPrivate() && (strings.HasPrefix(v.URL.Path, "/bazel") || v.URL.Query().Has("of"))
 }
 
-// identify returns the reader of a request's cookie. It ends a login whose key no longer counts, or
-// whose cookie crossed a network in plain text.
+// identify returns the user whom a request's cookie identifies. It ends the login if its key has become invalid, or if
+// the cookie crossed a network in plain text.
 func (w *Window) identify(r *http.Request) reader {
 	cookie, err := r.Cookie(w.cookieName())
 	if err != nil {
@@ -104,7 +106,8 @@ func (w *Window) identify(r *http.Request) reader {
 	return w.readerFor(r, l, who)
 }
 
-// readerOf returns the account for which a login's key speaks now. A private farm refuses a stranger.
+// readerOf returns the account to which a login's key currently belongs. A private farm returns an error for an unknown
+// key.
 func (w *Window) readerOf(ctx context.Context, l *login) (who reader, err error) {
 	account, err := w.Farm.Caller(service.As(ctx, l.key))
 	if err != nil {
@@ -120,7 +123,8 @@ func (w *Window) readerOf(ctx context.Context, l *login) (who reader, err error)
 	return who, err
 }
 
-// position reads a place in a list from the query. It is 0 if the query has no such number.
+// position parses the query parameter `name` as a position in a list. It returns 0 if the parameter is missing or
+// invalid.
 func (v *visit) position(name string) int {
 	n, _ := strconv.ParseUint(v.FormValue(name), 10, 30)
 	return int(n)

@@ -10,19 +10,20 @@ import (
 )
 
 const (
-	// waterfallRows bounds the actions that a waterfall draws. At most otherRows of them are off the critical path.
+	// waterfallRows limits the number of actions in a waterfall chart. At most otherRows of them are off the critical path.
 	waterfallRows = 40
 	otherRows     = 12
 )
 
-// bar is a phase of an action. Left and Width are percentages of the drawing.
+// bar is one phase of an action in a waterfall chart. Left and Width are percentages of the chart's width.
 type bar struct {
 	Phase       string // its name, which is also its CSS class
 	Millis      int64
 	Left, Width string
 }
 
-// barsOf draws phases that begin at from, on an axis of whole milliseconds.
+// barsOf returns the bars for an action's phases, which begin at the time `from`. The axis is `whole` milliseconds
+// long.
 func barsOf(p invocation.Phases, from, whole int64) (bars []bar) {
 	for _, b := range []bar{{Phase: "queue", Millis: p.QueueMillis}, {Phase: "fetch", Millis: p.FetchMillis}, {Phase: "run", Millis: p.RunMillis}, {Phase: "verification", Millis: p.VerifyMillis}} {
 		bars = append(bars, b.at(from, whole))
@@ -31,7 +32,8 @@ func barsOf(p invocation.Phases, from, whole int64) (bars []bar) {
 	return bars
 }
 
-// Took returns the time of the phase. The farm's clock ticks every 100 ms, so it misses a shorter fetch.
+// Took returns the phase's duration as text. A fetch of zero is shown as "under 0.1 s", because the farm's clock ticks
+// only every 100 ms.
 func (b bar) Took() string {
 	if b.Phase == "fetch" && b.Millis == 0 {
 		return "under 0.1 s"
@@ -47,7 +49,7 @@ func (b bar) at(from, whole int64) bar {
 
 // waterfallRow is an action with its bars.
 type waterfallRow struct {
-	noted
+	runNote
 	Step *invocation.Step
 	Bars []bar
 }
@@ -60,7 +62,7 @@ func (r waterfallRow) File() string {
 	return visible(path.Base(r.FirstOutput()))
 }
 
-// waterfall shows where the time of an invocation went.
+// waterfall is a chart that shows how an invocation's time was spent.
 type waterfall struct {
 	Sentence string // about the critical path
 	Rest     string // about the time off that path; may be empty
@@ -71,7 +73,7 @@ type waterfall struct {
 	Millis   int64 // of the axis
 }
 
-// newWaterfall returns nil if the farm has run no action.
+// newWaterfall returns the waterfall chart of an invocation, or nil if the farm has run none of its actions.
 func newWaterfall(r *run, t invocation.Timing) *waterfall {
 	if len(t.Steps) == 0 {
 		return nil
@@ -94,7 +96,7 @@ func newWaterfall(r *run, t invocation.Timing) *waterfall {
 		f.Millis = max(f.Millis, s.EndMillis()+s.LateMillis)
 	}
 	for _, s := range drawn {
-		row := waterfallRow{noted{InvocationNote: s.Note, Run: *r}, s, barsOf(s.Phases, s.BeganMillis, f.Millis)}
+		row := waterfallRow{runNote{InvocationNote: s.Note, Run: *r}, s, barsOf(s.Phases, s.BeganMillis, f.Millis)}
 		if s.LateMillis > 0 {
 			f.Late, row.Bars = true, append(row.Bars, bar{Phase: "later verification", Millis: s.LateMillis}.at(s.EndMillis(), f.Millis))
 		}
@@ -103,7 +105,8 @@ func newWaterfall(r *run, t invocation.Timing) *waterfall {
 	return f
 }
 
-// drawnSteps returns the longest steps of the critical path in its order, and then the longest others in theirs.
+// drawnSteps returns the actions that a waterfall chart shows: the longest on the critical path, and then the longest
+// of the others. Each group is sorted by start time.
 func drawnSteps(t invocation.Timing) []*invocation.Step {
 	longest := func(steps []*invocation.Step, most int) []*invocation.Step {
 		slices.SortStableFunc(steps, func(a, b *invocation.Step) int { return cmp.Compare(b.Millis(), a.Millis()) })
@@ -116,7 +119,7 @@ func drawnSteps(t invocation.Timing) []*invocation.Step {
 	return append(chain, longest(others, min(otherRows, waterfallRows-len(chain)))...)
 }
 
-// partOfTime writes "24 of the 26 seconds".
+// partOfTime formats a part of a duration, such as "24 of the 26 seconds".
 func partOfTime(partMillis, wholeMillis int64) string {
 	part, whole, unit := float64(partMillis)/1000, float64(wholeMillis)/1000, "seconds"
 	if whole >= 300 {

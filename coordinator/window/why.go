@@ -14,47 +14,50 @@ import (
 )
 
 const (
-	// shownCauses and shownDetails keep the reasons on a phone's first screen. gavel explain lists more.
+	// shownCauses and shownDetails limit how many reasons for a rerun are shown, so that they fit on a phone's screen.
+	// gavel explain lists more.
 	shownCauses  = 3
 	shownDetails = 4
 )
 
-// why says on a page why its actions ran again.
-type why struct {
+// rerunReasons is the part of a page that explains why actions ran again.
+type rerunReasons struct {
 	*gavelv1.Explanation
 	Trouble string // why there is no explanation
 }
 
-// shownCause is a cause with the lines below its sentence.
+// shownCause is one reason why actions ran again, with the lines of detail that are shown below it.
 type shownCause struct {
 	*gavelv1.Cause
 	Details []string
 }
 
-// whyOf turns an error into a remark, so that the rest of the page is still shown.
-func whyOf(e *gavelv1.Explanation, err error) *why {
+// rerunReasonsOf wraps an explanation for a page. It turns an error into a remark, so that the rest of the page is still shown.
+func rerunReasonsOf(e *gavelv1.Explanation, err error) *rerunReasons {
 	switch {
 	case status.Code(err) == codes.Unknown:
-		return &why{Trouble: "the earlier runs cannot be read now"}
+		return &rerunReasons{Trouble: "the earlier runs cannot be read now"}
 	case err != nil:
-		return &why{Trouble: status.Convert(err).Message()}
+		return &rerunReasons{Trouble: status.Convert(err).Message()}
 	case e.Executed == 0:
 		return nil
 	}
-	return &why{Explanation: e}
+	return &rerunReasons{Explanation: e}
 }
 
-// whyRun explains an invocation. It returns nil if no action ran.
-func (w *Window) whyRun(v *visit, r *run) *why {
-	return whyOf(w.explainer.OfRun(v.Context(), r.Run))
+// whyRun explains why the actions of an invocation ran again. It returns nil if no action ran.
+func (w *Window) whyRun(v *visit, r *run) *rerunReasons {
+	return rerunReasonsOf(w.explainer.OfRun(v.Context(), r.Run))
 }
 
-// whyAction explains one action of an invocation. It returns nil if the action came from the cache.
-func (w *Window) whyAction(v *visit, r *run, n *gavelv1.InvocationNote) *why {
-	return whyOf(w.explainer.OfActions(v.Context(), r.Run, []*gavelv1.InvocationNote{n}, explainer.PagePatience))
+// whyAction explains why one action of an invocation ran again. It returns nil if the action's result came from the
+// cache.
+func (w *Window) whyAction(v *visit, r *run, n *gavelv1.InvocationNote) *rerunReasons {
+	return rerunReasonsOf(w.explainer.OfActions(v.Context(), r.Run, []*gavelv1.InvocationNote{n}, explainer.PagePatience))
 }
 
-// fillWhy explains an action of Bazel, or the reader's own build of gavel submit if that has an earlier run.
+// fillWhy adds to a build's page the reasons why the action ran again. It does so for an action of Bazel, and for the
+// user's own build from gavel submit if that has an earlier run.
 func (w *Window) fillWhy(v *visit, p *buildPage) error {
 	if p.Note != nil {
 		p.Rerun = w.whyAction(v, p.Run, p.Note)
@@ -65,7 +68,7 @@ func (w *Window) fillWhy(v *visit, p *buildPage) error {
 	}
 	b, err := w.Farm.Find(v.Context(), build.ID(p.Id))
 	if err == nil && w.explainer.Submitted(v.Context(), b) {
-		if y := whyOf(w.explainer.OfBuild(v.Context(), b, explainer.PagePatience)); y.Trouble != "" || y.Again() {
+		if y := rerunReasonsOf(w.explainer.OfBuild(v.Context(), b, explainer.PagePatience)); y.Trouble != "" || y.Again() {
 			p.Rerun = y
 		}
 	}
@@ -73,12 +76,12 @@ func (w *Window) fillWhy(v *visit, p *buildPage) error {
 }
 
 // Again reports whether some action has an earlier run. y may be nil.
-func (y *why) Again() bool {
+func (y *rerunReasons) Again() bool {
 	return y != nil && slices.ContainsFunc(y.GetCauses(), func(c *gavelv1.Cause) bool { return c.Reason != explain.New })
 }
 
-// Shown returns the first causes.
-func (y *why) Shown() (shown []shownCause) {
+// Shown returns the first few reasons why the actions ran again.
+func (y *rerunReasons) Shown() (shown []shownCause) {
 	for _, c := range y.Causes[:min(len(y.Causes), shownCauses)] {
 		details := explain.Details(y.Explanation, c, shownDetails)
 		for i := range details {
@@ -92,14 +95,14 @@ func (y *why) Shown() (shown []shownCause) {
 // Headline returns the sentence of a cause.
 func (c shownCause) Headline() string { return visible(c.Sentence) }
 
-// Example names an action of a cause.
-func (*why) Example(a *gavelv1.ExplainedAction) string { return clip(explain.Example(a)) }
+// Example returns the name of an action that is shown as an example of a cause.
+func (*rerunReasons) Example(a *gavelv1.ExplainedAction) string { return clip(explain.Example(a)) }
 
-// Unshown counts the other causes.
-func (y *why) Unshown() int { return max(0, len(y.Causes)-shownCauses) + int(y.MoreCauses) }
+// Unshown returns the number of causes that Shown omits.
+func (y *rerunReasons) Unshown() int { return max(0, len(y.Causes)-shownCauses) + int(y.MoreCauses) }
 
-// Own returns how a single action differs from its earlier run, if its causes do not say that.
-func (y *why) Own() (lines []string) {
+// Own returns the differences between a single action and its earlier run that the listed causes do not already state.
+func (y *rerunReasons) Own() (lines []string) {
 	for _, line := range explain.OwnChanges(y.Explanation, shownDetails) {
 		lines = append(lines, visible(line))
 	}
@@ -107,7 +110,7 @@ func (y *why) Own() (lines []string) {
 }
 
 // EarlierPage returns the path of the run with which a single action was compared, or "".
-func (y *why) EarlierPage() string {
+func (y *rerunReasons) EarlierPage() string {
 	switch {
 	case y.EarlierInvocation != "":
 		return "/bazel/" + url.PathEscape(y.EarlierInvocation)

@@ -1,9 +1,9 @@
-// Package window serves the pages on which people watch a farm, beside the transparency log. It never
-// changes the farm. A page calls the same methods of package service as a gRPC client does, as the
-// reader's account, and nothing that a build or a worker wrote reaches a browser as HTML.
+// Package window serves a coordinator's web pages, on which people watch a farm, and the files of the transparency log.
+// It never changes the farm. A page calls the same methods of package service as a gRPC client does, with the account
+// of the user (the reader). Text from a build or a worker never reaches a browser as HTML.
 //
-// A page is a function from a visit to a view, a line in routes.go, and a template in pages/ that
-// defines "main". Templates in parts/ serve all pages. All static/*.css are served as one file.
+// A page consists of a function from a request (a visit) to the page's data (a view), a line in routes.go, and a
+// template in pages/ that defines "main". Templates in parts/ serve all pages. All static/*.css are served as one file.
 package window
 
 import (
@@ -24,19 +24,21 @@ type Config struct {
 	LogDir string // of the transparency log
 	Log    *slog.Logger
 
-	// Files is the transparency log, in place of LogDir. It may be nil.
+	// Files, unless nil, is the transparency log to serve instead of the one in LogDir.
 	Files *tlog.Dir
-	// Certificate is what the server shows in TLS, in DER. If it is nil, the server shows that of Farm.Certificate.
+	// Certificate is the DER certificate that the web server presents in TLS. If it is nil, the server presents
+	// Farm.Certificate.
 	Certificate []byte
 	// Behind returns an error while the node's farm state is too old to be shown. It may be nil.
 	Behind func() error
 	// Made returns at most limit settled builds that made the file with this SHA-256. It may be nil.
 	Made func(ctx context.Context, file [32]byte, limit int) ([]build.ID, error)
-	// Builds searches and counts the builds of the log. If it is nil, a search reads the log and nothing is counted.
+	// Builds is the index that searches and counts the builds in the transparency log. If it is nil, a search reads the log
+	// itself, and no statistics are counted.
 	Builds *buildindex.Index
 }
 
-// Window is the HTTP handler of a coordinator. It is safe for concurrent use.
+// Window is the HTTP handler for a coordinator's web pages. It is safe for concurrent use.
 type Window struct {
 	Config
 	mux router
@@ -47,7 +49,8 @@ type Window struct {
 	explainer                   *explainer.Server
 }
 
-// New makes a window. Paths that belong to no page go to the transparency log.
+// New returns the handler for a coordinator's web pages. Paths that belong to no page are served from the transparency
+// log.
 func New(c Config) *Window {
 	if c.Files == nil {
 		c.Files = tlog.NewDir(c.LogDir, nil)
@@ -60,7 +63,8 @@ func New(c Config) *Window {
 	return w
 }
 
-// contentPolicy allows no inline script and no style attribute, and nothing from another site.
+// contentPolicy is the Content-Security-Policy of the pages. It allows no inline script, no style attribute, and
+// nothing from another site.
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 

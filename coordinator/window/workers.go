@@ -20,7 +20,7 @@ import (
 // workerBuilds is how many builds the page of a worker lists.
 const workerBuilds = 15
 
-// shownWorker is a worker as the farm state has it, and its record in the log.
+// shownWorker combines a worker's current state with its history from the transparency log.
 type shownWorker struct {
 	*gavelv1.Worker
 	Record *buildindex.Worker // nil in a list that does not show it
@@ -30,7 +30,8 @@ type shownWorker struct {
 // Understaked reports whether the worker lacks the stake for a build with default terms.
 func (m shownWorker) Understaked() bool { return m.StakeNeeded > 0 && m.Stake < m.StakeNeeded }
 
-// FailedPart returns the part that has failed on a sick worker, or "" if the worker has not said it.
+// FailedPart returns the part that has failed on a sick worker, such as "disk", or "" if the worker has not reported
+// which.
 func (m shownWorker) FailedPart() string {
 	if m.Sick == sickness.Unknown {
 		return ""
@@ -41,7 +42,7 @@ func (m shownWorker) FailedPart() string {
 // Sickness says why a sick worker takes no work.
 func (m shownWorker) Sickness() string { return sickness.Says(m.Sick) }
 
-// registered returns the workers of the farm state, by name.
+// registered returns the workers that are currently registered with the farm, sorted by name.
 func (w *Window) registered(v *visit) (all []shownWorker, _ error) {
 	answer, err := w.Farm.Workers(v.Context(), &gavelv1.WorkersRequest{})
 	for _, m := range answer.GetWorkers() {
@@ -54,7 +55,7 @@ func (w *Window) registered(v *visit) (all []shownWorker, _ error) {
 	return all, err
 }
 
-// allWorkers returns the registered workers, and then those that have left, the last one first.
+// allWorkers returns the registered workers, followed by the workers that have left, most recent first.
 func (w *Window) allWorkers(v *visit) ([]shownWorker, error) {
 	all, err := w.registered(v)
 	if err != nil {
@@ -76,7 +77,8 @@ func (w *Window) allWorkers(v *visit) ([]shownWorker, error) {
 	return all, err
 }
 
-// findWorker returns the first of allWorkers that has a name, or whose id begins with a text.
+// findWorker returns the first worker whose id begins with text, or else the first whose name is text. It includes
+// workers that have left.
 func (w *Window) findWorker(v *visit, text string) (shownWorker, error) {
 	all, err := w.allWorkers(v)
 	if err != nil {
@@ -107,7 +109,7 @@ func (w *Window) workersPage(v *visit) (*view, error) {
 	return &view{Template: "workers", Title: "Workers", Tab: "Workers", Data: data}, err
 }
 
-// workerPage is one worker.
+// workerPage is the data of one worker's page.
 type workerPage struct {
 	shownWorker
 	Rejections      []rejection
@@ -117,19 +119,19 @@ type workerPage struct {
 	Rates           map[string]escrow.Credits // its standing asks, by rate pool
 }
 
-// rejection is a build that has rejected the worker's result.
+// rejection is a build in which the worker's result was rejected.
 type rejection struct {
 	buildindex.Rejection
 	Title, Origin string
 }
 
-// Unlisted counts the rejections that the index no longer has.
+// Unlisted returns the number of the worker's rejected results that are too old for the index to list.
 func (p *workerPage) Unlisted() uint64 {
 	return p.Record.Convicted + p.Record.Outvoted + p.Record.Refuted - uint64(len(p.Rejections))
 }
 
 func (w *Window) oneWorker(v *visit) (_ *view, err error) {
-	p := &workerPage{Market: w.trades(), Current: w.Builds.Current(v.Context())}
+	p := &workerPage{Market: w.hasPrices(), Current: w.Builds.Current(v.Context())}
 	if p.shownWorker, err = w.findWorker(v, v.PathValue("worker")); err != nil {
 		return nil, err
 	}
@@ -158,9 +160,9 @@ func (w *Window) fillRejections(v *visit, p *workerPage) error {
 		if err != nil {
 			return err
 		}
-		builds = append(builds, w.shown(v, b))
+		builds = append(builds, w.showBuild(v, b))
 	}
-	w.name(v, builds...)
+	w.nameBuilds(v, builds...)
 	for i, r := range p.Record.Rejections {
 		p.Rejections = append(p.Rejections, rejection{r, builds[i].Title(), builds[i].Origin()})
 	}
