@@ -1,21 +1,3 @@
-// Package client lets a Go program build on a Gavel farm. Connect, make an order, run it, and download the outputs:
-//
-//	farm, err := client.Connect(ctx, "farm")                      // a directory or HOST:PORT; "" reads $GAVEL_FARM
-//	order, err := client.NewOrder("src", []string{"make"}, "app") // directory, command, outputs
-//	report, err := farm.Run(ctx, order, client.Watch{})           // submits, waits and retries
-//	id, err := farm.Build(ctx, report.Build)
-//	err = farm.Download(ctx, id, "out")
-//
-// A failed build is not an error: read [Report.ExitStatus]. An error of package [gavel/api/refusal] means that nothing
-// was submitted or changed. Call Close on the farm when you are done. Other common tasks:
-//
-//   - To submit now and wait later, use [Farm.Submit] and [Farm.Wait].
-//   - To check a downloaded output, use [Farm.Verify].
-//   - To check a release without a farm, use [gavel/api/client/release.Check].
-//   - To audit a farm, pass [Farm.TransparencyLog] to [gavel/verify/audit.Run].
-//
-// The file example_itest_test.go has programs that submit and wait, check a release, and audit. The package never
-// prints: messages and progress go to the callbacks Say, Detail and Moving of a [Farm].
 package client
 
 import (

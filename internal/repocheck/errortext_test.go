@@ -16,8 +16,8 @@ import (
 // mayMatchErrorText lists the functions that may decide by an error's words. The only good reasons are a foreign
 // library whose errors have no kind, and a released peer that sends only the text.
 var mayMatchErrorText = map[string]string{
-	"api/leaving.go isUnfit":               "released coordinators send this refusal with the code Unavailable and no detail",
-	"api/client/resubmit.go resultEvicted": "released coordinators refuse an evicted result with the general code CodeRefused",
+	"api/unfit.go isUnfit":                     "released coordinators send this refusal with the code Unavailable and no detail",
+	"api/client/run_resubmit.go resultEvicted": "released coordinators refuse an evicted result with the general code CodeRefused",
 
 	"cmd/gavel/internal/joblogin/joblogin.go loginEnded": "released rules refuse an ended login with the general code CodeNotAllowed",
 

@@ -1,0 +1,98 @@
+// Package client lets a Go program build on a Gavel farm. Connect, make an order, run it, and download the outputs:
+//
+//	farm, err := client.Connect(ctx, "farm")                      // a directory or HOST:PORT; "" reads $GAVEL_FARM
+//	order, err := client.NewOrder("src", []string{"make"}, "app") // directory, command, outputs
+//	report, err := farm.Run(ctx, order, client.Watch{})           // submits, waits and retries
+//	id, err := farm.Build(ctx, report.Build)
+//	err = farm.Download(ctx, id, "out")
+//
+// A failed build is not an error: read [Report.ExitStatus]. An error of package [gavel/api/refusal] means that nothing
+// was submitted or changed. Call Close on the farm when you are done. Other common tasks:
+//
+//   - To submit now and wait later, use [Farm.Submit] and [Farm.Wait].
+//   - To check a downloaded output, use [Farm.Verify].
+//   - To check a release without a farm, use [gavel/api/client/release.Check].
+//   - To audit a farm, pass [Farm.TransparencyLog] to [gavel/verify/audit.Run].
+//
+// The file example_itest_test.go has programs that submit and wait, check a release, and audit. The package never
+// prints: messages and progress go to the callbacks Say, Detail and Moving of a [Farm].
+//
+// # Files
+//
+// A file's name begins with its group. The first groups follow the life of a build:
+//
+//	connect   connect.go                  the Farm type; which farm and which key are used
+//	          connect_address.go          a farm is reached by its address, without its directory
+//	          connect_account.go          which account a key belongs to, and which builds are that account's
+//	          connect_weblogin.go         a login link for a coordinator's web pages
+//	order     order.go                    an Order is checked, gets its terms and its pool, and is submitted
+//	          order_action.go             the action is completed, and its inputs are uploaded
+//	          order_amounts.go            the limits on amounts of credits
+//	          order_estimate.go           the run time that an order declares
+//	          order_imageenv.go           the environment variables that come from the image
+//	          order_lowbalance.go         the terms are lowered if the account has too few credits
+//	          order_packages.go           the packages of lock files are added to the inputs
+//	          order_payforspeed.go        how the requester's offer falls with time (--worth-per-minute)
+//	          order_warmdirs.go           directories that workers keep between builds (--warm)
+//	          order_withheldcommand.go    the command is kept out of the attestations
+//	price     price_quote.go              the estimated cost of an order
+//	          price_bill.go               the itemised cost of a settled build in a rate pool
+//	run       run.go                      Run and Finish: whether a build is tried again
+//	          run_resubmit.go             a refused submission is repeated; the terms of a replacement build
+//	          run_resume.go               whether a later process may reuse an earlier build
+//	          run_wait.go                 waiting for a result, and verifying an output file
+//	          run_waitreasons.go          why a build makes no progress
+//	          run_progress.go             what a build is doing now
+//	report    report.go                   the Report of a build
+//	          report_exitstatus.go        the exit status of gavel
+//	          report_failure.go           how a failed command is explained
+//	          report_logtail.go           the lines of a failed build's log that are shown
+//	          report_signals.go           the names of signals
+//	          report_jvm.go               advice for a JVM that ran out of memory
+//	          report_junit.go             test reports (--report), their counts, and builds that run only once
+//	          report_expecteddigests.go   outputs are compared with published digests (--expect)
+//	          report_guessable.go         results that a validator could guess without building
+//	          report_variation.go         whether a result depends on the environment (--vary)
+//	          report_deadlinks.go         symlinks that point out of a result
+//	download  download.go                 a build's outputs
+//	          download_attestations.go    its attestations and the status list
+//	          download_inputs.go          its action, inputs and image, for a rebuild
+//	          download_sideoutputs.go     its stdout, stderr and other files that are not compared
+//	          download_unwritten.go       the list of the files that a download did not write
+//	compare   compare.go                  how the workers' results differ (gavel diff)
+//	          compare_firstdifference.go  the first differing file and byte, for a report
+//	          compare_manifests.go        the comparison for an account that may not read the files
+//	confirm   confirm.go                  the results that an account has received are checked (gavel confirm)
+//	          confirm_receivedresults.go  which results that check covers
+//	          confirm_receivedbuild.go    the verdicts and results of one such build
+//	          confirm_uploads.go          results that clients uploaded to the cache
+//	          confirm_bazel.go            the check for given runs of Bazel
+//	          confirm_bazelverdicts.go    the verdict on each result that Bazel received; rebuilds if there is none
+//	          confirm_expedite.go         the farm is asked to run deferred validators now
+//	          confirm_judge.go            the findings of package gate are sorted into the report
+//	          confirm_report.go           the Confirmed report, and whether the check passes
+//
+// The other groups serve all builds, or the farm's admin:
+//
+//	builds    builds_find.go              a build is found by a prefix of its id
+//	          builds_list.go              the builds of all accounts
+//	          builds_recent.go            this account's newest builds
+//	          builds_unfinished.go        this account's builds without a verdict
+//	          builds_flaky.go             this account's actions whose results differ
+//	log       log_build.go                a build's log is read and decrypted
+//	          log_key.go                  where the key that decrypts logs is stored
+//	          log_transparency.go         the farm's transparency log is read
+//	images    images.go                   images are uploaded and looked up
+//	workers   workers.go                  the list of workers; a worker is drained or removed
+//	          workers_kinds.go            machine kinds
+//	          workers_suspension.go       a suspended worker is reinstated
+//	invite    invite.go                   invitations, their sponsors and loans; a worker joins
+//	          invite_reusable.go          invitations for many machines, and their revocation
+//	teams     teams.go                    teams, and whether they share uploads and logs
+//	ci        ci_rules.go                 the admin's rules that let CI jobs use the farm
+//	          ci_job.go                   a CI job logs in with its OpenID token
+//
+// Package upload decides which files become inputs, and package deps fetches the packages of lock files. Package access
+// resolves the names of farms and keys, and package farmdir describes a farm's directory. Package project detects how a
+// directory is built, and package release checks a release.
+package client
