@@ -45,7 +45,7 @@ type bidLevel struct {
 	Amount, At  int64
 }
 
-// Many reports whether the bars need two columns.
+// Many reports whether the chart has so many bars that they need two columns.
 func (c *bidChart) Many() bool { return len(c.Bars) > bidsPerColumn }
 
 // PassedOver reports whether any bar is marked "passed over", so that the chart needs a legend for that mark.
@@ -266,8 +266,8 @@ func (a auctioned) payment() string {
 	return fmt.Sprintf(" The winner was paid %s.", paid)
 }
 
-// scale places the bars and levels on one axis, which includes 0. A bid far beyond the maximum price is cut
-// off, because it would make all other bars invisible.
+// scale computes the positions of the bars and reference lines on one axis, which includes 0. It cuts off a bid far
+// beyond the maximum price, because that bid would make all other bars invisible.
 func (c *bidChart) scale(maximum int64) {
 	limit := maximum + maximum/4 + 1
 	if c.Scored { // a bid below 0 adds to a score

@@ -62,7 +62,7 @@ func (e *excerpt) Cause() [][]span {
 	return nil
 }
 
-// SoFar returns the excerpt as if the text ended here.
+// SoFar returns a copy of the excerpt that includes the unfinished last line, as if the text ended here.
 func (e *excerpt) SoFar() *excerpt {
 	whole := *e
 	whole.Lines = slices.Clone(e.Lines)

@@ -44,7 +44,7 @@ func times(n any) string {
 	return "once"
 }
 
-// millis writes a duration for people.
+// millis formats a duration in milliseconds for people.
 func millis(n int64) string {
 	switch {
 	case n < 1000:

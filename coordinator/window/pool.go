@@ -36,7 +36,7 @@ func readPool(v *gavelv1.PoolView, now int64) (*poolMarket, error) {
 // Path returns the address of the pool's page.
 func (p *poolMarket) Path() string { return "/pool/" + url.PathEscape(p.Rules.Name) }
 
-// Name returns the name of an account of the market.
+// Name returns the name of an account that takes part in the pool's market.
 func (p *poolMarket) Name(id build.ID) string { return p.Names[hex.EncodeToString(id[:])] }
 
 // When formats a farm time relative to now.

@@ -7,7 +7,7 @@ import (
 	"gavel/internal/protocol/poolsize"
 )
 
-// shownAbility says whether a pool can build.
+// shownAbility is a pool's status for a page: whether the pool can build now, and why.
 type shownAbility struct{ poolsize.Ability }
 
 func showAbilities(all []*gavelv1.PoolAbility) (shown []shownAbility) {

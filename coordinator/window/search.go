@@ -33,7 +33,7 @@ const (
 // outcomes lists the choices of the search form's outcome filter.
 var outcomes = []overview.Outcome{overview.Passed, overview.Failed, overview.Running, overview.Ended}
 
-// buildsPage is the list of builds, with or without a search.
+// buildsPage is the data of the page that lists builds, with or without a search.
 type buildsPage struct {
 	Form     url.Values // the fields that are not empty
 	Outcomes []overview.Outcome
@@ -49,7 +49,7 @@ type buildsPage struct {
 	OnlyRuns      bool // the reader has gone on with older invocations
 }
 
-// With returns the address of this search with one more field.
+// With returns the URL of the current search, with one more query parameter set.
 func (p *buildsPage) With(name string, value any) string {
 	query := maps.Clone(p.Form)
 	query.Set(name, fmt.Sprint(value))

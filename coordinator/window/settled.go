@@ -16,7 +16,7 @@ const listRows = 50
 // loggedBuild is a settled build as the transparency log records it.
 type loggedBuild struct{ *build.Transcript }
 
-// Name returns the name that a party had when the build settled.
+// Name returns the name that an account had when the build settled.
 func (b loggedBuild) Name(id build.ID) string {
 	if p, ok := b.Party(id); ok && p.Name != "" {
 		return p.Name

@@ -39,7 +39,7 @@ func (m shownWorker) FailedPart() string {
 	return m.Sick
 }
 
-// Sickness says why a sick worker takes no work.
+// Sickness returns a phrase that explains why a worker with a failed part takes no work.
 func (m shownWorker) Sickness() string { return sickness.Says(m.Sick) }
 
 // registered returns the workers that are currently registered with the farm, sorted by name.

@@ -3,7 +3,7 @@ package project
 import "time"
 
 const (
-	// maxTextBytes limits a file that is read whole. Lock files of large Node projects have 5 MB.
+	// maxTextBytes limits the size of a file that is read into memory. Lock files of large Node projects have 5 MB.
 	maxTextBytes = 16 << 20
 	// maxHeadBytes limits how much of a source file is read. It must reach the package clause, which follows the licence
 	// header.

@@ -12,7 +12,7 @@ import (
 	"gavel/sandbox"
 )
 
-// machinePath returns where builds without an image find programs.
+// machinePath returns the search path (PATH) in which builds without an image find programs.
 func machinePath() string { return hostgo.Path(sandbox.SearchPath) }
 
 // flagsOfVersion maps the programs that do not support --version to the arguments that make them print their version.
@@ -25,7 +25,7 @@ type Lacks struct {
 	Has    string // the version that builds would get, if that is too old
 }
 
-// OnMachine returns which tools a build on this machine lacks if it runs without an image.
+// OnMachine returns the project's tools that a build on this machine would lack if it ran without an image.
 func (p *Project) OnMachine(ctx context.Context) (lacking []Lacks) {
 	for _, t := range p.Tools {
 		l := Lacks{Tool: t}

@@ -133,7 +133,7 @@ func (m *makefile) addRule(line string) (now []*rule) {
 	return now
 }
 
-// expand replaces variables by their values, as far as the text shows them.
+// expand replaces make variables in text by their values. It leaves variables with unknown values as written.
 func (m *makefile) expand(text string) string {
 	for range 10 { // values name other variables
 		next := makeUse.ReplaceAllStringFunc(text, func(use string) string {

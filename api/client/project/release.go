@@ -19,7 +19,7 @@ type Release struct {
 
 // Job is one job of a release. It inherits the project's environment variables and limits.
 type Job struct {
-	// Name is BuildJob if the job replaces the one that runs the project's Command.
+	// Name is the job's name. It is BuildJob if the job replaces the job that runs the project's Command.
 	Name    string   `json:"name"`
 	Script  string   `json:"script"` // for sh -e
 	Outputs []string `json:"outputs"`
@@ -68,7 +68,8 @@ func (t *tree) releaseDir(p *Project) string {
 	return t.freeDir(append(names, "gavel-dist")...)
 }
 
-// adviseIgnoring adds a note if git would track what the jobs write. A committed result would be an input of the next release.
+// adviseIgnoring adds a note if git would track the jobs' output directory. The note matters because a committed result
+// would become an input of the next release.
 func (r *Release) adviseIgnoring(t *tree) {
 	if dir, _, _ := strings.Cut(r.Jobs[0].Outputs[0], "/"); t.isCommittable(dir + "/file") {
 		r.Notes = append(r.Notes, "`gavel run` writes the files of a release into "+dir+": add that to .gitignore")

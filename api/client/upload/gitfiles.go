@@ -144,7 +144,7 @@ func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setti
 // unreadable is the placeholder content for a file that cannot be read. It does not parse as a git configuration.
 var unreadable = []byte("?")
 
-// readSmall returns the content of a regular file, or unreadable.
+// readSmall returns the content of a regular file, or the placeholder `unreadable` if the file cannot be read.
 func readSmall(file string) []byte {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return unreadable // opening a pipe would wait

@@ -62,7 +62,7 @@ func (s *selection) undoCheckoutFilters(ctx context.Context, commit string, entr
 	return w, nil
 }
 
-// expandedID matches what Git writes for $Id$ if the attribute ident is set.
+// expandedID matches the text to which git expands $Id$ if the attribute ident is set.
 var expandedID = regexp.MustCompile(`\$Id: [^$\n]*\$`)
 
 // asCommitted undoes the conversions that git applied to a file's content at checkout. It returns nil if no combination

@@ -290,7 +290,7 @@ func (s *selection) ignoreFile(dir string) string {
 	return others[0]
 }
 
-// maxIgnoreBytes limits the size of an ignore file. It is far more than people write.
+// maxIgnoreBytes limits the size of an ignore file. Real files are far smaller.
 const maxIgnoreBytes = 1 << 20
 
 // ReadPatterns reads an ignore file. It returns an error if the file exists but cannot be

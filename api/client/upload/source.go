@@ -20,7 +20,7 @@ import (
 	"gavel/verify/source"
 )
 
-// gitDirectory is the directory in which a checkout has git's own files.
+// gitDirectory is the name of the directory in which a checkout has git's own files.
 const gitDirectory = ".git"
 
 // sourceCommit returns the commit of the action's source, or "" if it has no valid source.

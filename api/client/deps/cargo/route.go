@@ -15,7 +15,7 @@ type route struct {
 	end   source   // the place from which the crates come; its kind is empty if the last name is unknown
 }
 
-// route follows the replacements of a source, as cargo does.
+// route follows the chain of replace-with settings for a source of crates, as cargo does.
 func (s *settings) route(from source) (*route, error) {
 	r := &route{end: from}
 	name, err := s.sourceName(from)

@@ -13,7 +13,7 @@ const (
 	gitExitDelay = time.Second
 	// maxRedirects limits the HTTP redirects of one request. Browsers and curl allow at least this many.
 	maxRedirects = 10
-	// MaxFileBytes limits a downloaded file. The largest wheels have 3 GB.
+	// MaxFileBytes limits the size of a downloaded file. The largest Python wheels have 3 GB.
 	MaxFileBytes = 8 << 30
 	// maxModuleBytes is Go's limit on the size of a module's zip. The other two constants are a zip's overhead: the header
 	// bytes for each file, and the maximum size of its trailer.

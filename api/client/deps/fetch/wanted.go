@@ -10,15 +10,14 @@ const ProjectDir = "project"
 // this machine is not changed.
 func InProject(name string) string { return path.Join("..", ProjectDir, name) }
 
-// Wanted is what the lock files of one tool ask for. The packages beside this one make it, each
-// for its tool, by
+// Wanted lists the files, commits and settings that the lock files of one tool need. Each sibling package
+// builds it for its own tool, with a function of this form:
 //
 //	func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error)
 //
-// dir is the project's directory here, locks are paths of lock files in it, with slashes, and at
-// is the absolute path at which the build sees the directory of this tool's dependencies. The
-// build can write to it. Paths in Wanted are relative to that directory. An error names the lock
-// file and the package.
+// dir is the project's directory on this machine. locks are the slash-separated paths of lock files in dir.
+// at is the absolute path at which the build sees the directory of this tool's dependencies, and the build
+// can write there. Paths in Wanted are relative to that directory. An error names the lock file and the package.
 type Wanted struct {
 	Files   []*File
 	Commits []*Commit

@@ -9,7 +9,7 @@ const (
 	// maxDocumentBytes limits the size of a package's metadata from a registry. Packages with thousands of versions have
 	// about 20 MB.
 	maxDocumentBytes = 128 << 20
-	// maxManifestBytes limits a package.json in a tarball.
+	// maxManifestBytes limits the size of a package.json in a tarball.
 	maxManifestBytes = 16 << 20
 	// maxDepth limits how deep a lock file nests packages. npm itself stays below 100.
 	maxDepth = 1000

@@ -10,7 +10,7 @@ var processors = map[string]string{
 	"amd64": "x64", "386": "ia32", "ppc64le": "ppc64", "mips64le": "mips64el", "mipsle": "mipsel",
 }
 
-// processor returns Node's name for the workers' processor.
+// processor returns Node's name for the workers' CPU architecture.
 func (w *wanted) processor() string { return cmp.Or(processors[w.web.Arch()], w.web.Arch()) }
 
 // installsOn reports whether npm installs this optional package on Linux with the given architecture. Packages for both

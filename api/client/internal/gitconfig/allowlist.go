@@ -33,8 +33,8 @@ var (
 	escaped    = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 )
 
-// withoutCredentials returns a URL without user, password and query. The user git stays, because
-// it is the same for everybody. ok is false if the URL's form is unknown.
+// withoutCredentials returns a URL without its user, password and query. It keeps the user name "git", which is the
+// same for everybody. ok is false if the URL's form is unknown.
 func withoutCredentials(url string) (clean string, ok bool) {
 	if !strings.ContainsAny(url, ":@") {
 		return url, true // a path, or the name of a remote
