@@ -13,7 +13,7 @@ var mapEntry = regexp.MustCompile(`[a-z0-9_./*]+\.go\b`)
 
 // mappedPackages are the core, and the packages whose listing is too long to explain itself.
 var mappedPackages = []string{
-	"raftfsm", "raftfsm/build", "worker", "coordinator/service",
+	"raftfsm", "raftfsm/build", "worker", "api/client", "coordinator/service",
 	"cmd/gavel/access", "cmd/gavel/bazel", "cmd/gavel/builds", "cmd/gavel/ci", "cmd/gavel/cli", "cmd/gavel/cluster",
 	"cmd/gavel/founding", "cmd/gavel/joining", "cmd/gavel/local", "cmd/gavel/market", "cmd/gavel/operate",
 	"cmd/gavel/proof", "cmd/gavel/study", "cmd/gavel/internal/runrelease",
