@@ -45,13 +45,15 @@ type Assurance struct {
 	Withdrawn bool
 	// Warm says that every machine that got the result used a cache from earlier builds.
 	Warm bool
-	// Draw says from whom the validators were drawn.
+	// Draw describes the set of parties from which the validators were drawn.
 	Draw Draw
-	// Count says who vouches for the result. Only a check of the build's evidence sets it.
+	// Count is the number of machines and operators that vouch for the result. It is set only after the build's evidence
+	// has been checked.
 	Count Count
 }
 
-// Narrowed reports whether workers' claims have left too few parties to draw the validators from.
+// Narrowed reports whether the validators were drawn from so few parties that the builder's accomplices had an
+// unacceptable chance of being drawn. See [Draw.Narrowed].
 func (a Assurance) Narrowed() bool { return a.Draw.Narrowed(a.Confirmations) }
 
 // Order is a reader's requirement for how well a result must be checked. The zero value accepts any result with a
@@ -63,11 +65,12 @@ type Order struct {
 	Validators int
 	// Confirmations is how many machines besides the first must have reproduced the result.
 	Confirmations int
-	// Counted is the reader's --validators: how many parties besides the first must be in the result's Count.
+	// Counted is the value of the flag --validators. The result's Count must have at least this many parties besides the
+	// first.
 	Counted int
-	// Succeeded refuses the result of a failed command.
+	// Succeeded requires that the command succeeded.
 	Succeeded bool
-	// Cold refuses a result that was only built warm.
+	// Cold requires that at least one machine got the result without using a cache from earlier builds.
 	Cold bool
 	// Unchosen refuses a result whose validators the builder may have chosen. See [Assurance.Narrowed].
 	Unchosen bool
@@ -78,8 +81,9 @@ type Order struct {
 	Tools []string
 	// TestsOnce says that a test needs no validators. [Order.For] applies it.
 	TestsOnce bool
-	// Fitted says that Validators was chosen to suit the number of workers in Pool. An action that names another pool or a kind of worker
-	// may have fewer workers to draw from, so [Order.For] then requires at most one validator.
+	// Fitted is true if Validators was chosen to suit the number of workers in Pool. An action that names another pool or a
+	// kind of worker may have fewer workers to draw from. For such an action, [Order.For] lowers a fitted requirement to at
+	// most one validator.
 	Fitted bool
 }
 
@@ -97,14 +101,15 @@ func (o Order) For(test bool, pool, kind string) Order {
 	return o
 }
 
-// Strict returns the requirement of --strict, which also applies before a result is shared with another account. The command must have
-// succeeded, a second machine must have got the same files, one of the machines must have built cold, and the draw must have kept its odds.
+// Strict returns the requirement of --strict, which also applies before a result is shared with another account. The
+// command must have succeeded, and a second machine must have got the same files. One of the machines must have built
+// without a cache from earlier builds. The draw of validators must not be narrowed (see [Assurance.Narrowed]).
 func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true, Unchosen: true} }
 
 // Confirmed is like Strict, but the command may have failed. A result that meets this requirement cannot be refuted by another run.
 func Confirmed() Order { return Order{Confirmations: 1, Cold: true, Unchosen: true} }
 
-// Counting returns the requirement of a reader who also demands so many validators.
+// Counting returns a copy of o with Counted set to validators, the value of the flag --validators.
 func (o Order) Counting(validators int) Order {
 	o.Counted = validators
 	return o

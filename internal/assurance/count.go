@@ -20,16 +20,21 @@ type Voucher struct {
 	Revoked bool
 }
 
-// Count says how many parties vouch for a result. The result is right if one of them really ran the command with sound tools. That
-// holds however often the others have tried a forgery, and whichever workers were absent.
+// Count is the number of parties (machines or operators) that vouch for a result. The result is correct if at least one
+// of these parties really ran the command with sound tools. This guarantee does not depend on how often the other
+// parties have tried a forgery, or on which workers were absent.
 type Count struct {
-	// Machines counts the parties, with the builder's. In a pool that draws operators, each operator counts as one machine.
+	// Machines is the number of parties, including the builder's. In a pool that draws operators, each operator counts as
+	// one machine.
 	Machines int `json:"machines"`
-	// Operators counts the operators of those machines.
+	// Operators is the number of operators that run the counted machines.
 	Operators int `json:"operators"`
-	// Hosts counts the computers that those machines report. It is 0 if a machine reports none.
+	// Hosts is the number of distinct computers that the counted machines report. It is 0 if any machine reports no
+	// computer.
 	Hosts int `json:"hosts,omitempty"`
-	// Warm and Revoked count the further parties that got the result, but only in a warm run or with a key that is now revoked.
+	// Warm and Revoked count the parties that got the result but are left out of Machines. Warm counts the parties that got
+	// it only with a cache from earlier builds. Revoked counts the parties that got it only with a key that has since been
+	// revoked.
 	Warm    int `json:"warm,omitempty"`
 	Revoked int `json:"revoked,omitempty"`
 }
@@ -63,10 +68,11 @@ func CountOf(vouchers []Voucher) (c Count) {
 	return c
 }
 
-// Validators returns how many parties vouch besides the first. So many liars cannot have forged the result.
+// Validators returns the number of parties that vouch for the result, minus one. A group of that many dishonest parties
+// is too small to have forged the result.
 func (c Count) Validators() int { return max(0, c.Machines-1) }
 
-// Demand returns an error that wraps ErrTooFew, unless so many parties vouch besides the first.
+// Demand returns an error that wraps ErrTooFew if c.Validators() is less than validators.
 func (c Count) Demand(validators int) error {
 	if c.Validators() >= validators {
 		return nil
@@ -74,7 +80,8 @@ func (c Count) Demand(validators int) error {
 	return lacks(ErrTooFew, ": it has %v, but --validators %d demands %d machines", c, validators, validators+1)
 }
 
-// Weakest returns the count of a file that needs the steps with the counts a and b. A nil count stands for no steps.
+// Weakest combines the counts of two steps into the count of a file that depends on both steps. It takes the lower
+// number of machines and the lower number of operators. If a or b is nil, Weakest returns the other count.
 func Weakest(a, b *Count) *Count {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)

@@ -37,8 +37,9 @@ func Backed(runs []Run) []Run {
 	return slices.DeleteFunc(slices.Clone(runs), func(r Run) bool { return r.Copied })
 }
 
-// WithoutCopies caps a.Validators at a.Confirmations if any run is Copied, because a validator that copied has checked nothing.
-// If no confirmation is left, the verdict Reproduced becomes Unsampled.
+// WithoutCopies corrects a for validators that copied a result's digest instead of building, because they have checked
+// nothing. If any run is Copied, it caps a.Validators at a.Confirmations. If no confirmation is left, the verdict
+// Reproduced becomes Unsampled.
 func (a Assurance) WithoutCopies(runs []Run) Assurance {
 	if !slices.ContainsFunc(runs, func(r Run) bool { return r.Copied }) {
 		return a

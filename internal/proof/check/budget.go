@@ -33,8 +33,8 @@ func (b *budget) spend(entries int) error {
 	return b.err
 }
 
-// misread charges the budget for a failed parse, which may have read a large blob.
-func (b *budget) misread() error { return b.spend(freeEntries / 100) }
+// chargeFailedParse charges the budget for a failed parse, which may have read a large blob.
+func (b *budget) chargeFailedParse() error { return b.spend(freeEntries / 100) }
 
 type counter int
 

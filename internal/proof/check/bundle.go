@@ -25,18 +25,19 @@ type Bundle struct {
 	validators int // the reader's demand
 }
 
-// Given checks a bundle whose files the caller supplies in g, so it reads no directory. An error means that nothing was checked.
+// Given checks a bundle whose files the caller supplies in g. It reads no directory. An error means that nothing was
+// checked.
 func Given(g *dossier.Given) (*Bundle, error) {
 	report, err := g.Check()
 	if err != nil {
 		return nil, err
 	}
 	b := &Bundle{Report: report, validators: g.Validators}
-	if !b.open() {
+	if !b.shouldCheckInputs() {
 		return b, nil
 	}
 	if g.Parts[lineage.GraphFile] == nil {
-		b.unseen(noGraph)
+		b.noteUncheckedSteps(noGraph)
 		return b, nil
 	}
 	raw, err := io.ReadAll(io.NewSectionReader(g.Parts[lineage.GraphFile], 0, lineage.MaxProofBytes+1))
@@ -51,24 +52,27 @@ func Given(g *dossier.Given) (*Bundle, error) {
 			o.StatusLists = [][]byte{list}
 		}
 	}
-	b.followSaved(raw, o)
+	b.checkSavedGraph(raw, o)
 	return b, nil
 }
 
-// open reports whether to go on to the steps that made the inputs. That is so if the bundle has passed and its command succeeded.
-func (b *Bundle) open() bool { return b.Verified() && b.Assurance != nil && !b.Assurance.Failed }
+// shouldCheckInputs reports whether to check the steps that made the build's inputs. It is true if the bundle has passed its check
+// and its command succeeded.
+func (b *Bundle) shouldCheckInputs() bool {
+	return b.Verified() && b.Assurance != nil && !b.Assurance.Failed
+}
 
 func (b *Bundle) file() (sum lineage.Sum) {
 	sum, _ = shortid.Whole(b.SHA256) // the report's digest is always valid
 	return sum
 }
 
-// followSaved decodes a saved graph file, and checks its steps.
-func (b *Bundle) followSaved(raw []byte, o Options) {
+// checkSavedGraph decodes a saved graph file, and checks its steps.
+func (b *Bundle) checkSavedGraph(raw []byte, o Options) {
 	if p, err := lineage.Decode(raw); err != nil {
 		b.unusable(err)
 	} else {
-		b.follow(p, lineage.GraphFile, o)
+		b.checkGraph(p, lineage.GraphFile, o)
 	}
 }
 
@@ -77,9 +81,9 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// follow checks the steps that led to the file. The text `from` tells the reader where the graph came from. Of a policy, only the pinned
-// inputs apply to these steps. An input of unknown origin is a failure only with --strict.
-func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
+// checkGraph checks the steps that led to the file. The text `from` tells the reader where the graph came from. If there is
+// a policy, only its pinned inputs apply to these steps. An input of unknown origin is a failure only with --strict.
+func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {
 		p.File, p.Provenance = b.file(), nil
@@ -88,9 +92,9 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 		o.Cluster = (*dossier.ID)(&cluster) // the bundle's cluster was already checked against the one that the reader named
 	}
 	o.AllowUnexplained, o.shared = true, true
-	q := begin(&p, p.File, o)
+	q := startCheck(&p, p.File, o)
 	if q.unmade {
-		b.withheld("no step in " + from + " made this file")
+		b.noteUnavailableSteps("no step in " + from + " made this file")
 		return
 	}
 	b.Below, b.Graph = q.trace()
@@ -111,14 +115,15 @@ func (b *Bundle) follow(graph *lineage.Proof, from string, o Options) {
 	}
 }
 
-// unseen records why the steps that made the build's inputs were not checked.
-func (b *Bundle) unseen(why string) {
+// noteUncheckedSteps records why the steps that made the build's inputs were not checked.
+func (b *Bundle) noteUncheckedSteps(why string) {
 	b.NotProven = append(b.NotProven, "that no input came from a refuted step: "+why)
 }
 
-// withheld is unseen for steps that exist, or may exist, but that the reader did not get. A demand for a count then fails.
-func (b *Bundle) withheld(why string) {
-	b.unseen(why)
+// noteUnavailableSteps records that the steps which made the build's inputs may exist, but could not be obtained. If the reader has
+// set --validators, it also adds a failure, because these steps cannot be counted.
+func (b *Bundle) noteUnavailableSteps(why string) {
+	b.noteUncheckedSteps(why)
 	if b.validators > 0 {
 		b.Failures = append(b.Failures, "--validators: the steps that made the build's inputs cannot be counted: "+why)
 	}

@@ -40,7 +40,7 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 		}
 	}
 	b := &Bundle{Report: report, validators: r.Validators}
-	if r.Alone || !b.open() {
+	if r.Alone || !b.shouldCheckInputs() {
 		return report, nil
 	}
 	if err := r.checkBelow(ctx, b, today); err != nil {
@@ -78,33 +78,33 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
 		case err != nil && r.Validators > 0:
-			b.withheld(plain(err.Error()))
+			b.noteUnavailableSteps(plain(err.Error()))
 			return nil
 		case err != nil:
 			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+plain(err.Error()))
 		case p == nil:
-			b.withheld(lacking)
+			b.noteUnavailableSteps(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
 			o.lenient = true
 			if err == nil { // a failed step's output counts as unexplained, as it does in a saved graph, which omits such steps
-				b.follow(p, "the farm", o)
+				b.checkGraph(p, "the farm", o)
 			}
 			return err
 		}
 	}
 	switch raw, err := readBeside(filepath.Join(dir, lineage.GraphFile), lineage.MaxProofBytes); {
 	case errors.Is(err, fs.ErrNotExist) && today == nil:
-		b.unseen(noGraph)
+		b.noteUncheckedSteps(noGraph)
 	case errors.Is(err, fs.ErrNotExist):
 	case errors.Is(err, fs.ErrPermission):
-		b.withheld("only its owner may read " + lineage.GraphFile)
+		b.noteUnavailableSteps("only its owner may read " + lineage.GraphFile)
 	case err != nil:
 		b.unusable(err)
 	default:
 		o, err := r.optionsBelow(dir)
 		if err == nil {
-			b.followSaved(raw, o)
+			b.checkSavedGraph(raw, o)
 		}
 		return err
 	}

@@ -72,10 +72,13 @@ func Failed(file lineage.Sum, err error) *Report {
 }
 
 // Proof checks that p shows where the file with this SHA-256 came from.
-func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report { return begin(p, file, o).finish() }
+func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report {
+	return startCheck(p, file, o).finish()
+}
 
-// begin does the first half of a check: it verifies the proof's evidence. Only the second half, finish, needs the checkout.
-func begin(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
+// startCheck performs the first half of a check: it verifies the proof's evidence. Only the second half, inquiry.finish,
+// needs the checkout.
+func startCheck(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	q := newInquiry(p, file, o)
 	if q.proof.File != file {
 		q.report.fail("the proof is for another file, sha256:%x", p.File)
@@ -91,7 +94,7 @@ func (q *inquiry) finish() *Report {
 	}
 	q.describeLog()
 	made := q.graph.contents[identity{sum: q.proof.File}]
-	if err := q.graph.place(q.Checkout); err != nil {
+	if err := q.graph.locateTrees(q.Checkout); err != nil {
 		q.report.fail("%v", err)
 		q.untraceable = true
 		return q.report
@@ -113,7 +116,7 @@ func (q *inquiry) finish() *Report {
 	q.checkLeaves(inputs)
 	q.checkLeftOut(steps, inputs)
 	if q.Policy != nil {
-		q.hold(steps, inputs)
+		q.applyPolicy(steps, inputs)
 	}
 	if r := q.report; q.proof.Release != nil && r.Release == nil {
 		r.InRelease = true
@@ -230,7 +233,7 @@ func (q *inquiry) readInputs() {
 		q.readRecipes()
 		return
 	}
-	if err := q.graph.unfold(q.proof.File).work.err; err != nil {
+	if err := q.graph.loadInputs(q.proof.File).work.err; err != nil {
 		q.report.fail("%v", err)
 		return
 	}
@@ -257,7 +260,7 @@ func (q *inquiry) refuseUnneeded() {
 		b := &q.proof.Builds[i]
 		if q.builds[b.ID] == nil && len(b.Transcript)+len(b.Manifest)+len(b.Ends)+len(b.Provenances) > 0 {
 			q.report.fail("the proof has evidence of build %x, but lacks that build's summary", b.ID[:6])
-		} else if len(b.Ends) > 0 && !endsOf(b) {
+		} else if len(b.Ends) > 0 && !hasGenuineEnds(b) {
 			q.report.fail("the proof's list of exit statuses does not match build %x", b.ID[:6])
 		}
 	}
@@ -266,7 +269,7 @@ func (q *inquiry) refuseUnneeded() {
 	}
 	used := q.graph.usedBlob
 	if r := q.proof.Release; r != nil {
-		q.refuseClaims(r)
+		q.checkReleaseClaims(r)
 		used = q.proof.Needed(q.graph.blobs)
 	}
 	for _, sum := range wire.SortedKeys(q.graph.blobs, wire.Compare32) {
@@ -276,8 +279,8 @@ func (q *inquiry) refuseUnneeded() {
 	}
 }
 
-// refuseClaims adds a failure if a release's proof has an image that no step used, or an unreadable record of a CI job.
-func (q *inquiry) refuseClaims(r *lineage.Release) {
+// checkReleaseClaims adds a failure if a release's proof has an image that no step used, or an unreadable record of a CI job.
+func (q *inquiry) checkReleaseClaims(r *lineage.Release) {
 	ran := map[string]bool{}
 	for _, s := range q.graph.steps {
 		if action, err := lineage.ParseAction(q.graph.blobs[s.action.Digest]); err == nil {
@@ -294,14 +297,14 @@ func (q *inquiry) refuseClaims(r *lineage.Release) {
 	}
 }
 
-// endsOf reports whether b.Ends, a shift's list of exit statuses, is genuine: its SHA-256 must be the digest of the build's first output.
-func endsOf(b *lineage.Build) bool {
+// hasGenuineEnds reports whether b.Ends, a shift's list of exit statuses, is genuine: its SHA-256 must be the digest of the build's first output.
+func hasGenuineEnds(b *lineage.Build) bool {
 	var m build.Manifest
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)
 }
 
-// hold applies the policy to every step, and to the inputs that the build tool wrote or fetched itself.
-func (q *inquiry) hold(steps []*step, inputs []*input) {
+// applyPolicy applies the policy to every step, and to the inputs that the build tool wrote or fetched itself.
+func (q *inquiry) applyPolicy(steps []*step, inputs []*input) {
 	r, p := q.report, q.Policy
 	if !q.Trust.Pinned && !p.NamesFarm() {
 		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
@@ -324,7 +327,7 @@ func (q *inquiry) hold(steps []*step, inputs []*input) {
 	for _, in := range inputs {
 		if sum := in.digest(); (in.class == classTool || in.class == classRunfile) && !p.AllowsToolInput(in.path, sum) && !refused[identity{sum, in.path}] {
 			refused[identity{sum, in.path}] = true
-			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s is not in the list of allowed inputs. %s", quoted(in.path), in.pin())}
+			v := policy.Violation{Rule: "tool_inputs", Why: fmt.Sprintf("the build tool's input %s is not in the list of allowed inputs. %s", quoted(in.path), in.pinHint())}
 			r.Violations = append(r.Violations, Violation{Violation: v, Step: in.by.id()})
 			r.fail("step %s breaks the policy's %s", in.by.name(), v)
 		}

@@ -120,7 +120,7 @@ func TestGitsDirectoryIsOneFailure(t *testing.T) {
 // A build can branch on test -x, and the mode of a source was not compared.
 func TestTheModeOfASourceIsCompared(t *testing.T) {
 	checkout := checkoutOf(files{"hook": "h", "run": "r", "link": "-> run"})
-	checkout.files["run"] = committed{sum: sum("r"), executable: true}
+	checkout.files["run"] = commitFile{sum: sum("r"), executable: true}
 	f := newFarm(t)
 	for i, c := range []struct {
 		in         files

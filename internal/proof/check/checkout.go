@@ -19,7 +19,7 @@ type Checkout struct {
 	Commit string // in hex
 
 	dir   string // the directory that the user gave, relative to the repository's root
-	files map[string]committed
+	files map[string]commitFile
 	paths map[identity][]string
 
 	// read returns the content of a file of the commit, or nil. deriveGit recomputes the minimal .git that gavel adds to an uploaded
@@ -30,14 +30,14 @@ type Checkout struct {
 	jobs      []string                   // caches the text of the commit's gavel.toml files, in lower case
 }
 
-// committed is a file of a commit. If Git converts the file on checkout, `written` is the converted file's digest.
-type committed struct {
+// commitFile is a file of a commit. If Git converts the file on checkout, `written` is the converted file's digest.
+type commitFile struct {
 	sum, written lineage.Sum
 	target       string
 	executable   bool
 }
 
-func newCheckout(commit, dir string, files map[string]committed) *Checkout {
+func newCheckout(commit, dir string, files map[string]commitFile) *Checkout {
 	c := &Checkout{Commit: commit, dir: dir, files: files, paths: make(map[identity][]string, 2*len(files)), ignores: map[string]ignore.Patterns{}}
 	for name, f := range files {
 		for _, id := range []identity{{sum: f.sum}, {sum: f.written}, {target: f.target}} {
@@ -49,9 +49,9 @@ func newCheckout(commit, dir string, files map[string]committed) *Checkout {
 	return c
 }
 
-// fetches reports whether a gavel.toml in the commit lists a download with this digest. The requester's own list of packages
+// listsDownload reports whether a gavel.toml in the commit lists a download with this digest. The requester's own list of packages
 // is not trusted, because a requester could use it to add any file to the sources.
-func (c *Checkout) fetches(sum lineage.Sum) bool {
+func (c *Checkout) listsDownload(sum lineage.Sum) bool {
 	if c.jobs == nil && c.read != nil {
 		c.jobs = []string{}
 		for name := range c.files {
@@ -65,15 +65,16 @@ func (c *Checkout) fetches(sum lineage.Sum) bool {
 	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
-// Has reports whether the commit explains the input f, so that no step needs to. That is so if f matches a file of the commit, whichever
-// subdirectory was uploaded. It is also so for any file in .git, except for a .git/HEAD that does not name this commit.
+// Has reports whether the input f comes from the commit, so that no step has to produce it. It is true if f matches a
+// file of the commit, whichever subdirectory was uploaded. It is also true for any file in .git, except for a .git/HEAD
+// that does not name this commit.
 func (c *Checkout) Has(f lineage.File) bool {
 	name := strings.TrimPrefix(f.Path, attest.SourceDir+"/")
 	if rest, ok := strings.CutPrefix(name, ".git/"); ok {
 		return rest != "HEAD" || f.SHA256 == c.head()
 	}
 	return slices.ContainsFunc(c.paths[identity{f.SHA256, f.Target}], func(own string) bool {
-		_, ok := above(own, name)
+		_, ok := cutPathSuffix(own, name)
 		return ok || generated(name)
 	})
 }
@@ -81,8 +82,9 @@ func (c *Checkout) Has(f lineage.File) bool {
 // head returns the digest of the file HEAD in the .git that gavel adds to an upload.
 func (c *Checkout) head() lineage.Sum { return sha256.Sum256([]byte(c.Commit + "\n")) }
 
-// above reports whether the path `own` ends in the path `name`, and returns the part before it: above("a/b/c", "b/c") gives "a/".
-func above(own, name string) (dir string, ok bool) {
+// cutPathSuffix reports whether the path `own` ends in the path `name`, and returns the part before it. For "a/b/c" and "b/c"
+// it returns "a/".
+func cutPathSuffix(own, name string) (dir string, ok bool) {
 	dir, ok = strings.CutSuffix(own, name)
 	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')
 }
@@ -99,9 +101,9 @@ func (c *Checkout) locate(t *tree) (top, prefix string) {
 			continue
 		}
 		for _, own := range c.paths[in.identity] {
-			if dir, ok := above(own, name); ok {
+			if dir, ok := cutPathSuffix(own, name); ok {
 				votes[choice{"", dir}]++
-			} else if dir, ok := above(name, own); ok && !t.beside && t.workDirs[strings.TrimSuffix(dir, "/")] {
+			} else if dir, ok := cutPathSuffix(name, own); ok && !t.beside && t.workDirs[strings.TrimSuffix(dir, "/")] {
 				votes[choice{dir, ""}]++
 			}
 		}
@@ -125,7 +127,7 @@ func (c *Checkout) compare(name string, id identity) (_ class, executable bool) 
 	case ok && id.target == "" && f.sum == id.sum, ok && id.target != "" && f.target == id.target:
 		return classSource, f.executable // without symlink support, Git writes a link as a file that holds the target path
 	case id.target == "" && (!ok || f.target != ""):
-		if to, leads := c.follow(name); leads {
+		if to, leads := c.resolvePath(name); leads {
 			f, ok = to, true
 		}
 	}
@@ -140,15 +142,15 @@ func (c *Checkout) compare(name string, id identity) (_ class, executable bool) 
 	return classDiffers, false
 }
 
-// follow returns the commit's file at a path, after resolving symbolic links.
-func (c *Checkout) follow(rest string) (committed, bool) {
+// resolvePath returns the commit's file at a path, after resolving symbolic links.
+func (c *Checkout) resolvePath(rest string) (commitFile, bool) {
 	at := ""
 	for links := 0; links <= maxLinks; {
 		name, after, more := strings.Cut(rest, "/")
 		next := path.Join(at, name)
 		switch f, ok := c.files[next]; {
 		case path.IsAbs(f.target):
-			return committed{}, false
+			return commitFile{}, false
 		case f.target != "" && more:
 			rest, links = f.target+"/"+after, links+1
 		case f.target != "":
@@ -159,5 +161,5 @@ func (c *Checkout) follow(rest string) (committed, bool) {
 			at, rest = next, after
 		}
 	}
-	return committed{}, false
+	return commitFile{}, false
 }

@@ -35,8 +35,8 @@ type smallGit struct {
 
 func inGit(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
 
-// derived reports whether an input is a file of gavel's minimal .git, with the same content as the file recomputed from the clone.
-func (in *input) derived() bool {
+// matchesDerivedGit reports whether an input is a file of gavel's minimal .git, with the same content as the file recomputed from the clone.
+func (in *input) matchesDerivedGit() bool {
 	name, ok := in.sourcePath()
 	sum, known := in.tree.git.files[name]
 	return ok && known && in.identity == identity{sum: sum} && !in.executable
@@ -68,8 +68,9 @@ func (t *tree) upload() *upload {
 	return u
 }
 
-// place finds the directory of the commit that each tree's inputs came from. If the inputs have a .git, place recomputes it from the clone.
-func (g *graph) place(c *Checkout) (err error) {
+// locateTrees finds, for each tree, the directory of the commit that its inputs came from. If the inputs include a .git,
+// locateTrees recomputes that .git from the clone.
+func (g *graph) locateTrees(c *Checkout) (err error) {
 	if c == nil {
 		return nil
 	}
@@ -152,7 +153,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 			r.GitLacks = append(r.GitLacks, shown(tag))
 		}
 		r.otherHistory = r.otherHistory || t.git.otherHistory
-		if lacking := c.lacking(t); len(lacking) > 0 {
+		if lacking := c.missingFromUpload(t); len(lacking) > 0 {
 			r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
 				s.name(), plural.Count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
 		}
@@ -161,8 +162,8 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	r.GitLacks = slices.Compact(r.GitLacks)
 }
 
-// lacking returns the quoted paths of the commit's files that are missing from an upload of a whole directory.
-func (c *Checkout) lacking(t *tree) (paths []string) {
+// missingFromUpload returns the quoted paths of the commit's files that are missing from an upload of a whole directory.
+func (c *Checkout) missingFromUpload(t *tree) (paths []string) {
 	u := t.upload()
 	if u == nil {
 		return nil

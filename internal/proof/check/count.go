@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// demandCount applies --validators. No machine vouches for an unexplained input, so such an input fails the demand too.
+// demandCount adds a failure for each step that has fewer validators than --validators demands. An input of unknown
+// origin fails too, because no machine vouches for it.
 func (q *inquiry) demandCount() {
 	r := q.report
 	if q.Validators == 0 {
@@ -39,8 +40,8 @@ func (r *Report) Counted() string {
 	return fmt.Sprintf("%v in the weakest step", r.Count)
 }
 
-// outvoted returns the names of all workers that got another result in some step, or "".
-func (r *Report) outvoted() string {
+// dissenterNames returns the comma-separated names of all workers that got a different result in some step, or "".
+func (r *Report) dissenterNames() string {
 	var names []string
 	for i := range r.Steps {
 		names = append(names, r.Steps[i].Dissenters...)

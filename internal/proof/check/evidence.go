@@ -53,7 +53,7 @@ type binder struct {
 // was checked, and the step's fault if there is one.
 func (b *binder) bind(s *step) error {
 	if len(s.action.Refuted) > 0 {
-		return b.blame(s)
+		return b.markRefuted(s)
 	}
 	t := b.build.Transcript
 	if err := b.ran(s, &t.Build); err != nil {
@@ -85,15 +85,15 @@ func (b *binder) bind(s *step) error {
 func dissenters(t *build.Transcript, row int) (names []string) {
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]
-		if name := nameOf(t, a.Worker); a.State == build.AttemptOpened && !gave(&t.Build, a, row) && !slices.Contains(names, name) {
+		if name := nameOf(t, a.Worker); a.State == build.AttemptOpened && !gotDeliveredResult(&t.Build, a, row) && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// gave reports whether attempt a got the result that was delivered. In a shift, only the given row must match.
-func gave(b *build.Build, a *build.Attempt, row int) bool {
+// gotDeliveredResult reports whether attempt a got the result that was delivered. In a shift, only the given row must match.
+func gotDeliveredResult(b *build.Build, a *build.Attempt, row int) bool {
 	rows := b.DeliveredRows()
 	return b.Has(a) || row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
 }
@@ -127,12 +127,12 @@ func (b *binder) readWhole(record *build.Build) (err error) {
 	if missing := new(lineage.MissingError); errors.As(err, &missing) {
 		err = fmt.Errorf("its shift is too old: under version %d of the farm's rules, a proof needs the shift's list of actions, and this proof lacks it. Build the file again", record.Rules)
 	}
-	b.unread = cmp.Or(b.graph.work.misread(), err)
+	b.unread = cmp.Or(b.graph.work.chargeFailedParse(), err)
 	return b.unread
 }
 
-// blame marks a refuted step as faulty. It names the worker that produced the result, if a commitment or a signature proves who it was.
-func (b *binder) blame(s *step) error {
+// markRefuted marks a refuted step as faulty. It names the worker that produced the result, if a commitment or a signature proves who it was.
+func (b *binder) markRefuted(s *step) error {
 	s.fault = "the farm refuted this result, and the proof does not show which worker produced it"
 	if b.build == nil {
 		return nil

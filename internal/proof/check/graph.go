@@ -59,7 +59,7 @@ type identity struct {
 	target string
 }
 
-// content is the node of a file or link that at least one step has produced.
+// content is the graph node for a file or link that at least one step has produced.
 type content struct {
 	node
 	producers []*step
@@ -112,8 +112,8 @@ func newGraph(p *lineage.Proof) *graph {
 	return g
 }
 
-// unfold reads the inputs of all steps that the file depends on.
-func (g *graph) unfold(file lineage.Sum) *graph {
+// loadInputs reads the inputs of all steps that the file depends on.
+func (g *graph) loadInputs(file lineage.Sum) *graph {
 	g.places, g.listings = map[place]*node{}, map[lineage.Sum]*lineage.Directory{}
 	defer func() { g.places, g.listings = nil, nil }()
 	queue := []*content{g.contents[identity{sum: file}]}
@@ -189,7 +189,7 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 		return nil
 	}
 	if s.recipe, err = g.blobs.Recipe(s.action.Digest); err != nil {
-		return cmp.Or(g.work.misread(), err)
+		return cmp.Or(g.work.chargeFailedParse(), err)
 	}
 	r := s.recipe
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
@@ -254,7 +254,7 @@ func (g *graph) directory(at place, depth int, found *[]*content) (*node, error)
 	if d == nil {
 		var err error
 		if d, err = g.blobs.Directory(lineage.Digest{SHA256: at.sum}); err != nil {
-			return nil, cmp.Or(g.work.misread(), err)
+			return nil, cmp.Or(g.work.chargeFailedParse(), err)
 		}
 		g.listings[at.sum], g.usedBlob[at.sum] = d, true
 	}
@@ -317,7 +317,7 @@ func Narrow(p *lineage.Proof, file lineage.Sum) *lineage.Proof {
 	if p.File != file {
 		out.Provenance = nil
 	}
-	g := newGraph(p).unfold(file)
+	g := newGraph(p).loadInputs(file)
 	if g.work.err != nil { // keep all builds, so that checking the proof reports the error
 		out.Builds = p.Builds
 		return &out

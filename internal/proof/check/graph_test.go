@@ -24,8 +24,8 @@ func follow(tasks []task, file string, checkout *Checkout) (steps []int, classes
 		})
 	}
 	p.Blobs = slices.Collect(maps.Values(blobs))
-	g := newGraph(p).unfold(sum(file))
-	must(0, g.place(checkout))
+	g := newGraph(p).loadInputs(sum(file))
+	must(0, g.locateTrees(checkout))
 	for _, s := range g.steps {
 		if s.result.ExitCode != 0 {
 			s.fault = "failed"
@@ -177,7 +177,7 @@ func TestTheClassesOfLeaves(t *testing.T) {
 		"ws/a.c": "a", "ws/b.c": "b", "ws/inc/h.h": "h", "ws/link.h": "-> inc/h.h", "ws/linked": "-> inc", "ws/loop": "-> loop",
 		"ws/full": "full", "ws/external/own": "own", "old/b.c": "old b", "ws/text": "1\n",
 	})
-	checkout.files["ws/text"] = committed{sum: sum("1\n"), written: sum("1\r\n")}
+	checkout.files["ws/text"] = commitFile{sum: sum("1\n"), written: sum("1\r\n")}
 	const bin = "bazel-out/k8-fastbuild/bin/"
 	for _, c := range []struct {
 		path, content string

@@ -43,18 +43,18 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 			list = &r.Empty
 		case in.class == classTool:
 			list = &r.ToolInputs
-			if !pinned && !q.answered && q.Checkout != nil && in.foreign() {
-				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pin()))
+			if !pinned && !q.answered && q.Checkout != nil && in.fromExternalRepository() {
+				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pinHint()))
 			}
 		case pinned:
 			list = &r.Pinned
 		case in.class == classRunfile, q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
 			q.lenient && in.class == classFaulty && !in.made.contradicted():
-			r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in)))
+			r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in)))
 		case in.class == classUnexplained && !in.tree.bazel && inGit(in.path):
 			history = append(history, in)
 		default:
-			r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.fault(in))
+			r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in))
 			if in.class == classFaulty {
 				r.countFailed(in.made)
 			}
@@ -77,8 +77,8 @@ func (q *inquiry) pinned(in *input) bool {
 	return byPath || pinned && in.class != classDiffers
 }
 
-// pin returns a hint that shows the policy entry which would allow the input.
-func (in *input) pin() string {
+// pinHint returns a hint that shows the policy entry which would allow the input.
+func (in *input) pinHint() string {
 	entry := fmt.Sprintf("sha256:%x", in.digest())
 	if quoted(in.path) == `"`+in.path+`"` && in.path == strings.TrimSpace(in.path) { // the path needs no JSON escapes
 		entry = in.path + " " + entry
@@ -91,8 +91,8 @@ func (c *content) contradicted() bool {
 	return slices.ContainsFunc(c.producers, func(s *step) bool { return len(s.action.Refuted) > 0 || s.assurance.Withdrawn })
 }
 
-// fault describes an input's problem, as the end of a sentence that begins with the input's name.
-func (q *inquiry) fault(in *input) string {
+// describeFault describes an input's problem, as the end of a sentence that begins with the input's name.
+func (q *inquiry) describeFault(in *input) string {
 	sum := in.digest()
 	switch {
 	case in.class == classFaulty:
@@ -104,15 +104,15 @@ func (q *inquiry) fault(in *input) string {
 	case in.class == classDiffers:
 		return fmt.Sprintf("differs from the commit %.12s: the build's input has sha256:%x", q.Checkout.Commit, sum)
 	case in.class == classCircular:
-		return fmt.Sprintf("is unexplained: it was made only by steps that themselves need it as an input (a cycle). %s", in.pin())
+		return fmt.Sprintf("is unexplained: it was made only by steps that themselves need it as an input (a cycle). %s", in.pinHint())
 	case q.Checkout == nil && in.class == classRunfile:
-		return fmt.Sprintf("is unexplained: no step made this runfile, so it is a source or was built outside the farm. Compare it with a clone: gavel verify FILE --source CLONE. %s", in.pin())
+		return fmt.Sprintf("is unexplained: no step made this runfile, so it is a source or was built outside the farm. Compare it with a clone: gavel verify FILE --source CLONE. %s", in.pinHint())
 	case q.Checkout != nil && in.tree.packages[in.sum]:
-		return fmt.Sprintf("is unexplained: the build fetched it, and no %s of the commit names its digest. %s", jobsName, in.pin())
+		return fmt.Sprintf("is unexplained: the build fetched it, and no %s of the commit names its digest. %s", jobsName, in.pinHint())
 	case q.Checkout != nil:
-		return fmt.Sprintf("is unexplained: no step made it, and the commit does not have it. %s", in.pin())
+		return fmt.Sprintf("is unexplained: no step made it, and the commit does not have it. %s", in.pinHint())
 	}
-	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm. %s", in.pin())
+	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm. %s", in.pinHint())
 }
 
 func cameFrom(c *content) string {

@@ -52,8 +52,8 @@ func (q *inquiry) jobSource() string {
 	return ""
 }
 
-// said describes the CI job for the report's "from" line.
-func (j *Job) said(commit string) string {
+// describe describes the CI job for the report's "from" line.
+func (j *Job) describe(commit string) string {
 	text := "requested by " + j.String()
 	if j.Cached {
 		text = "taken from the cache by " + j.String()

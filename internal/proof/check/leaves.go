@@ -29,7 +29,7 @@ const (
 )
 
 // resolve classifies every input, and returns the steps and the inputs that the file depends on. Each step comes after
-// the steps that made its inputs. checkout may be nil. Call place first.
+// the steps that made its inputs. checkout may be nil. Call locateTrees first.
 func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, inputs []*input) {
 	for _, c := range g.contents {
 		for _, s := range c.producers {
@@ -77,26 +77,27 @@ func (in *input) classify(checkout *Checkout) class {
 		return c
 	}
 	switch {
-	case in.derived():
+	case in.matchesDerivedGit():
 		return classGit
 	case in.tree.packages[in.sum] && strings.HasPrefix(in.path, attest.DependenciesDir+"/"):
 		return classPackage
 	case in.made == nil:
-		return in.unmade(checkout)
+		return in.classifyAsLeaf(checkout)
 	case len(in.made.needs) == 0:
 		return classFaulty
 	}
 	return classMade
 }
 
-// unmade classifies an input as if no step had made it. The caller has found that it matches no file of the commit.
-func (in *input) unmade(checkout *Checkout) class {
+// classifyAsLeaf classifies an input as if no step had made it. The caller has already found that the input matches no file of
+// the commit.
+func (in *input) classifyAsLeaf(checkout *Checkout) class {
 	switch {
 	case in.compare(checkout) == classDiffers:
 		return classDiffers
 	case in.sum == lineage.EmptySum:
 		return classEmpty
-	case checkout != nil && in.tree.beside && in.tree.packages[in.sum] && checkout.fetches(in.sum):
+	case checkout != nil && in.tree.beside && in.tree.packages[in.sum] && checkout.listsDownload(in.sum):
 		return classPackage
 	case in.fromTool(checkout != nil):
 		return classTool
@@ -116,7 +117,7 @@ func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 	for _, in := range waiting {
 		if len(in.made.needs) < len(in.made.producers) {
 			faulty = append(faulty, in)
-		} else if in.unmade(checkout) < classDiffers {
+		} else if in.classifyAsLeaf(checkout) < classDiffers {
 			harmless = append(harmless, in)
 		}
 	}
@@ -128,7 +129,7 @@ func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 		return faulty
 	case len(harmless) > 0:
 		for _, in := range harmless {
-			in.class = in.unmade(checkout)
+			in.class = in.classifyAsLeaf(checkout)
 		}
 		return harmless
 	}
@@ -185,8 +186,8 @@ func (in *input) compare(checkout *Checkout) class {
 // bazelsOwn are the repositories that come with Bazel, or that Bazel generates to describe the machine.
 var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
 
-// foreign reports whether an input is, or links to, a file of an external Bazel repository that is not in bazelsOwn.
-func (in *input) foreign() bool {
+// fromExternalRepository reports whether an input is, or links to, a file of an external Bazel repository that is not in bazelsOwn.
+func (in *input) fromExternalRepository() bool {
 	name, ok := repositoryOf(in.path)
 	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, runfilesDir)) {
 		return false
@@ -211,7 +212,8 @@ func repositoryOf(path string) (name string, ok bool) {
 	return name, ok
 }
 
-// fromTool reports whether an input is at a path where a build tool puts files that it writes or fetches. compared is true with a checkout.
+// fromTool reports whether an input is at a path where a build tool puts the files that it writes or fetches. compared
+// is true if the inputs are being compared with a checkout.
 func (in *input) fromTool(compared bool) bool {
 	switch {
 	case in.tree.beside:

@@ -46,7 +46,8 @@ type Report struct {
 	// Steps are the steps that the file depends on. Each step comes after the steps that made its inputs.
 	Steps   []Step `json:"steps"`
 	Weakest *Step  `json:"weakest,omitempty"`
-	// Count says who vouches for the weakest step. It is nil if there are no steps.
+	// Count is the number of machines and operators that vouch for the least verified step. It is nil if there are no
+	// steps.
 	Count *assurance.Count `json:"count,omitempty"`
 	// Lacks says why the file does not pass --strict, such as a step that was not reproduced or an unexplained input.
 	Lacks string `json:"lacks,omitempty"`
@@ -98,7 +99,7 @@ type Step struct {
 	AccountID     string `json:"account_id"`
 	Worker        string `json:"worker"`
 	Confirmations int    `json:"confirmations"`
-	// Count says who vouches for the result.
+	// Count is the number of machines and operators that vouch for the step's result.
 	Count assurance.Count `json:"count"`
 	// Machines is how many machines got the result, as a policy counts them: those on one host count once. Dissenters got a different result.
 	Machines   int      `json:"machines"`

@@ -56,9 +56,9 @@ func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := make(map[string]committed, len(c.Files))
+	files := make(map[string]commitFile, len(c.Files))
 	for name, f := range c.Files {
-		files[name] = committed{f.SHA256, f.Written, f.Target, f.Executable}
+		files[name] = commitFile{f.SHA256, f.Written, f.Target, f.Executable}
 	}
 	top, err := filepath.EvalSymlinks(dir) // resolve links first, or the ".." below could lead to the wrong directory
 	if err != nil {
@@ -132,7 +132,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
-	q := begin(p, d.Artifact, o) // check the evidence while git reads the commit
+	q := startCheck(p, d.Artifact, o) // check the evidence while git reads the commit
 	if err := <-opened; err != nil {
 		return nil, err
 	}

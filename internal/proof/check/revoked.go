@@ -26,7 +26,7 @@ func (q *inquiry) weighRevoked() {
 			a := &t.Build.Attempts[i]
 			worker, known := t.Party(a.Worker)
 			counted := func(p policy.Party) bool { return p.Domain == a.Domain }
-			if !known || !gave(&t.Build, a, s.Row) || !slices.ContainsFunc(s.evidence.Agreed, counted) {
+			if !known || !gotDeliveredResult(&t.Build, a, s.Row) || !slices.ContainsFunc(s.evidence.Agreed, counted) {
 				continue
 			}
 			k := q.farm.Revocation(worker.Key)

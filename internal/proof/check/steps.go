@@ -57,7 +57,7 @@ func (s *step) outvoted(t *build.Transcript) (names []string) {
 	}
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]
-		differs := a.State == build.AttemptOpened && !a.Opening.Summary.Status.ResourceLimit() && !gave(&t.Build, a, row)
+		differs := a.State == build.AttemptOpened && !a.Opening.Summary.Status.ResourceLimit() && !gotDeliveredResult(&t.Build, a, row)
 		if name := nameOf(t, a.Worker); differs && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

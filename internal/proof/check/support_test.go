@@ -40,12 +40,12 @@ func buildOf(p *lineage.Proof, id build.ID) *lineage.Build {
 const commit = "1111111111111111111111111111111111111111"
 
 func checkoutOf(in files) *Checkout {
-	all := map[string]committed{}
+	all := map[string]commitFile{}
 	for path, content := range in {
 		target, link := strings.CutPrefix(content, "-> ")
-		all[path] = (committed{sum: sum(content)})
+		all[path] = (commitFile{sum: sum(content)})
 		if link {
-			all[path] = committed{sum: sum(target), target: target}
+			all[path] = commitFile{sum: sum(target), target: target}
 		}
 	}
 	return newCheckout(commit, "", all)

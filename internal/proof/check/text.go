@@ -38,7 +38,7 @@ func (r *Report) Brief(name string) string {
 		b.WriteString(r.releaseLines())
 	} else if r.Weakest != nil {
 		fmt.Fprintf(&b, "count: %s\nfrom: %s\nsteps: %s\n", r.Counted(), plain(r.origin()), plain(r.work()))
-		if names := r.outvoted(); names != "" {
+		if names := r.dissenterNames(); names != "" {
 			b.WriteString("dissent: " + plain(names) + " got another result\n")
 		}
 		fmt.Fprintf(&b, "command: %s\nlog: %s\nfarm: %s\n", r.last.briefCommand(), r.logged(), plain(r.trusted()))
@@ -119,7 +119,7 @@ func (r *Report) origin() string {
 		parts = append(parts, plural.Count(n, "input")+" UNEXPLAINED")
 	}
 	if r.Job != nil {
-		parts = append(parts, r.Job.said(r.Commit))
+		parts = append(parts, r.Job.describe(r.Commit))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -52,7 +52,7 @@ type Node struct {
 
 // Trace is like Proof, but also returns the graph. The graph is nil if the evidence is bad or is about another file.
 func Trace(p *lineage.Proof, file lineage.Sum, o Options) (*Report, *Graph) {
-	return begin(p, file, o).trace()
+	return startCheck(p, file, o).trace()
 }
 
 func (q *inquiry) trace() (*Report, *Graph) {

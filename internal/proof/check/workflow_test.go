@@ -37,7 +37,7 @@ func (c *workflowCase) check(t *testing.T) *Report {
 	}
 	o := f.under(c.rules)
 	o.Tag, o.Checkout = c.tag, checkoutOf(sources)
-	q := begin(p, p.File, o)
+	q := startCheck(p, p.File, o)
 	if c.job != nil && !c.job.Cached { // this farm has no CI jobs
 		q.builds[last.Build].Transcript.Build.Job = c.job.Digest()
 	}
