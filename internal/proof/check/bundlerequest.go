@@ -78,10 +78,10 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
 		case err != nil && r.Validators > 0:
-			b.noteUnavailableSteps(plain(err.Error()))
+			b.noteUnavailableSteps(quoteIfUnprintable(err.Error()))
 			return nil
 		case err != nil:
-			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+plain(err.Error()))
+			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+quoteIfUnprintable(err.Error()))
 		case p == nil:
 			b.noteUnavailableSteps(lacking)
 		default:

@@ -121,14 +121,14 @@ func (q *inquiry) finish() *Report {
 	if r := q.report; q.proof.Release != nil && r.Release == nil {
 		r.InRelease = true
 		if !r.Farm.Named { // without a named farm, anybody could have made this proof, for any repository
-			r.lack("not checked as a release", "nothing outside the proof confirms which farm and which commands made the file")
+			r.addStrictFailure("not checked as a release", "nothing outside the proof confirms which farm and which commands made the file")
 		}
 	}
 	if q.Strict {
 		q.demandStrict()
 	}
 	q.demandCount()
-	q.remark()
+	q.listNotProven()
 	return q.report
 }
 
@@ -141,7 +141,7 @@ func (q *inquiry) demandStrict() {
 	for _, lacks := range r.alsoLacks {
 		r.fail("--strict: %s", lacks)
 	}
-	if !r.Farm.Named && q.Policy == nil { // with a policy, q.hold reports this failure
+	if !r.Farm.Named && q.Policy == nil { // with a policy, q.applyPolicy reports this failure
 		r.fail("--strict: %v", q.Trust.NotNamed())
 	}
 }
@@ -180,7 +180,7 @@ func (q *inquiry) openFarm() {
 // checkEvidence verifies the builds, checks each step against its build, reads the steps' inputs, and refuses records that the file does
 // not need. It stops at the first stage that fails, so it never expands input directories that the farm has not signed.
 func (q *inquiry) checkEvidence() {
-	q.inTurn(q.openBuilds, q.bindSteps, q.weighRevoked, q.needMaker, q.readInputs, q.refuseUnneeded)
+	q.inTurn(q.openBuilds, q.bindSteps, q.checkRevokedKeys, q.needMaker, q.readInputs, q.refuseUnneeded)
 }
 
 func (q *inquiry) inTurn(checks ...func()) {

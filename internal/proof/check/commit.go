@@ -155,7 +155,7 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 		r.otherHistory = r.otherHistory || t.git.otherHistory
 		if lacking := c.missingFromUpload(t); len(lacking) > 0 {
 			r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
-				s.name(), plural.Count(len(lacking), "file"), c.Commit, few(lacking, ", "), ignoreName)
+				s.name(), plural.Count(len(lacking), "file"), c.Commit, joinFirstFew(lacking, ", "), ignoreName)
 		}
 	}
 	slices.Sort(r.GitLacks)

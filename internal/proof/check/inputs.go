@@ -44,13 +44,13 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		case in.class == classTool:
 			list = &r.ToolInputs
 			if !pinned && !q.answered && q.Checkout != nil && in.fromExternalRepository() {
-				r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pinHint()))
+				r.addStrictFailure("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pinHint()))
 			}
 		case pinned:
 			list = &r.Pinned
 		case in.class == classRunfile, q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
 			q.lenient && in.class == classFaulty && !in.made.contradicted():
-			r.lack("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in)))
+			r.addStrictFailure("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in)))
 		case in.class == classUnexplained && !in.tree.bazel && inGit(in.path):
 			history = append(history, in)
 		default:
@@ -127,7 +127,7 @@ func cameFrom(c *content) string {
 			each = append(each, fmt.Sprintf("step %s: %s", s.name(), s.fault))
 		}
 	}
-	c.faults = "came only from " + few(each, "; and ")
+	c.faults = "came only from " + joinFirstFew(each, "; and ")
 	return c.faults
 }
 

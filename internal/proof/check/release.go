@@ -33,7 +33,8 @@ type Release struct {
 	Renamed bool   `json:"renamed,omitempty"`
 	// Files are the paths of all released files, if the whole folder was checked. Job is then empty.
 	Files []string `json:"files,omitempty"`
-	// Folder is set if the release is verified, but the folder that was checked is not the release.
+	// Folder lists how the checked folder differs from the release. It is set only if the release itself is verified, but
+	// the folder does not match it.
 	Folder *Folder `json:"folder,omitempty"`
 	// Dissent has a sentence for each job in which a worker got another result.
 	Dissent []string `json:"dissent,omitempty"`
@@ -62,7 +63,8 @@ type Folder struct {
 	Foreign []string `json:"foreign,omitempty"` // the release has no such entry
 }
 
-// Partial reports whether a folder fails only because files are missing or foreign.
+// Partial reports whether a release's folder fails its check only because files are missing, or because it has files
+// that do not belong to the release.
 func (r *Report) Partial() bool {
 	if r.Release == nil || r.Release.Folder == nil {
 		return false
@@ -119,7 +121,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 		q.applyPolicy(steps, nil)
 	}
 	q.demandCount()
-	q.remark()
+	q.listNotProven()
 	return r
 }
 
@@ -155,7 +157,7 @@ func (r *Report) MadeBy(id build.ID) {
 func (r *Report) noteDissent(place func(*Step) string) {
 	for i := range r.Steps {
 		if s := &r.Steps[i]; len(s.Dissenters) > 0 {
-			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), plain(strings.Join(s.Dissenters, " and ")), plural.Count(s.Confirmations+1, "worker")))
+			r.Release.Dissent = append(r.Release.Dissent, fmt.Sprintf("in %s, %s got another result, while %s got the accepted result", place(s), quoteIfUnprintable(strings.Join(s.Dissenters, " and ")), plural.Count(s.Confirmations+1, "worker")))
 		}
 	}
 }

@@ -48,14 +48,14 @@ func (r *Report) releaseLines() string {
 	var b strings.Builder
 	add := func(label string, lines ...string) {
 		for _, line := range lines {
-			b.WriteString(label + ": " + plain(line) + "\n")
+			b.WriteString(label + ": " + quoteIfUnprintable(line) + "\n")
 		}
 	}
 	add("count", r.Counted())
 	if f := r.Release.Folder; f != nil {
-		add("changed", names(f.Changed)...)
-		add("missing", names(f.Missing)...)
-		add("foreign", names(f.Foreign)...)
+		add("changed", pathsLine(f.Changed)...)
+		add("missing", pathsLine(f.Missing)...)
+		add("foreign", pathsLine(f.Foreign)...)
 	}
 	add("from", r.origin())
 	for _, a := range r.Release.Addresses {
@@ -78,8 +78,8 @@ func (r *Report) releaseLines() string {
 	return b.String()
 }
 
-// names returns a line with the first of some paths, or no line without paths.
-func names(paths []string) []string {
+// pathsLine returns one line that names the first three paths and counts the rest. It returns nil if there are no paths.
+func pathsLine(paths []string) []string {
 	if len(paths) == 0 {
 		return nil
 	}
@@ -87,16 +87,17 @@ func names(paths []string) []string {
 	for _, p := range paths {
 		quoted = append(quoted, shown(p))
 	}
-	return []string{few(quoted, ", ")}
+	return []string{joinFirstFew(quoted, ", ")}
 }
 
-// FewestMachines returns the step that has the fewest machines, as a policy counts them. The report must have steps.
+// FewestMachines returns the step with the lowest Step.Machines. The report must have at least one step.
 func (r *Report) FewestMachines() Step {
 	return slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations) })
 }
 
-// trustedInputs returns a line that names the generated inputs of a workflow's release which no step made, or no line. Only the CI job
-// vouches for them, and a command on its machine may have made them.
+// trustedInputs returns a report line that lists the generated inputs which no step made, or nil if there are none. It
+// applies to a release that a CI workflow built. Only the CI job vouches for such inputs, and a command on the job's
+// machine may have made them.
 func (r *Report) trustedInputs() []string {
 	var paths []string
 	for _, in := range r.ToolInputs {

@@ -101,7 +101,8 @@ type Step struct {
 	Confirmations int    `json:"confirmations"`
 	// Count is the number of machines and operators that vouch for the step's result.
 	Count assurance.Count `json:"count"`
-	// Machines is how many machines got the result, as a policy counts them: those on one host count once. Dissenters got a different result.
+	// Machines is the number of machines that got the result. Machines on the same host count once, as in a policy.
+	// Dissenters names the workers that got a different result.
 	Machines   int      `json:"machines"`
 	Dissenters []string `json:"dissenters,omitempty"`
 	// NoInputs says that the step had no input files, so its outputs came only from its command and its image.
@@ -157,8 +158,8 @@ func (r *Report) fail(format string, args ...any) {
 	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
-// lack records a reason why --strict fails, in a brief form and as a sentence. The headline shows the brief form of the first reason.
-func (r *Report) lack(brief, sentence string) {
+// addStrictFailure records a reason why --strict fails, in a brief form and as a sentence. The headline shows the brief form of the first reason.
+func (r *Report) addStrictFailure(brief, sentence string) {
 	if r.Lacks == "" {
 		r.doubt, r.Lacks = brief, sentence
 	} else {
@@ -217,7 +218,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	weakest := slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Compare(strength(a.Assurance), strength(b.Assurance)) })
 	r.Weakest, r.last = &weakest, &r.Steps[slices.Index(steps, last)]
 	if err := weakest.Assurance.Meets(assurance.Strict()); err != nil {
-		r.lack(weakest.checked(), fmt.Sprintf("step %s: %v. To rebuild such steps, run gavel confirm FILE", weakest.name, err))
+		r.addStrictFailure(weakest.checked(), fmt.Sprintf("step %s: %v. To rebuild such steps, run gavel confirm FILE", weakest.name, err))
 	}
 }
 
@@ -248,8 +249,8 @@ func (q *inquiry) describeLog() {
 	}
 }
 
-// remark adds to Report.NotProven the facts that the proof does not show.
-func (q *inquiry) remark() {
+// listNotProven adds to Report.NotProven the facts that the proof does not show.
+func (q *inquiry) listNotProven() {
 	r := q.report
 	say := func(applies bool, sentence string) {
 		if applies {
@@ -261,7 +262,7 @@ func (q *inquiry) remark() {
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can itself write any bytes to the output")
 	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
 	say(len(r.Git) > 0, "that your clone's tags really come from the project: a build can take its version from them")
-	say(len(r.GitLacks) > 0, "that git describe gave the same version in the build as in your clone: the build's .git lacks your clone's tags "+few(r.GitLacks, ", "))
+	say(len(r.GitLacks) > 0, "that git describe gave the same version in the build as in your clone: the build's .git lacks your clone's tags "+joinFirstFew(r.GitLacks, ", "))
 	say(r.otherHistory, "that git describe counted the same commits in the build as in your clone: the build's .git and your clone have different parts of the history")
 	say(len(r.Pinned) > 0, "the contents of the inputs that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
@@ -270,7 +271,7 @@ func (q *inquiry) remark() {
 	say(r.OwnTools, "which tools built the file: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster id with the id that you know for that farm")
 	say(true, "that no step was withdrawn and no key revoked after the date of the status list: give a recent one with --status")
-	say(r.Farm.Recovery != "", "that the farm lost no record, such as a result's withdrawal, when it was recovered: "+r.accepts()+" recovery "+r.Farm.Recovery)
+	say(r.Farm.Recovery != "", "that the farm lost no record, such as a result's withdrawal, when it was recovered: "+r.whoAccepts()+" recovery "+r.Farm.Recovery)
 	say(r.byRecipe(), "that the farm is honest: to check without the farm, run gavel rebuild, which builds the release on your machine")
 	say(r.byRecipe(), "that the commit, its packages and its image are harmless: review them")
 	say(!r.byRecipe(), "that the parties are independent of each other: only the farm says who owns the workers")

@@ -12,9 +12,9 @@ import (
 // later. The report names the worker, and leaves it out of the count. A release is checked more strictly, because a key may have been stolen long before its
 // revocation. A release fails if the builder's key is revoked, and a validator with a revoked key does not count.
 
-// weighRevoked adds a note for each worker that got a step's result and whose key was revoked. In a release, such a worker
+// checkRevokedKeys adds a note for each worker that got a step's result and whose key was revoked. In a release, such a worker
 // no longer counts as confirming the result.
-func (q *inquiry) weighRevoked() {
+func (q *inquiry) checkRevokedKeys() {
 	said := map[string]bool{}
 	q.report.farm = q.farm
 	for _, s := range q.graph.steps {

@@ -10,18 +10,20 @@ import (
 // A program's runfiles are sources, outputs of the farm and outputs of local commands, and their paths do not tell which. So a runfile
 // must equal a source, a step's output or a pin, as any other input must.
 
-// runfilesDir ends the name of a program's directory of runfiles.
+// runfilesDir is the suffix of the directory in which Bazel puts a program's runfiles.
 const runfilesDir = ".runfiles/"
 
-// splitRunfile returns the name of a runfile's repository, and the runfile's path in that repository. A manifest has no such path.
+// splitRunfile splits a runfile's path into the name of its repository and its path in that repository. For one of
+// Bazel's manifest files, the second result is empty.
 func splitRunfile(input string) (repository, name string) {
 	_, inRunfiles, _ := strings.Cut(input, runfilesDir)
 	repository, name, _ = strings.Cut(inRunfiles, "/")
 	return repository, name
 }
 
-// runfileOfTool reports whether a runfile is one of Bazel's manifests, or a file of another repository. The main repository may have
-// any name, except those of Bazel's own repositories and those with the marks that Bazel gives to modules.
+// runfileOfTool reports whether a runfile is one of Bazel's manifests, or belongs to an external repository. A
+// repository counts as external if it comes with Bazel, or if its name contains "~" or "+", as the names of Bazel's
+// modules do. Any other name may be the main repository's.
 func runfileOfTool(input string) bool {
 	repository, name := splitRunfile(input)
 	if name == "" {
@@ -30,8 +32,9 @@ func runfileOfTool(input string) bool {
 	return strings.HasPrefix(name, lineage.External) || slices.Contains(bazelsOwn, repository) || strings.ContainsAny(repository, "~+")
 }
 
-// findRunfileSources explains the runfiles that equal a trusted file of another repository. Without a commit to compare with, it also
-// takes a runfile for a source if the reader's workspace has that file.
+// findRunfileSources reclassifies runfiles that no step made. A runfile counts as an input of the build tool if the
+// same file also appears as such an input under external/. If there is no commit to compare with, a runfile counts as a
+// source if the reader's workspace contains the same file.
 func (q *inquiry) findRunfileSources(inputs []*input) {
 	type runfile struct {
 		identity

@@ -42,9 +42,9 @@ func (s *step) checked(b *dossier.Build) lineage.Checked {
 	return lineage.Checked{Assurance: is, Result: s.result, Verdict: record.Verdict.String(), Once: record.Terms.SamplePPM == 0, Runs: s.runs(b), Outvoted: s.outvoted(b.Transcript)}
 }
 
-// outvoted names the workers whose result other workers have overruled. After a dispute that is any worker with another result in the
-// step's build, also in another row of a shift, because that row's action may have been built again alone. A run that hit a limit of
-// time or memory claims no result, and so overrules none.
+// outvoted returns the names of the workers whose result was overruled by other workers. After a dispute, it includes
+// workers that differ only in another row of the same shift, because that row's action may have been rebuilt on its
+// own. A run that hit a time or memory limit claims no result, so it overrules nobody.
 func (s *step) outvoted(t *build.Transcript) (names []string) {
 	row := s.Row
 	if s.result.Status.ResourceLimit() {

@@ -37,14 +37,14 @@ func (r *Report) Brief(name string) string {
 	if r.Weakest != nil && r.Release != nil {
 		b.WriteString(r.releaseLines())
 	} else if r.Weakest != nil {
-		fmt.Fprintf(&b, "count: %s\nfrom: %s\nsteps: %s\n", r.Counted(), plain(r.origin()), plain(r.work()))
+		fmt.Fprintf(&b, "count: %s\nfrom: %s\nsteps: %s\n", r.Counted(), quoteIfUnprintable(r.origin()), quoteIfUnprintable(r.work()))
 		if names := r.dissenterNames(); names != "" {
-			b.WriteString("dissent: " + plain(names) + " got another result\n")
+			b.WriteString("dissent: " + quoteIfUnprintable(names) + " got another result\n")
 		}
-		fmt.Fprintf(&b, "command: %s\nlog: %s\nfarm: %s\n", r.last.briefCommand(), r.logged(), plain(r.trusted()))
+		fmt.Fprintf(&b, "command: %s\nlog: %s\nfarm: %s\n", r.last.briefCommand(), r.logged(), quoteIfUnprintable(r.trusted()))
 	}
 	if len(r.Revoked) > 0 && r.Verified() {
-		b.WriteString("note: " + plain(few(r.Revoked, "; ")) + "\n")
+		b.WriteString("note: " + quoteIfUnprintable(joinFirstFew(r.Revoked, "; ")) + "\n")
 	}
 	if r.InRelease && r.Verified() {
 		b.WriteString("note: " + AsRelease + "\n")
@@ -57,7 +57,8 @@ func (r *Report) Brief(name string) string {
 	return b.String()
 }
 
-// countSources says how many sources there are. Without a commit to compare with, the files of a .git are among them.
+// countSources returns a phrase with the number of source files. Files of a .git directory, which count as sources if
+// there is no commit to compare with, get a separate number.
 func (r *Report) countSources() string {
 	ofGit := 0
 	for _, source := range r.Sources {
@@ -92,7 +93,7 @@ func (r *Report) origin() string {
 	}
 	switch {
 	case len(r.GitLacks) > 0:
-		parts = append(parts, "a .git without your clone's tags "+few(r.GitLacks, ", "))
+		parts = append(parts, "a .git without your clone's tags "+joinFirstFew(r.GitLacks, ", "))
 	case r.otherHistory:
 		parts = append(parts, "a .git with another part of the history than your clone has")
 	case len(r.Git) > 0:
@@ -148,7 +149,7 @@ func (r *Report) work() string {
 		line += fmt.Sprintf(", and %d more are as weak", weak-1)
 	}
 	if len(inputless) > 0 {
-		line += "; without inputs: " + few(inputless, ", ")
+		line += "; without inputs: " + joinFirstFew(inputless, ", ")
 	}
 	return line
 }
@@ -168,7 +169,7 @@ func (r *Report) accounts() string {
 	if len(names) == 1 {
 		return "the account " + names[0]
 	}
-	return "the accounts " + few(names, " and ")
+	return "the accounts " + joinFirstFew(names, " and ")
 }
 
 func (s *Step) account() string { return fmt.Sprintf("%s (%.12s)", quoted(s.Account), s.AccountID) }
@@ -176,11 +177,11 @@ func (s *Step) account() string { return fmt.Sprintf("%s (%.12s)", quoted(s.Acco
 func (s *Step) command() string {
 	var words []string
 	if s.Directory != "" {
-		words = append(words, "cd", word(s.Directory), "&&")
+		words = append(words, "cd", quoteArgument(s.Directory), "&&")
 	}
 	for _, v := range s.Environment {
 		name, value, _ := strings.Cut(v, "=")
-		words = append(words, word(name)+"="+word(value))
+		words = append(words, quoteArgument(name)+"="+quoteArgument(value))
 	}
 	return strings.Join(append(words, CommandLine(s.Arguments)), " ")
 }
@@ -189,7 +190,7 @@ func (s *Step) command() string {
 func CommandLine(arguments []string) string {
 	words := make([]string, len(arguments))
 	for i, argument := range arguments {
-		words[i] = word(argument)
+		words[i] = quoteArgument(argument)
 	}
 	return strings.Join(words, " ")
 }
@@ -202,12 +203,12 @@ func (s *Step) briefCommand() string {
 	return fmt.Sprintf("too long for this line (%s and %s); -v shows it", plural.Count(len(s.Arguments), "word"), plural.Count(len(s.Environment), "variable"))
 }
 
-// word quotes an argument if it is empty or contains a space or a quote. It never shortens the argument.
-func word(text string) string {
+// quoteArgument quotes an argument if it is empty or contains a space or a quote. It never shortens the argument.
+func quoteArgument(text string) string {
 	if text == "" || strings.ContainsAny(text, ` "`) {
 		return strconv.Quote(text)
 	}
-	return plain(text)
+	return quoteIfUnprintable(text)
 }
 
 func (s *Step) checked() string {
@@ -217,15 +218,16 @@ func (s *Step) checked() string {
 	case s.Assurance.Warm:
 		return "only built warm"
 	case s.Assurance.Verdict == assurance.Reproduced && s.Assurance.Narrowed():
-		return "checked after a narrowed draw" + s.among()
+		return "checked after a narrowed draw" + s.drawnAmong()
 	case strength(s.Assurance) == 0:
 		return "not confirmed"
 	}
-	return assurance.ReproducedBy(s.Confirmations) + s.among()
+	return assurance.ReproducedBy(s.Confirmations) + s.drawnAmong()
 }
 
-// among says from how many parties the step's machines came, unless they came from the whole pool.
-func (s *Step) among() string {
+// drawnAmong returns a phrase such as " among 3 of 8 parties", which says from how many parties the step's machines were
+// drawn. It returns "" if they were drawn from the whole pool.
+func (s *Step) drawnAmong() string {
 	d := s.Assurance.Draw
 	if d.Others+1 >= d.Parties {
 		return ""
@@ -245,8 +247,8 @@ func (r *Report) logged() string {
 	return line + "; withdrawals are known up to " + l.StatusAt.Format(time.RFC3339)
 }
 
-// accepts returns "the commit accepts" or "you accept", for a message about the farm's recovery.
-func (r *Report) accepts() string {
+// whoAccepts returns "the commit accepts" or "you accept", for a message about the farm's recovery.
+func (r *Report) whoAccepts() string {
 	if r.Release != nil && slices.Contains(r.Release.Recoveries, r.Farm.Recovery) {
 		return "the commit accepts"
 	}
@@ -260,7 +262,7 @@ func (r *Report) trusted() string {
 		line += " (SIMULATED on one machine)"
 	}
 	if f.Recovery != "" {
-		line += fmt.Sprintf(" (RECOVERED: %s recovery %.12s, which kept the log up to %s)", r.accepts(), f.Recovery, f.KeptUntil.Format(time.RFC3339))
+		line += fmt.Sprintf(" (RECOVERED: %s recovery %.12s, which kept the log up to %s)", r.whoAccepts(), f.Recovery, f.KeptUntil.Format(time.RFC3339))
 	}
 	if r.Release != nil && r.Release.FarmByCommit {
 		return fmt.Sprintf("%s, cluster %.12s, which the commit names", line, f.Cluster)
@@ -299,14 +301,14 @@ func (r *Report) String() string {
 func (s *Step) describe(ofRelease bool) string {
 	checked := s.checked()
 	if ofRelease && strength(s.Assurance) > 0 {
-		checked = "confirmed by " + plural.Count(s.Confirmations, "other worker") + s.among()
+		checked = "confirmed by " + plural.Count(s.Confirmations, "other worker") + s.drawnAmong()
 	}
 	line := fmt.Sprintf("%s by %s for %s, %s", s.name, quoted(s.Worker), s.account(), checked)
 	if s.NoInputs {
 		line += ", without inputs"
 	}
 	if len(s.Dissenters) > 0 {
-		line += ", against " + few(s.Dissenters, " and ")
+		line += ", against " + joinFirstFew(s.Dissenters, " and ")
 	}
 	return line + ": " + s.command()
 }
@@ -316,12 +318,12 @@ func section[T any](b *strings.Builder, title string, items []T, line func(T) st
 		b.WriteString(title + ":\n")
 	}
 	for _, item := range items {
-		b.WriteString("  - " + plain(line(item)) + "\n")
+		b.WriteString("  - " + quoteIfUnprintable(line(item)) + "\n")
 	}
 }
 
-// few joins the first three items, and says how many more there are.
-func few(items []string, between string) string {
+// joinFirstFew joins the first three items, and says how many more there are.
+func joinFirstFew(items []string, between string) string {
 	if more := len(items) - 3; more > 0 {
 		return strings.Join(items[:3], between) + between + strconv.Itoa(more) + " more"
 	}
@@ -335,16 +337,16 @@ func quoted(text string) string {
 	return strconv.Quote(text)
 }
 
-// shown quotes untrusted text only if it is long or could control a terminal.
+// shown returns untrusted text for printing. The text is quoted only if it is long or could control a terminal.
 func shown(text string) string {
 	if len(text) > maxShownBytes {
 		return quoted(text)
 	}
-	return plain(text)
+	return quoteIfUnprintable(text)
 }
 
-// plain quotes a line if it has characters that could control a terminal or start a new line.
-func plain(line string) string {
+// quoteIfUnprintable quotes a line if it has characters that could control a terminal or start a new line.
+func quoteIfUnprintable(line string) string {
 	if utf8.ValidString(line) && !strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return line
 	}

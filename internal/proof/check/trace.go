@@ -64,7 +64,7 @@ func (q *inquiry) trace() (*Report, *Graph) {
 	if q.untraceable {
 		return q.report, nil
 	}
-	t := &tracer{inquiry: q, numbers: map[*step]int{}, below: map[*node]reach{}}
+	t := &tracer{inquiry: q, numbers: map[*step]int{}, below: map[*node]inputOrigins{}}
 	t.makers(q.graph.contents[identity{sum: file}], file, "")
 	tops := len(t.steps)
 	for i := 0; i < len(t.steps); i++ {
@@ -88,11 +88,12 @@ type tracer struct {
 	Graph
 	steps   []*step // steps[i] is the step of Nodes[i]
 	numbers map[*step]int
-	below   map[*node]reach // caches the results of collectBelow
+	below   map[*node]inputOrigins // caches the results of collectBelow
 }
 
-// reach describes the inputs in a directory, or a single input: the indexes of the steps that made them, and how many no step made.
-type reach struct {
+// inputOrigins summarises where the inputs in a directory, or a single input, came from. It has the indexes of the steps that
+// made them, and the number of inputs that no step made.
+type inputOrigins struct {
 	steps  []int
 	leaves int
 }
@@ -113,7 +114,7 @@ func (t *tracer) makers(c *content, sum lineage.Sum, target string) (numbers []i
 
 // collectBelow returns the steps that made the inputs at or below n, and counts the other inputs. lineage.MaxDepth
 // limits the recursion.
-func (t *tracer) collectBelow(n *node) reach {
+func (t *tracer) collectBelow(n *node) inputOrigins {
 	r, seen := t.below[n]
 	switch in := n.input; {
 	case seen:
@@ -135,7 +136,7 @@ func (t *tracer) collectBelow(n *node) reach {
 }
 
 func (t *tracer) node(s *step, made identity) Node {
-	n := Node{Build: s.id()[:2*len(s.Build)], Row: s.Row, Why: plain(s.fault), Reproduced: s.assurance.Confirmations}
+	n := Node{Build: s.id()[:2*len(s.Build)], Row: s.Row, Why: quoteIfUnprintable(s.fault), Reproduced: s.assurance.Confirmations}
 	at := slices.IndexFunc(s.result.Outputs, func(o build.Output) bool { return identity{o.Digest, o.Target} == made })
 	n.Output = shown(s.result.Outputs[at].Path)
 	if s.recipe != nil {

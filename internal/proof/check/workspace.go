@@ -14,8 +14,8 @@ import (
 // workspaceMarks are the files by which Bazel knows the top of a workspace.
 var workspaceMarks = []string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "WORKSPACE"}
 
-// inWorkspace reports whether the Bazel workspace around the working directory has a source file with this path and digest.
-// A link that leaves the workspace, as bazel-bin does, leads to no source.
+// inWorkspace reports whether the Bazel workspace that contains the working directory has a source file with this path
+// and digest. Files reached through a link that leaves the workspace, such as bazel-bin, do not count.
 func inWorkspace(name string, sum lineage.Sum) bool {
 	root, err := os.OpenRoot(findWorkspace())
 	if err != nil {

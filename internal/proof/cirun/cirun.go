@@ -1,6 +1,6 @@
-// Package cirun is the record of what a CI job's token proved: repository, commit, ref, workflow and run. It
-// checks no token and stores nothing. The public log has only a record's digest, and the salt keeps its readers
-// from guessing the rest.
+// Package cirun defines the record of the facts that a CI job's token proved: repository, commit, ref, workflow and
+// run. The package checks no token and stores nothing. The public log contains only a record's digest. Each record has
+// a salt, so that readers of the log cannot guess its content.
 package cirun
 
 import (
@@ -19,26 +19,27 @@ import (
 )
 
 const (
-	// maxTextBytes bounds a claim. A workflow's has a host, a repository, a path and a ref.
+	// maxTextBytes limits the length of one claim of a token. It leaves room for the workflow claim, which contains a host,
+	// a repository, a path and a ref.
 	maxTextBytes = 400
-	// Size is the length of every record, because the store finds a blob by digest and size, and the log has
-	// only the digest. The longest claims that a rule can accept fit.
+	// Size is the length in bytes of every stored record. The length is fixed because the store looks up a blob by digest
+	// and size, and the log contains only the digest. It is large enough for the longest claims that a CI rule can accept.
 	Size = 4096
 )
 
-// Run is one CI job. Its claims are facts about the job, and say nothing about the files that the job sent. A
-// claim is empty if the token lacked it.
+// Run is the record of one CI job, with the claims from the job's token. The claims describe the job, and say nothing
+// about the files that the job sent. A claim is empty if the token lacked it.
 type Run struct {
 	Salt build.ID `json:"-"`
 
-	// What the farm made of the token.
+	// The fields of this group are derived by the farm from the token.
 	Account  build.ID `json:"-"`
 	Payer    build.ID `json:"-"`
 	Rule     string   `json:"rule"`     // its name
 	Isolated bool     `json:"isolated"` // the job may have run code from outside
 	System   string   `json:"system"`   // build.GitHub or build.GitLab
 
-	// The token's claims.
+	// The fields of this group are the token's claims.
 	Issuer       string `json:"issuer"`
 	IssuedUnix   int64  `json:"issuedAt,string"`
 	Repository   string `json:"repository"`
@@ -57,7 +58,8 @@ func (r *Run) texts() []*string {
 	return []*string{&r.Rule, &r.System, &r.Issuer, &r.Repository, &r.RepositoryID, &r.Commit, &r.Ref, &r.Event, &r.Environment, &r.Workflow, &r.Run, &r.Attempt}
 }
 
-// Fitting returns a claim if a Run can hold all of it, and else "". A part of a claim would be another claim.
+// Fitting returns text if it can be stored as a claim in a Run, and "" if it is too long, is not UTF-8 or contains a
+// NUL byte. It never truncates, because a truncated claim would be a different claim.
 func Fitting(text string) string {
 	if len(text) > maxTextBytes || !utf8.ValidString(text) || strings.Contains(text, "\x00") {
 		return ""
@@ -88,7 +90,8 @@ func (r *Run) Code(c *wire.Coder) {
 	}
 }
 
-// Bytes returns the record as it is stored: the length of its encoding, the encoding, and zeros. It must fit.
+// Bytes returns the record in its stored form: the length of its encoding, the encoding, and zeros as padding. r.Fits
+// must be true.
 func (r *Run) Bytes() []byte {
 	raw, out := wire.Encode(r), make([]byte, Size)
 	binary.BigEndian.PutUint32(out, uint32(len(raw)))
@@ -96,7 +99,7 @@ func (r *Run) Bytes() []byte {
 	return out
 }
 
-// Read reads what Bytes has returned.
+// Read decodes a record in the form that Run.Bytes returns.
 func Read(raw []byte) (*Run, error) {
 	r := new(Run)
 	if len(raw) != Size || wire.Decode(raw[4:4+min(binary.BigEndian.Uint32(raw), Size-4)], r) != nil || !r.Fits() || !bytes.Equal(r.Bytes(), raw) {
@@ -105,10 +108,11 @@ func Read(raw []byte) (*Run, error) {
 	return r, nil
 }
 
-// Digest is the SHA-256 of Bytes. The job's builds have it as build.Build.Job.
+// Digest returns the SHA-256 of r.Bytes. The job's builds store this digest in build.Build.Job.
 func (r *Run) Digest() build.ID { return sha256.Sum256(r.Bytes()) }
 
-// RepositoryURL returns where the repository's pages are. The token does not have it, so it follows from the issuer.
+// RepositoryURL returns the web address of the job's repository. The token does not contain this address, so it is
+// derived from the token's issuer.
 func (r *Run) RepositoryURL() string {
 	server := r.Issuer
 	if u, err := url.Parse(r.Issuer); err == nil && r.System == build.GitHub {
@@ -121,7 +125,7 @@ func (r *Run) RepositoryURL() string {
 	return server + "/" + r.Repository
 }
 
-// URL returns the page of the run, or "" if the token named none.
+// URL returns the web address of the CI run, or "" if the token named no run.
 func (r *Run) URL() string {
 	switch {
 	case r.Run == "":
@@ -134,8 +138,9 @@ func (r *Run) URL() string {
 	return r.RepositoryURL() + "/actions/runs/" + url.PathEscape(r.Run) + "/attempts/" + url.PathEscape(r.Attempt)
 }
 
-// Released returns an error, as a predicate, unless the job ran a workflow of a repository for a tag at a commit.
-// repository is a URL, and workflow a path in it.
+// Released returns an error unless the job ran the given workflow of the repository, for the given tag and commit.
+// repository is a URL, and workflow is a path in that repository. The error's text completes a sentence whose subject
+// is the job.
 func (r *Run) Released(repository, workflow, tag, commit string) error {
 	ref := "refs/tags/" + tag
 	file := r.Repository + "/" + workflow + "@" + ref

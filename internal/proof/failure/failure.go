@@ -1,8 +1,9 @@
-// Package failure gives kinds to the failures of a dossier's report, which are sentences. It never reads a sentence.
-// The kinds stay out of the report's exported names and out of its JSON.
+// Package failure classifies the failures in a dossier's report. A failure is a plain sentence, and this package
+// attaches a Kind to it without parsing the sentence. The kinds appear neither in the report's exported names nor in
+// its JSON.
 package failure
 
-// Kind is a failure that does not mean changed evidence in every case.
+// Kind classifies a failure that does not necessarily mean that the evidence was tampered with.
 type Kind int
 
 const (
@@ -12,14 +13,14 @@ const (
 	UnknownOwner       // a key of the transcript signed the bundle, but nothing vouches for the transcript
 )
 
-// Kinds is embedded in a report.
+// Kinds stores the Kind of each marked failure. A report embeds it, so that Mark and KindOf accept the report.
 type Kinds struct{ byFailure map[string]Kind }
 
 func (k *Kinds) kinds() *Kinds { return k }
 
 type report interface{ kinds() *Kinds }
 
-// Mark notes the kind of one of a report's failures.
+// Mark records the kind of one of a report's failures.
 func Mark(r report, failure string, kind Kind) {
 	k := r.kinds()
 	if k.byFailure == nil {

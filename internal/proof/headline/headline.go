@@ -1,5 +1,6 @@
-// Package headline writes the first words of a report on a file that has passed its check. A reader may see nothing else, so these
-// words have the report's gravest caveats. The terminal, a pipe and the browser all take them from here.
+// Package headline produces the first words of the report on a file that has passed its check. A reader may see only
+// these words, so they include the report's most serious caveats. Reports in a terminal, a pipe and the browser all use
+// this package.
 package headline
 
 import (
@@ -19,18 +20,20 @@ const (
 	Empty        = "the file is empty"
 )
 
-// emptySHA256 is the digest that all empty files share, also a download that broke off.
+// emptySHA256 is the digest of every empty file, including a download that broke off before its first byte.
 const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-// Facts are the findings of a check that can limit its answer.
+// Facts are the findings of a check that add caveats to the headline.
 type Facts struct {
 	// Doubt says briefly why the evidence fails --strict, or is empty.
 	Doubt string
-	// Unnamed says that only the evidence itself names its farm. Anybody can start a farm that signs anything.
+	// Unnamed is true if the reader has not said which farm to trust, so only the evidence itself names the farm. Anybody
+	// can start a farm that signs anything.
 	Unnamed bool
 	SHA256  string
 	Count   *assurance.Count
-	// LastStepOnly says that the reader demands a count, and that the evidence lacks the steps that may have made the build's inputs.
+	// LastStepOnly is true if the reader demands a number of validators, but the evidence covers only the last step. The
+	// steps that may have made the build's inputs are missing.
 	LastStepOnly bool
 	// InRelease says that the file belongs to a release, but was not compared with that release's commit.
 	InRelease bool

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ErrDamaged says that a bundle is lost or is not what was written: pack its range again.
+// ErrDamaged means that a bundle is missing or corrupt. To repair it, pack its range of leaves again.
 var ErrDamaged = errors.New("it is damaged")
 
 func damaged(format string, args ...any) error {
@@ -26,13 +26,14 @@ func damaged(format string, args ...any) error {
 // packedDirs are the directories of a log whose files are packed.
 var packedDirs = []string{"epoch", "manifest", "transcript", "vsa"}
 
-// packable reports whether a bundle may have a file of this name.
+// packable reports whether a file with this name may be stored in a bundle.
 func packable(name string) bool {
 	return len(name) <= maxNameBytes && fs.ValidPath(name) && slices.Contains(packedDirs, path.Dir(name))
 }
 
-// A trailer is the length of the index (4 bytes, big-endian), the leaf before which the bundle ends (8),
-// the SHA-256 of the index and these two, and magic.
+// These constants describe the trailer at the end of a bundle. A trailer has four parts: the length of the index (4
+// bytes, big-endian), the number of the first leaf after the bundle (8 bytes), the SHA-256 of the index and these two
+// numbers, and magic.
 const (
 	magic        = "gavel-bundle/v1\n"
 	summedBytes  = 4 + 8
@@ -45,7 +46,8 @@ type trailer struct {
 	sum        [32]byte
 }
 
-// readTrailer reads the trailer of a file of a size. readIndex checks it.
+// readTrailer reads the trailer at the end of a bundle of the given size. The trailer's checksum is verified later, by
+// readIndex.
 func readTrailer(r io.ReaderAt, size int64) (trailer, error) {
 	if size < trailerBytes {
 		return trailer{}, damaged("the file has only %d bytes, but the trailer alone needs %d", size, trailerBytes)
@@ -61,7 +63,8 @@ func readTrailer(r io.ReaderAt, size int64) (trailer, error) {
 	return t, nil
 }
 
-// readAt counts a disk that cannot read as damage, because a new copy mends that too.
+// readAt reads n bytes at an offset. It reports a read error as ErrDamaged, because packing the bundle again repairs
+// that too.
 func readAt(r io.ReaderAt, offset, n int64) ([]byte, error) {
 	raw := make([]byte, n)
 	if got, err := r.ReadAt(raw, offset); got < len(raw) {
@@ -70,16 +73,17 @@ func readAt(r io.ReaderAt, offset, n int64) ([]byte, error) {
 	return raw, nil
 }
 
-// index says what a bundle has. Blocks and files lie one after the other, in this order.
+// index lists the blocks and files of a bundle, in the order in which they are stored.
 type index struct {
 	blocks []block
 
-	// readIndex sets these.
-	places map[string]place
+	// The fields of this group are not stored. readIndex computes them.
+	places map[string]fileLocation
 	bytes  int64 // of all blocks
 }
 
-// block is some files folded and in one frame of zstd, or as they are if that would be no shorter.
+// block is a group of files that are compressed together. The files are passed through fold, and then stored as one
+// zstd frame. They are stored unchanged if compression would save nothing.
 type block struct {
 	stored uint32
 	sum    [32]byte // SHA-256 of the stored bytes
@@ -93,8 +97,8 @@ type file struct {
 	size uint32
 }
 
-// place is where a file is in an unpacked block.
-type place struct {
+// fileLocation is the byte range of a file in an unpacked block.
+type fileLocation struct {
 	block    *block
 	from, to int64
 }
@@ -111,7 +115,7 @@ func (x *index) Code(c *wire.Coder) {
 	})
 }
 
-// tail returns what follows the blocks: the index and its trailer.
+// tail returns the bytes that follow the blocks in a bundle: the encoded index and the trailer.
 func (x *index) tail(end uint64) []byte {
 	raw := wire.Encode(x)
 	raw = binary.BigEndian.AppendUint32(raw, uint32(len(raw)))
@@ -129,7 +133,7 @@ func (x *index) names() (all []string) {
 	return all
 }
 
-// readIndex reads the index before a trailer, and checks all limits.
+// readIndex reads the index that precedes a bundle's trailer, and checks it against all limits.
 func readIndex(r io.ReaderAt, size int64, t trailer) (*index, error) {
 	raw, err := readAt(r, size-trailerBytes-t.indexBytes, t.indexBytes+summedBytes)
 	if err != nil {
@@ -138,7 +142,7 @@ func readIndex(r io.ReaderAt, size int64, t trailer) (*index, error) {
 	if sha256.Sum256(raw) != t.sum {
 		return nil, damaged("its index has a wrong checksum")
 	}
-	x := &index{places: map[string]place{}}
+	x := &index{places: map[string]fileLocation{}}
 	if err := wire.Decode(raw[:t.indexBytes], x); err != nil {
 		return nil, damaged("its index cannot be decoded: %v", err)
 	}
@@ -148,7 +152,7 @@ func readIndex(r io.ReaderAt, size int64, t trailer) (*index, error) {
 			if _, twice := x.places[f.name]; twice || !packable(f.name) || len(x.places) == maxFiles {
 				return nil, damaged("its index has the invalid or repeated name %q", f.name)
 			}
-			x.places[f.name] = place{b, b.plain, b.plain + int64(f.size)}
+			x.places[f.name] = fileLocation{b, b.plain, b.plain + int64(f.size)}
 			b.plain += int64(f.size)
 		}
 		if stored := int64(b.stored); b.plain < stored || b.plain > min(maxFileBytes, maxRatio*stored) || b.plain > blockBytes && len(b.files) > 1 {
@@ -160,7 +164,7 @@ func readIndex(r io.ReaderAt, size int64, t trailer) (*index, error) {
 	return x, nil
 }
 
-// unpack checks the stored bytes of a block and returns its files, one after the other.
+// unpack verifies the stored bytes of a block, and returns the contents of its files, concatenated.
 func (b *block) unpack(stored []byte) ([]byte, error) {
 	if sha256.Sum256(stored) != b.sum {
 		return nil, damaged("the block at offset %d has a wrong checksum", b.offset)
@@ -185,7 +189,7 @@ func (b *block) unpack(stored []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// writer writes one bundle, and has one block in memory.
+// writer writes one bundle. It buffers only the current block in memory.
 type writer struct {
 	to      io.Writer
 	encoder *zstd.Encoder
@@ -200,7 +204,8 @@ func newWriter(to io.Writer) (*writer, error) {
 	return &writer{to: to, encoder: e, has: map[string]bool{}}, err
 }
 
-// add adds a file, unless the bundle has its name already: several builds may have one manifest.
+// add adds a file to the bundle, unless a file of that name was already added. Duplicates occur because several builds
+// may share a manifest.
 func (w *writer) add(name string, content []byte) error {
 	switch {
 	case w.has[name]:
@@ -236,7 +241,7 @@ func (w *writer) flush() error {
 	return err
 }
 
-// finish completes a bundle that ends before a leaf.
+// finish writes the last block, the index and the trailer. end is the number of the first leaf after the bundle.
 func (w *writer) finish(end uint64) error {
 	if err := w.flush(); err != nil {
 		return err

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// cache keeps the few values that were used last, by checksum. The library that the rest of Gavel uses for this is
-// not among those that gavel-verify may import.
+// cache is a small LRU cache whose keys are checksums. The rest of Gavel uses a library for such caches, but
+// gavel-verify may not import that library.
 type cache[V any] struct {
 	most int
 

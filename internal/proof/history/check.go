@@ -11,16 +11,16 @@ import (
 	"slices"
 )
 
-// Check reads every block of the bundle of range n, also from the bucket. The error wraps ErrDamaged if the
-// range must be packed again. pace may be nil. It is told the size of each block, and ends the check by
+// Check verifies every block of the bundle of range n, including blocks in the bucket. The error wraps ErrDamaged if
+// the range must be packed again. pace, unless nil, is called with the size of each block, and stops the check by
 // returning false.
 func (d *Dir) Check(ctx context.Context, n uint64, pace func(bytes int64) bool) error {
 	b, err := d.open(n, false)
 	if err != nil {
-		return about(n, err)
+		return wrapBundleError(n, err)
 	}
 	defer b.close()
-	return about(n, d.check(ctx, b, pace))
+	return wrapBundleError(n, d.check(ctx, b, pace))
 }
 
 func (d *Dir) check(ctx context.Context, b *bundle, pace func(int64) bool) error {
@@ -35,8 +35,8 @@ func (d *Dir) check(ctx context.Context, b *bundle, pace func(int64) bool) error
 	return nil
 }
 
-// MendNames writes the names of each folder again if they are damaged or missing, and returns their paths.
-// A folder with a damaged bundle waits until that is packed again.
+// MendNames rebuilds each folder's names file (its index of file names) if that file is damaged or missing. It returns
+// the paths of the rebuilt files. A folder with a damaged bundle is skipped until that bundle is packed again.
 func (d *Dir) MendNames() (mended []string, err error) {
 	folders, err := d.folders()
 	for _, folder := range folders {
@@ -55,9 +55,11 @@ func (d *Dir) MendNames() (mended []string, err error) {
 	return mended, err
 }
 
-// Unpacked takes the sorted paths of all files and empty directories (with a slash at the end) in a copy of a
-// log, and returns them as they were before packing. A bundle or a file of names stays in the list if any
-// byte of it is wrong, or if one of its files is elsewhere with other content.
+// Unpacked converts the listing of a copy of a log into the listing that the copy would have without packing. paths
+// must be sorted, and contain all files and all empty directories, the latter with a trailing slash.
+//
+// A bundle or names file stays in the result if it is corrupt. A bundle also stays if one of its files exists elsewhere
+// with different content.
 func (d *Dir) Unpacked(ctx context.Context, paths []string) ([]string, error) {
 	folders, err := d.folders()
 	if err != nil || len(folders) == 0 {
@@ -78,11 +80,11 @@ func (d *Dir) Unpacked(ctx context.Context, paths []string) ([]string, error) {
 		for _, n := range ranges {
 			digests, err := d.digests(ctx, n)
 			if err != nil && !errors.Is(err, ErrDamaged) {
-				return nil, about(n, err)
+				return nil, wrapBundleError(n, err)
 			}
 			explained[Path(n)] = err == nil
 			for name, digest := range digests {
-				if other, twice := packed[name]; twice && other != digest || d.hides(name, digest) {
+				if other, twice := packed[name]; twice && other != digest || d.isShadowed(name, digest) {
 					explained[Path(n)] = false
 				}
 				packed[name] = digest
@@ -114,8 +116,9 @@ func (d *Dir) digests(ctx context.Context, n uint64) (map[string][32]byte, error
 	return all, nil
 }
 
-// hides reports whether a file that is not packed has a name, and another SHA-256.
-func (d *Dir) hides(name string, digest [32]byte) bool {
+// isShadowed reports whether an unpacked file with this name exists, and has a different SHA-256 or cannot be read. Such a
+// file would hide the packed one.
+func (d *Dir) isShadowed(name string, digest [32]byte) bool {
 	f, _, err := d.openFile(name)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)

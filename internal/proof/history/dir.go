@@ -27,33 +27,33 @@ func folderPath(folder uint64) string {
 
 func namesPath(folder uint64) string { return folderPath(folder) + "/" + namesFile }
 
-// Path returns where the bundle of range n is in a log's directory.
+// Path returns the path of the bundle of range n, relative to a log's directory.
 func Path(n uint64) string {
 	return fmt.Sprintf("%s/%012d%s", folderPath(n/folderRanges), n*RangeLeaves, bundleSuffix)
 }
 
-// Dir is the bundles of one log. Any number of goroutines and processes may read them, while one
-// goroutine at a time packs, moves and sweeps.
+// Dir gives access to the bundles of one log. Any number of goroutines and processes may read the bundles. Only one
+// goroutine at a time may pack, move or sweep.
 type Dir struct {
 	root   string // the log's directory
 	bucket Bucket // may be nil
 
-	// Both are by checksum, so nothing in them is ever out of date.
+	// Both caches use checksums as keys, so their entries never become stale.
 	indexes cache[*index]
 	blocks  cache[[]byte]
 	last    atomic.Pointer[uint64] // the range of the last read, since most readers go through the log in order
 }
 
-// Open returns the bundles in a log's directory, which need not have any. bucket has those that have
-// moved, and may be nil.
+// Open returns the Dir for a log's directory, which need not contain any bundles. bucket stores the bundles that have
+// been moved off this machine, and may be nil.
 func Open(logDir string, bucket Bucket) *Dir {
 	return &Dir{root: logDir, bucket: bucket, indexes: cache[*index]{most: cachedIndexes}, blocks: cache[[]byte]{most: cachedBlocks}}
 }
 
 func (d *Dir) at(path string) string { return filepath.Join(d.root, filepath.FromSlash(path)) }
 
-// openFile opens a regular file. The log may be a stranger's copy, so it follows no link out of it, and
-// waits for no pipe.
+// openFile opens a regular file in the log's directory. The log may be an untrusted copy, so openFile follows no link
+// that leaves the directory, and does not block on a pipe.
 func (d *Dir) openFile(path string) (*os.File, fs.FileInfo, error) {
 	root, err := os.OpenRoot(d.root)
 	if err != nil {
@@ -76,8 +76,9 @@ func (d *Dir) openFile(path string) (*os.File, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-// list returns the numbers n, in order, for which a directory has path(n). A name begins with n times leaves.
-func (d *Dir) list(dir string, leaves uint64, path func(uint64) string) (all []uint64, err error) {
+// listNumbered returns, in ascending order, each number n for which the directory dir has the entry path(n). An entry is named
+// after its first leaf, which is n times leaves.
+func (d *Dir) listNumbered(dir string, leaves uint64, path func(uint64) string) (all []uint64, err error) {
 	entries, err := os.ReadDir(d.at(dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
@@ -93,11 +94,11 @@ func (d *Dir) list(dir string, leaves uint64, path func(uint64) string) (all []u
 }
 
 func (d *Dir) folders() ([]uint64, error) {
-	return d.list(DirName, folderRanges*RangeLeaves, folderPath)
+	return d.listNumbered(DirName, folderRanges*RangeLeaves, folderPath)
 }
 
 func (d *Dir) ranges(folder uint64) ([]uint64, error) {
-	return d.list(folderPath(folder), RangeLeaves, Path)
+	return d.listNumbered(folderPath(folder), RangeLeaves, Path)
 }
 
 // bundle is an open bundle.
@@ -112,7 +113,8 @@ type bundle struct {
 
 func (b *bundle) close() { _ = b.file.Close() } // it was only read
 
-// open opens the bundle of range n, which must be there. It reads the index from the disk unless cached is set.
+// open opens the bundle of range n. A missing bundle counts as damage. If cached is true, the index may come from the
+// cache instead of the disk.
 func (d *Dir) open(n uint64, cached bool) (_ *bundle, err error) {
 	b := &bundle{n: n}
 	if b.file, b.info, err = d.openFile(Path(n)); errors.Is(err, fs.ErrNotExist) {
@@ -154,8 +156,8 @@ func (d *Dir) Has(n uint64) bool {
 	return err == nil
 }
 
-// End returns the leaf before which the bundle of range n ends. If there is no such bundle, or it does not
-// say, that is the first leaf of the range.
+// End returns the number of the first leaf after the bundle of range n. If the bundle is missing or its trailer is
+// invalid, End returns the first leaf of the range.
 func (d *Dir) End(n uint64) uint64 {
 	first := n * RangeLeaves
 	f, info, err := d.openFile(Path(n))
@@ -190,21 +192,21 @@ func (d *Dir) Read(ctx context.Context, name string) ([]byte, error) {
 				d.last.Store(&n)
 				return content, nil
 			}
-			failed = cmp.Or(failed, about(n, err))
+			failed = cmp.Or(failed, wrapBundleError(n, err))
 		}
 	}
 	return nil, cmp.Or(failed, fs.ErrNotExist)
 }
 
-// about names the bundle in an error, which may be nil.
-func about(n uint64, err error) error {
+// wrapBundleError adds the path of the bundle of range n to err. It returns nil if err is nil.
+func wrapBundleError(n uint64, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("the bundle %s: %w", Path(n), err)
 }
 
-// readIn reads a file from one bundle. It asks the bucket only if download is set.
+// readIn reads a file from one bundle. It downloads from the bucket only if download is true.
 func (d *Dir) readIn(ctx context.Context, n uint64, name string, download bool) (content []byte, found bool, err error) {
 	b, err := d.open(n, true)
 	if err != nil {

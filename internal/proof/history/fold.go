@@ -11,8 +11,9 @@ import (
 // as bytes. So a block is folded before it is compressed: long runs of base64, and then of hex, become the bytes that
 // they stand for. zstd then finds the repetitions.
 
-// spelling is a way to write bytes as text, in which every group of letters stands for other bytes.
-type spelling struct {
+// textEncoding is a binary-to-text encoding, such as hex or base64. Every complete group of its letters decodes to a unique
+// sequence of bytes.
+type textEncoding struct {
 	letter       [256]bool
 	group, least int // letters of a group, and of the shortest run that is folded
 	decode       func(dst, text []byte) ([]byte, error)
@@ -27,14 +28,15 @@ func lettersOf(alphabet string) (is [256]bool) {
 }
 
 var (
-	inBase64 = spelling{
+	inBase64 = textEncoding{
 		lettersOf("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"), 4, 256,
 		base64.StdEncoding.AppendDecode, base64.StdEncoding.AppendEncode,
 	}
-	inHex = spelling{lettersOf("0123456789abcdef"), 2, 32, hex.AppendDecode, hex.AppendEncode}
+	inHex = textEncoding{lettersOf("0123456789abcdef"), 2, 32, hex.AppendDecode, hex.AppendEncode}
 )
 
-// foldSlack bounds how much longer fold makes a block: a run saves more than the two lengths that it adds.
+// foldSlack is the most bytes by which fold can lengthen a block. It is constant because each decoded run saves more
+// bytes than its two length prefixes add.
 const foldSlack = 4 * binary.MaxVarintLen32
 
 func fold(plain []byte) []byte { return inHex.fold(inBase64.fold(plain)) }
@@ -49,8 +51,9 @@ func unfold(folded []byte, size int) ([]byte, bool) {
 	return plain, ok && len(plain) == size
 }
 
-// fold returns parts, each after its length as a uvarint: in turn bytes as they are, and the bytes of a run.
-func (s *spelling) fold(in []byte) []byte {
+// fold shrinks the input by decoding its long runs of encoded text. The result is a sequence of parts, each preceded by
+// its length as a uvarint. The parts alternate between unchanged bytes and the decoded bytes of a run.
+func (s *textEncoding) fold(in []byte) []byte {
 	out, done := make([]byte, 0, len(in)+foldSlack), 0
 	add := func(part []byte) { out = append(binary.AppendUvarint(out, uint64(len(part))), part...) }
 	for from := 0; from < len(in); {
@@ -71,8 +74,8 @@ func (s *spelling) fold(in []byte) []byte {
 	return out
 }
 
-// unfold reverses s.fold, and gives up after most bytes.
-func (s *spelling) unfold(in []byte, most int) ([]byte, bool) {
+// unfold reverses s.fold. It returns false if the input is malformed, or if the output would exceed `most` bytes.
+func (s *textEncoding) unfold(in []byte, most int) ([]byte, bool) {
 	out := make([]byte, 0, most)
 	for run := false; len(in) > 0 && len(out) <= most; run = !run {
 		n, width := binary.Uvarint(in)

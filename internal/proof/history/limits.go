@@ -3,31 +3,33 @@ package history
 import "time"
 
 const (
-	// RangeLeaves is how many leaves of the log share a bundle: some 250 builds, and 2 MB.
+	// RangeLeaves is the number of log leaves whose files share one bundle. That is about 250 builds, or 2 MB.
 	RangeLeaves = 1024
-	// folderRanges is how many bundles share a folder. A search reads a little of each folder, and a new
-	// bundle rewrites the names of its own, at most 7 MB.
+	// folderRanges is the number of bundles in one folder. A search reads a small part of each folder's names file. Adding
+	// a bundle rewrites the names file of its folder, which is at most 7 MB.
 	folderRanges = 256
 
-	// maxFiles bounds the files of a bundle. A leaf brings at most a transcript, a manifest and a summary.
+	// maxFiles limits the number of files in a bundle. Each leaf adds at most a transcript, a manifest and a summary.
 	maxFiles = 3 * RangeLeaves
 	// maxNameBytes and maxFileBytes are the limits of verify/tlog.
 	maxNameBytes = 256
 	maxFileBytes = 128 << 20
-	// maxIndexBytes is enough for maxFiles with a block each.
+	// maxIndexBytes limits the size of a bundle's index. It is enough for maxFiles files, even if each has its own block.
 	maxIndexBytes = 2 << 20
 
-	// blockBytes bounds the files that are compressed together, unless there is only one. An epoch and its
-	// builds repeat each other, but a reader unpacks a whole block for one file, in about a millisecond.
+	// blockBytes limits the total size of the files that are compressed together in one block. A single file may be larger.
+	// Larger blocks compress better, because an epoch and its builds contain the same data. But a reader must unpack a
+	// whole block to get one file, which takes about a millisecond.
 	blockBytes = 1 << 20
-	// maxRatio bounds how much a block grows when it is unpacked, so a small bundle cannot keep a reader
-	// busy. Real blocks grow threefold. One that would grow more is stored as it is.
+	// maxRatio limits the compression ratio of a block, so that a small bundle cannot keep a reader busy. Real blocks have
+	// a ratio of about 3. A block that would exceed the limit is stored uncompressed.
 	maxRatio = 200
 
-	// cachedBlocks and cachedIndexes keep what readers of neighbouring files need: some 20 MB.
+	// cachedBlocks and cachedIndexes are the sizes of the caches, which speed up reading neighbouring files. The caches
+	// take about 20 MB.
 	cachedBlocks  = 16
 	cachedIndexes = 16
-	// maxShardBytes bounds one shard of a folder's names, at ten times its share.
+	// maxShardBytes limits one shard of a folder's names file to ten times its expected size.
 	maxShardBytes = 10 * folderRanges * maxFiles * nameBytes / shards
 
 	// readTimeout bounds the download of one block, and uploadTimeout the upload of one bundle.

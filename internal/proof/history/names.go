@@ -13,9 +13,10 @@ import (
 	"slices"
 )
 
-// A folder's file of names has shards+1 offsets (4 bytes each, big-endian), and between them the shards. The first
-// byte of a name's SHA-256 picks its shard. A shard has sorted records, and then their CRC-32, which begins with
-// the shard's number. So a search reads and checks some kilobytes, however many files the folder has.
+// These constants describe a folder's names file, which maps file names to bundles. The file has shards+1 offsets (4
+// bytes each, big-endian), which delimit the shards. The first byte of a name's SHA-256 selects its shard. A shard
+// consists of sorted records, followed by a CRC-32 over the shard's number and the records. So a search reads and
+// checks only a few kilobytes, however many files the folder has.
 const (
 	namesFile = "names"
 	shards    = 256
@@ -23,7 +24,8 @@ const (
 	nameBytes = keyBytes + 1
 )
 
-// record is the beginning of a name's SHA-256, and the number of its bundle in the folder.
+// record is an entry of a names file: a prefix of the SHA-256 of a file's name, and the number of the file's bundle
+// within the folder.
 type record [nameBytes]byte
 
 func recordOf(name string, n uint64) (r record) {
@@ -72,7 +74,7 @@ func readShard(r io.ReaderAt, shard int) (all []record, err error) {
 	return all, nil
 }
 
-// readNames returns the records of a folder in the shards from one to before another.
+// readNames returns the records in the shards [from, to) of a folder's names file.
 func (d *Dir) readNames(folder uint64, from, to int) (all []record, err error) {
 	f, info, err := d.openFile(namesPath(folder))
 	if err != nil {
@@ -92,7 +94,7 @@ func (d *Dir) readNames(folder uint64, from, to int) (all []record, err error) {
 	return all, nil
 }
 
-// candidates returns the ranges of a folder that may have a file, the oldest first.
+// candidates returns the numbers of a folder's ranges whose bundles may contain the named file, the oldest first.
 func (d *Dir) candidates(folder uint64, name string) (ranges []uint64, err error) {
 	want := recordOf(name, 0)
 	all, err := d.readNames(folder, int(want[0]), int(want[0])+1)
@@ -107,8 +109,9 @@ func (d *Dir) candidates(folder uint64, name string) (ranges []uint64, err error
 	return ranges, nil
 }
 
-// addNames notes the files of range n before its bundle is there. If the folder's names are damaged, it
-// reads them from the bundles. If one of those is damaged too, the folder stays without names.
+// addNames adds the files of range n to the folder's names file. It is called before the bundle itself is in place. If
+// the names file is damaged, addNames rebuilds it from the other bundles. If one of those bundles is damaged too,
+// addNames removes the names file.
 func (d *Dir) addNames(n uint64, names []string) error {
 	folder := n / folderRanges
 	all, err := d.readNames(folder, 0, shards)
@@ -131,10 +134,11 @@ func (d *Dir) writeNames(folder uint64, all []record) error {
 	return d.write(namesPath(folder), func(w io.Writer) error { _, err := w.Write(encodeNames(all)); return err })
 }
 
-// noRange is the number of no range.
+// noRange is a sentinel that matches no range's number.
 const noRange = math.MaxUint64
 
-// namesInBundles returns the records of all bundles of a folder but one.
+// namesInBundles computes the records of a folder's names file from the indexes of its bundles. It skips the bundle of
+// the range `but`.
 func (d *Dir) namesInBundles(folder, but uint64) (all []record, err error) {
 	ranges, err := d.ranges(folder)
 	if err != nil {

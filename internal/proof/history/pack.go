@@ -13,12 +13,12 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// tempPrefix begins the names of files that are still being written. Backups leave out such names.
+// tempPrefix is the name prefix of files that are still being written. Backups skip such files.
 const tempPrefix = ".packing-"
 
-// Pack writes the bundle of the leaves from the beginning of their range to before end, in place of any
-// earlier one, and removes the files that it now has. fill adds all files of these leaves, and may read them
-// from the earlier bundle. If fill fails, nothing has changed.
+// Pack writes the bundle for the range that contains leaf end-1, covering that range's leaves before end. It replaces
+// any earlier bundle of the range, and then removes the original files. fill must add all files of these leaves, and
+// may read them from the earlier bundle. If fill fails, nothing is changed.
 func (d *Dir) Pack(end uint64, fill func(add func(name string, content []byte) error) error) error {
 	n := (end - 1) / RangeLeaves
 	var names []string
@@ -38,7 +38,7 @@ func (d *Dir) Pack(end uint64, fill func(add func(name string, content []byte) e
 		return d.addNames(n, names)
 	})
 	if err != nil {
-		return about(n, err)
+		return wrapBundleError(n, err)
 	}
 	// A crash from here on leaves files beside their bundle, which Sweep removes.
 	for _, name := range names {
@@ -63,7 +63,8 @@ func (d *Dir) write(path string, fill func(io.Writer) error) error {
 	return durable.File{Temp: tempPrefix + "*", Mode: 0o644}.Stream(d.at(path), fill)
 }
 
-// Sweep removes what a crash has left: unfinished bundles, and files that a bundle on this machine has.
+// Sweep cleans up after a crash. It removes unfinished bundles, and unpacked files that are already in a bundle on this
+// machine.
 func (d *Dir) Sweep(ctx context.Context) error {
 	folders, err := d.folders()
 	if err != nil || len(folders) == 0 {
@@ -86,7 +87,8 @@ func (d *Dir) Sweep(ctx context.Context) error {
 	return err
 }
 
-// removeIf removes files of a directory, which may have millions.
+// removeIf removes the files in dir for which needless returns true. It reads the directory in batches, because there
+// may be millions of files.
 func (d *Dir) removeIf(ctx context.Context, dir string, needless func(name string) bool) error {
 	f, err := os.Open(d.at(dir))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -13,19 +13,19 @@ var EmptySum Sum = sha256.Sum256(nil)
 // Blobs holds actions, commands and directories by their SHA-256. The empty blob need not be among them.
 type Blobs map[Sum][]byte
 
-// MissingError says that a blob is not at hand.
+// MissingError reports a blob that is needed but is not in Blobs.
 type MissingError struct{ Digest }
 
 func (e *MissingError) Error() string { return fmt.Sprintf("the blob %x is missing", e.SHA256) }
 
-// NewBlobs hashes the blobs of a proof.
+// NewBlobs indexes the blobs of a proof by their SHA-256.
 func NewBlobs(list [][]byte) Blobs {
 	b := make(Blobs, len(list))
 	b.Add(list...)
 	return b
 }
 
-// Add hashes further blobs.
+// Add indexes more blobs by their SHA-256.
 func (b Blobs) Add(list ...[]byte) {
 	for _, raw := range list {
 		if len(raw) > 0 {

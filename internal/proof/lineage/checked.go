@@ -5,13 +5,13 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Checked is what the evidence of a build shows about one of its steps.
+// Checked contains the verified facts about one step, taken from the evidence of its build.
 type Checked struct {
 	Assurance assurance.Assurance
 	Result    *build.Manifest // the delivered one
 	Verdict   string          // of the whole build
 	Once      bool            // the requester asked for no rebuild
-	// Runs has every result that a worker opened, also in a recheck. It leaves out slashed workers and copied results.
+	// Runs lists every result that a worker revealed, including rechecks. It omits slashed workers and copied results.
 	Runs []Run
 	// Outvoted names the workers whose result other workers have overruled.
 	Outvoted []string

@@ -12,14 +12,15 @@ type Producer struct {
 	File      Sum
 	Path      string // among the step's outputs
 	Assurance assurance.Assurance
-	// Refuted says that the file is from an answer which the farm did not uphold.
+	// Refuted is true if the file comes from a result that the farm later found to be wrong.
 	Refuted bool
-	// Own says that the caller's account or team ordered the step or was given its result.
+	// Own is true if the caller's account or team ordered the step or received its result.
 	Own bool
-	// Readable says that the caller may have the step's command and inputs.
+	// Readable is true if the caller may read the step's command and inputs.
 	Readable bool
-	// Others says that the caller's account neither ordered the step's action nor was given its result. Beside says
-	// that an account did which ordered one of the steps in the question. The jobs of one CI rule count as one account.
+	// Others is true if the caller's account neither ordered the step's action nor received its result. Beside is true if
+	// an account that ordered one of the `beside` steps of Farm.Producers also ordered this action or received its result.
+	// The jobs of one CI rule count as one account.
 	Others, Beside bool
 }
 
@@ -29,13 +30,13 @@ func (p Producer) Output() Output {
 	return Output{path, p.File}
 }
 
-// MaxBeside is how many steps a question about producers may name.
+// MaxBeside is the maximum number of `beside` steps in one call of Farm.Producers.
 const MaxBeside = 32
 
 // Farm answers questions about settled builds, as far as the caller may see them.
 type Farm interface {
-	// Producers returns the steps that made these files. Of each file the caller's come first, and of these the
-	// strongest. A step of beside is never left out.
+	// Producers returns the steps that made these files. For each file, the caller's own steps come first, ordered from the
+	// best verified to the worst. A step that is named in beside is never omitted.
 	Producers(ctx context.Context, files []Sum, beside ...Step) ([]Producer, error)
 	// Evidence returns a proof's Genesis, Status, Builds and Blobs for these steps.
 	Evidence(ctx context.Context, of []Producer) (*Proof, error)

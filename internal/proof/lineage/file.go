@@ -17,37 +17,41 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// A proof's file is the magic, the version, the body's size as u32, the deflated body, and the SHA-256 of all that.
-// The body has one form. Compressors differ, so the checksum is what makes every byte of the file count.
+// A proof file consists of the magic, the version, the body's size as u32, the deflated body, and the SHA-256 of all
+// the preceding bytes. The body has a canonical encoding, but the deflated bytes differ between compressors. The
+// checksum ensures that a change to any byte of the file is detected.
 const (
 	magic   = "gavel-proof\n"
 	version = 1
-	// releaseVersion has a Release at the end of the body. Other proofs keep version 1, which every gavel reads.
+	// releaseVersion is the file format version whose body ends with a Release. Other proofs use version 1, which every
+	// version of gavel can read.
 	releaseVersion = 2
-	// folderVersion is for recipe 2 and later. Its Release ends with Manifests and Attached.
+	// folderVersion is the file format version for releases made with recipe 2 or later. It adds Manifests and Attached at
+	// the end of the Release.
 	folderVersion = 3
 	headerBytes   = len(magic) + 1 + 4
-	// converted is the magic of a proof that was copied as text to Windows.
+	// converted is the magic with Windows line endings, as it appears in a proof that was copied as text.
 	converted = "gavel-proof\r\n"
 )
 
-// ErrProof says that a file is no proof, or a damaged one.
+// ErrProof means that a file is not a proof, or is a damaged proof.
 var ErrProof = errors.New("not a usable proof")
 
-// GraphFile is the name of the steps below a build's outputs, among its attestations.
+// GraphFile is the name of the file that lists the steps which led to a build's outputs. It is saved with the build's
+// attestations.
 const GraphFile = "graph.proof"
 
-// IsProof reports whether a file begins as a proof does, also one whose line ends were converted.
+// IsProof reports whether a file begins with the magic of a proof, even if its line endings were converted.
 func IsProof(start []byte) bool {
 	return bytes.HasPrefix(start, []byte(magic)) || bytes.HasPrefix(start, []byte(converted))
 }
 
-// IsRelease reports whether a file begins as the proof of a release does.
+// IsRelease reports whether a file begins with the header of a release's proof.
 func IsRelease(start []byte) bool {
 	return bytes.HasPrefix(start, []byte(magic)) && len(start) > len(magic) && start[len(magic)] >= releaseVersion
 }
 
-// Encode returns the file of a proof. It sorts the records and writes equal ones once; p stays as it is.
+// Encode returns p in the proof file format. It sorts the records and removes duplicates, without modifying p.
 func Encode(p *Proof) ([]byte, error) {
 	sorted := p.sorted()
 	if err := sorted.validate(); err != nil {
@@ -99,8 +103,8 @@ func pack(version byte, body []byte, level int) ([]byte, error) {
 	return append(out.Bytes(), sum[:]...), nil
 }
 
-// Decode reads the file of a proof. It checks the form and nothing that the proof says. The parts of the result share one
-// buffer. Errors wrap ErrProof.
+// Decode parses a proof file. It checks the format, but does not verify the proof's content. The parts of the result
+// share one buffer. Errors wrap ErrProof.
 func Decode(raw []byte) (*Proof, error) {
 	p := new(Proof)
 	body, err := unpack(raw)
@@ -158,7 +162,8 @@ func unpack(raw []byte) ([]byte, error) {
 	return body, nil
 }
 
-// sorted returns the proof in the order of its file. Entries of one build become one.
+// sorted returns a copy of p with all lists in the order that the file format requires. Entries for the same build are
+// merged.
 func (p *Proof) sorted() *Proof {
 	out := *p
 	blobs := NewBlobs(p.Blobs)
@@ -216,7 +221,7 @@ func sums(blobs [][]byte) []Sum {
 	return out
 }
 
-// validate checks the limits, and the order of all but the blobs.
+// validate checks that p is within the size limits, and that all its lists except Blobs are sorted.
 func (p *Proof) validate() error {
 	if n := len(p.Commit); n != 0 && n != 40 && n != 64 || strings.Trim(p.Commit, "0123456789abcdef") != "" {
 		return fmt.Errorf("its commit %.80q is not 40 or 64 lower-case hex digits", p.Commit)
@@ -257,14 +262,14 @@ func (p *Proof) validate() error {
 	return nil
 }
 
-// record is a proof as the body of its file has it.
+// record is a Proof with the encoding that is used for the body of a proof file.
 type record Proof
 
 func (r *record) Code(c *wire.Coder) { (&counted{(*Proof)(r), math.MaxInt}).Code(c) }
 
 func codePart(c *wire.Coder, part *[]byte) { c.View(part, MaxBodyBytes) }
 
-// counted is a record that may have only so many more records in its lists.
+// counted is a Proof with a budget for its lists. left is the number of records that may still be encoded or decoded.
 type counted struct {
 	*Proof
 	left int

@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// External is the directory of other repositories in Bazel's usual layout.
+// External is the directory that contains external repositories in Bazel's usual layout.
 const External = "external/"
 
 // Generated reports whether a path in Bazel's usual layout is among Bazel's outputs.
 func Generated(path string) bool { return strings.HasPrefix(path, "bazel-out/") }
 
-// Workspace returns the directory of the inputs in which Bazel has its workspace, or "" unless the action has the layout
-// of --experimental_sibling_repository_layout. The other repositories then lie beside that directory.
+// Workspace returns the directory of the inputs that contains Bazel's workspace, if the action uses
+// --experimental_sibling_repository_layout. In that layout, external repositories are siblings of the workspace. For
+// any other action, Workspace returns "".
 func (r *Recipe) Workspace() string {
 	if r.WorkDir == "" || strings.Contains(r.WorkDir, "/") || r.Source != "" || r.Beside {
 		return ""

@@ -5,7 +5,7 @@ import "gavel/raftfsm/build"
 // Sum is a SHA-256.
 type Sum = [32]byte
 
-// Alone is the row of an action that was a build by itself.
+// Alone is the row number of an action that ran as its own build, and not as a row of a shift (a batch of actions).
 const Alone = -1
 
 // Step names one action that ran: a build, or a row of a shift.
@@ -18,22 +18,22 @@ type Step struct {
 // because the reader finds them by the digests of inputs and outputs.
 type Proof struct {
 	File Sum
-	// Genesis and Status are the files of those names in a dossier.
+	// Genesis and Status are the contents of the farm's genesis file and status list, as in a dossier.
 	Genesis, Status []byte
-	// Commit is the commit that the prover says the sources are from, in hex, or "".
+	// Commit is the hex id of the commit from which the sources come, according to the proof's author. It may be "".
 	Commit string
 	// Provenance is the cluster's SLSA provenance of File as a bundle, or empty.
 	Provenance []byte
 	Builds     []Build
-	// Blobs are the actions, commands and directories of the steps that are not refuted. A shift without row
-	// digests adds its own action, its command, its input root and its list of rows.
+	// Blobs are the encoded actions, commands and directories of all steps that are not refuted. For a shift without row
+	// digests, they also include the shift's own action, command, input root and list of rows.
 	Blobs [][]byte
 	// Release is nil unless the proof is for all outputs of a release. File is then zero.
 	Release *Release
 }
 
-// Release is what the prover says about a release. A checker believes none of it: it computes each job's action from
-// a clone, and compares digests.
+// Release contains the claims of a proof's author about a release. A checker trusts none of them: it computes each
+// job's action from a clone, and compares the digests.
 type Release struct {
 	Recipe uint8 // the version of the function that made the actions
 	Tag    string
@@ -44,14 +44,15 @@ type Release struct {
 
 	// The fields below are empty for recipe 1.
 
-	// Manifests lead from the addresses in the commit's list of images to the pinned images. They ascend.
+	// Manifests are the registry manifests that link the addresses in the commit's list of images to the pinned images.
+	// They are sorted.
 	Manifests [][]byte
-	// Attached are the files that gavel release wrote beside the outputs, the list of sums and the proof. They are
-	// sorted by name.
+	// Attached lists the extra files that gavel release wrote into the release's folder, apart from the outputs, the list
+	// of checksums and the proof. They are sorted by name.
 	Attached []Attached
 }
 
-// Attached is a file in the folder of a release.
+// Attached identifies an extra file in a release's folder. See Release.Attached.
 type Attached struct {
 	Name   string
 	SHA256 Sum
@@ -63,10 +64,11 @@ type Job struct {
 	Build build.ID
 }
 
-// Build is the evidence of one build, and those of its actions that belong to the proof.
+// Build contains the evidence for one build, and the build's actions that are part of the proof.
 type Build struct {
 	ID build.ID
-	// These are the files of a dossier. Ends is empty unless a row of a shift failed.
+	// The fields of this group hold the files of the build's dossier (its saved evidence). Ends is empty unless a row of a
+	// shift failed.
 	Summary, Transcript, Manifest, Ends []byte
 	Provenances                         [][]byte
 	Actions                             []Action
@@ -75,11 +77,11 @@ type Build struct {
 // Action is one step of a proof.
 type Action struct {
 	Row int
-	// Digest names the farm's REAPI Action among the blobs. For a row, the digests in the openings of its
-	// shift bind it to the row's outputs.
+	// Digest is the digest of the step's REAPI Action, which is in Proof.Blobs. For a row of a shift, the row digests that
+	// the workers revealed bind this action to the row's outputs.
 	Digest Sum
-	// Refuted is empty if the step stands for the result that the farm delivered. Otherwise it is
-	// the manifest of another result, which a worker gave for this action and the farm refuted.
+	// Refuted is the manifest of a result that a worker gave for this action, and that the farm refuted. It is empty if the
+	// step represents the result that the farm delivered.
 	Refuted []byte
 	// Answer is the worker's signature of a direct answer with the result Refuted. It is empty if the
 	// worker committed to that result, because the transcript then shows it.

@@ -18,27 +18,27 @@ import (
 // Digest names a blob or a file.
 type Digest = attest.Digest
 
-// Recipe is what an action asks for.
+// Recipe is a parsed REAPI action, which describes the command to run and its inputs.
 type Recipe struct {
 	Command, InputRoot Digest
 	Root               string // "host" or an image's config digest
 	Source             string // git+URL@COMMIT if the requester says that the inputs are that commit's tree
-	// Packages are those that a lock file brought. Beside says that the inputs are the directories
-	// attest.SourceDir and attest.DependenciesDir.
+	// Packages lists the packages that were fetched for a lock file. Beside is true if the input root consists of the
+	// directories attest.SourceDir and attest.DependenciesDir.
 	Packages      []attest.Dependency
 	Beside        bool
 	OutputsAtRoot bool // outputs are relative to the input root, not to WorkDir
 	Test          bool // only the exit status is compared
 	hasRows       bool // the platform says so, and workers that know no shifts refuse that
 
-	// These are of the command. ParseAction leaves them empty.
+	// The fields of this group come from the action's command. ParseAction leaves them empty.
 	Argv    []string
 	Env     []attest.EnvVar
 	WorkDir string
 	Outputs []string
 }
 
-// Directory is one directory of a step's inputs. The paths of its entries are names.
+// Directory is one directory of a step's inputs. The Path of each entry is only its base name.
 type Directory struct {
 	Files       []File // and symbolic links
 	Directories []File
@@ -52,15 +52,16 @@ type File struct {
 	Target     string // of a symbolic link, which has no digest
 }
 
-// field is one field of a message. Its value is in data or in number.
+// field is one field of a protobuf message. Its value is in data or in number, depending on its wire type.
 type field struct {
 	protowire.Number
 	data   []byte
 	number uint64
 }
 
-// scan calls visit for each field. single has a bit for each number that may occur once.
-func scan(raw []byte, single uint64, visit func(field) error) error {
+// scanFields calls visit for each field of a protobuf message. single is a bit mask of the field numbers that must not occur
+// twice.
+func scanFields(raw []byte, single uint64, visit func(field) error) error {
 	var seen uint64
 	for len(raw) > 0 {
 		number, kind, n := protowire.ConsumeTag(raw)
@@ -90,9 +91,9 @@ func scan(raw []byte, single uint64, visit func(field) error) error {
 	return nil
 }
 
-// pair reads a message whose fields 1 and 2 are single.
-func pair(raw []byte) (first, second field, err error) {
-	err = scan(raw, 1<<1|1<<2, func(f field) error {
+// parsePair returns the fields 1 and 2 of a protobuf message. Neither field may occur twice.
+func parsePair(raw []byte) (first, second field, err error) {
+	err = scanFields(raw, 1<<1|1<<2, func(f field) error {
 		switch f.Number {
 		case 1:
 			first = f
@@ -105,7 +106,7 @@ func pair(raw []byte) (first, second field, err error) {
 }
 
 func parseDigest(raw []byte) (Digest, error) {
-	hash, size, err := pair(raw)
+	hash, size, err := parsePair(raw)
 	if err != nil {
 		return Digest{}, err
 	}
@@ -124,7 +125,7 @@ func digestOf(hash []byte, size int64) (d Digest, err error) {
 // ParseAction reads an Action of the farm. Blobs.Recipe adds its command.
 func ParseAction(raw []byte) (*Recipe, error) {
 	r := new(Recipe)
-	err := scan(raw, 1<<1|1<<2|1<<10, func(f field) (err error) {
+	err := scanFields(raw, 1<<1|1<<2|1<<10, func(f field) (err error) {
 		switch f.Number {
 		case 1:
 			r.Command, err = parseDigest(f.data)
@@ -146,11 +147,11 @@ func ParseAction(raw []byte) (*Recipe, error) {
 
 // readPlatform reads the properties that api/action writes.
 func (r *Recipe) readPlatform(raw []byte) error {
-	return scan(raw, 0, func(property field) error {
+	return scanFields(raw, 0, func(property field) error {
 		if property.Number != 1 {
 			return nil
 		}
-		name, value, err := pair(property.data)
+		name, value, err := parsePair(property.data)
 		text := string(value.data)
 		switch string(name.data) {
 		case "root":
@@ -188,12 +189,12 @@ func (r *Recipe) readPackage(text string) error {
 func (r *Recipe) readCommand(raw []byte) error {
 	var older []string // clients of REAPI 2.0 list files and directories apart
 	placed := r.Root != ""
-	err := scan(raw, 1<<5|1<<6, func(f field) error {
+	err := scanFields(raw, 1<<5|1<<6, func(f field) error {
 		switch f.Number {
 		case 1:
 			r.Argv = append(r.Argv, string(f.data))
 		case 2:
-			name, value, err := pair(f.data)
+			name, value, err := parsePair(f.data)
 			r.Env = append(r.Env, attest.EnvVar{Name: string(name.data), Value: string(value.data)})
 			return err
 		case 3, 4:
@@ -221,7 +222,7 @@ func (r *Recipe) readCommand(raw []byte) error {
 // ParseDirectory reads a Directory.
 func ParseDirectory(raw []byte) (*Directory, error) {
 	d := new(Directory)
-	err := scan(raw, 0, func(node field) error {
+	err := scanFields(raw, 0, func(node field) error {
 		if node.Number > 3 {
 			return nil
 		}
@@ -241,7 +242,7 @@ func ParseDirectory(raw []byte) (*Directory, error) {
 
 // parseNode reads a FileNode, a DirectoryNode or a SymlinkNode.
 func parseNode(raw []byte, link bool) (entry File, err error) {
-	err = scan(raw, 1<<1|1<<2, func(f field) (err error) {
+	err = scanFields(raw, 1<<1|1<<2, func(f field) (err error) {
 		switch {
 		case f.Number == 1:
 			entry.Path = string(f.data)

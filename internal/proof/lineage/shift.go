@@ -12,8 +12,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// Results returns the delivered result of each row of a shift. A row that was left out has a status that is a
-// ResourceLimit. ends is the shift's file of that name; it may be empty if all rows succeeded.
+// Results splits the manifest of a shift into the delivered result of each row. A row that was left out has a status
+// for which ResourceLimit is true. ends is the content of the shift's list of exit statuses, and may be empty if all
+// rows succeeded.
 func Results(shift *build.Manifest, ends []byte) ([]*build.Manifest, error) {
 	if len(shift.Outputs) == 0 || shift.Outputs[0].Path != attest.EndsSubject {
 		return nil, errors.New("the result does not belong to a shift: it lacks the list of exit statuses")
@@ -58,8 +59,8 @@ func readEnd(row int, line string) (*build.Manifest, error) {
 	return nil, fmt.Errorf("invalid exit status %.80q of row %d", line, row)
 }
 
-// WholeShift is a shift whose openings have no row digests, as under rules before 9. Only the list of all its rows
-// shows which action a row is.
+// WholeShift lists the actions of a shift whose revealed results have no row digests, as before version 9 of the rules.
+// For such a shift, only the complete list of rows proves which action ran in which row.
 type WholeShift struct {
 	Actions []Sum // of the rows
 	Blobs   []Sum // that show this: the shift's action, its command, its input root and its list of rows
@@ -102,7 +103,7 @@ func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 
 type listedRow struct{ action, command []byte }
 
-// rowList is the file "rows" of a shift.
+// rowList is the content of a shift's file "rows".
 type rowList []listedRow
 
 func (l *rowList) Code(c *wire.Coder) {

@@ -8,13 +8,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Trim removes the blobs that no step needs, because a checker refuses them and they may show other actions.
+// Trim removes the blobs that no step needs. A checker would reject such blobs, and they could disclose unrelated
+// actions.
 func (p *Proof) Trim() {
 	needed := p.Needed(NewBlobs(p.Blobs))
 	p.Blobs = slices.DeleteFunc(slices.Clone(p.Blobs), func(raw []byte) bool { return !needed[sha256.Sum256(raw)] })
 }
 
-// Needed returns the digests of the blobs that the steps need. blobs are the proof's.
+// Needed returns the digests of the blobs that the proof's steps need. blobs must be the proof's own blobs.
 func (p *Proof) Needed(blobs Blobs) map[Sum]bool {
 	needed, listed := map[Sum]bool{}, map[Sum]bool{}
 	var directories []Digest

@@ -20,18 +20,20 @@ import (
 )
 
 const (
-	// dayMillis is how often a month's state is replaced. So a statement replays its month and at most one more day.
+	// dayMillis is the interval at which the current month's saved state is replaced. So computing a statement replays only
+	// its month and at most one more day.
 	dayMillis = 24 * 3_600_000
-	// writePause is how often the keeper looks whether the epoch of a new state is published.
+	// writePause is the interval at which a Keeper checks whether the epoch of a newly captured state has been published.
 	writePause = 5 * time.Second
-	// tempPrefix begins the name of a state that is being written.
+	// tempPrefix is the name prefix of a state file that is still being written.
 	tempPrefix = ".state-"
 )
 
-// Keeper saves the state at the end of each day's first epoch, under the name of its month.
+// Keeper saves the farm state once a day, at the end of the day's first epoch. The file is named after the month, so
+// only each month's last state remains.
 type Keeper struct {
 	dir string
-	// Only the goroutine that applies entries uses these three.
+	// The fields newest, latest and due are used only by the goroutine that applies entries.
 	newest Header
 	latest int64
 	due    bool // the last entry has ended the epoch of newest
@@ -63,7 +65,8 @@ func Open(dir string) *Keeper {
 	return k
 }
 
-// Observe takes each applied entry. Call Capture after it, before the next entry is applied.
+// Observe must be called for each applied entry, to decide whether a state is due to be saved. Call Capture after
+// Observe, before the next entry is applied.
 func (k *Keeper) Observe(a *raftfsm.Applied) {
 	k.latest = max(k.latest, a.WallMillis)
 	for i := range a.Items {
@@ -84,7 +87,8 @@ func (k *Keeper) Capture(snapshot func() (index uint64, raw []byte)) {
 	k.due, k.waiting[Path(time.UnixMilli(k.newest.WallMillis))] = false, &State{k.newest, raw}
 }
 
-// Write stores the captured states whose epochs are published. An earlier state could show a bid that is still secret.
+// Write stores each captured state whose epoch has been published. A state that is stored earlier could reveal a bid
+// that is still secret.
 func (k *Keeper) Write(published func(epoch uint64) bool) (err error) {
 	k.mu.Lock()
 	waiting := maps.Clone(k.waiting)

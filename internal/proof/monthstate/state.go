@@ -13,7 +13,7 @@ import (
 // MaxBytes limits an encoded State.
 const MaxBytes = 1 << 30
 
-// Prefix begins the path under which a coordinator serves a state. The month follows.
+// Prefix is the start of the path under which a coordinator serves a state. The rest of the path is the month.
 const (
 	Prefix      = "state/"
 	monthLayout = "2006-01"
@@ -38,7 +38,8 @@ type Header struct {
 
 const headerBytes = 28
 
-// Code is the canonical encoding. It ends with a checksum, because a keeper goes on from a header without the log.
+// Code is the canonical encoding. It ends with a checksum, because a Keeper resumes from a saved header without
+// comparing it with the log.
 func (h *Header) Code(c *wire.Coder) {
 	c.U64(&h.Epoch)
 	c.I64(&h.WallMillis)

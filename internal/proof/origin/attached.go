@@ -23,7 +23,7 @@ import (
 // packageName matches the base name of a package in the directory of inputs.
 var packageName = regexp.MustCompile(`^[a-z0-9]+-[0-9a-f]{32,}(\.stored)?$`)
 
-// compareAttached accounts for the files that gavel release writes beside the outputs.
+// compareAttached checks the extra files that gavel release writes next to the outputs.
 func (f *folder) compareAttached(r *check.Report) error {
 	intact := map[string]string{}
 	for _, a := range f.proof.Release.Attached {
@@ -31,7 +31,7 @@ func (f *folder) compareAttached(r *check.Report) error {
 			f.compareInputs(a.SHA256)
 			continue
 		}
-		switch name, sum, found := f.take(a.Name); {
+		switch name, sum, found := f.takeFile(a.Name); {
 		case !slices.Contains([]string{releaseBundle, releaseKey, inputsArchive}, a.Name):
 			f.fail(a.Name, "is listed in the proof, but gavel release attaches no such file")
 		case !found:
@@ -48,14 +48,15 @@ func (f *folder) compareAttached(r *check.Report) error {
 		f.compareUnlistedInputs(r)
 	}
 	for _, p := range ignoreNames {
-		if _, sum, found := f.take(p); found && sum != sha256.Sum256([]byte("*\n")) {
+		if _, sum, found := f.takeFile(p); found && sum != sha256.Sum256([]byte("*\n")) {
 			f.fail(p, "is not the file that gavel release writes")
 		}
 	}
 	return errors.Join(f.compareStatement(intact), f.compareFurtherProofs())
 }
 
-// inputs returns the dropped files of the directory of inputs, by their paths in it. A package may have been chosen alone.
+// inputs returns the names of the user's files that belong to the release's inputs directory, keyed by their path in
+// that directory. loose is true if a package was selected on its own, without its directory.
 func (f *folder) inputs() (names map[string]string, loose bool) {
 	names = map[string]string{}
 	for name := range f.left {
@@ -91,7 +92,8 @@ func (f *folder) compareInputs(want lineage.Sum) {
 	}
 }
 
-// compareUnlistedInputs is for recipe 1, whose proof has no digest of the inputs. The signed actions have those of their packages.
+// compareUnlistedInputs checks the inputs directory of a release made with recipe 1, whose proof has no digest of that
+// directory. It compares the files with the digests in the signed actions instead.
 func (f *folder) compareUnlistedInputs(r *check.Report) {
 	names, _ := f.inputs()
 	if len(names) == 0 {
@@ -112,7 +114,8 @@ func (f *folder) compareUnlistedInputs(r *check.Report) {
 	}
 }
 
-// inputsOfSteps returns the digests of the steps' packages and input files. A module's go.mod is only among the files.
+// inputsOfSteps returns the digests of the steps' packages and input files. The input files are included because a
+// module's go.mod is not listed as a package.
 func inputsOfSteps(p *lineage.Proof, r *check.Report) map[lineage.Sum]bool {
 	used, blobs := map[lineage.Sum]bool{}, lineage.NewBlobs(p.Blobs)
 	for _, s := range r.Steps {
@@ -127,8 +130,8 @@ func inputsOfSteps(p *lineage.Proof, r *check.Report) map[lineage.Sum]bool {
 	return used
 }
 
-// compareStatement checks that the attached bundle and key are the farm's, because a forger can rewrite the proof's list of
-// attached files. intact has the dropped files that match that list.
+// compareStatement checks that the attached bundle and key really come from the farm, because a forger can rewrite the
+// proof's list of attached files. intact contains the user's files that match that list.
 func (f *folder) compareStatement(intact map[string]string) error {
 	if intact[releaseBundle] == "" {
 		if intact[releaseKey] != "" {
@@ -160,7 +163,8 @@ func (f *folder) compareStatement(intact map[string]string) error {
 	return nil
 }
 
-// statement returns the claims of a bundle, if the farm has signed it for the proof's release. The proof has passed its check.
+// statement returns the claims in a bundle, if the farm has signed the bundle for the proof's release. The proof must
+// already have passed its check.
 func (f *folder) statement(bundle []byte) (*provenance.ReleaseClaims, error) {
 	genesis, err := dossier.ReadGenesis(f.proof.Genesis)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// lacksSigner reports whether the only failure is that the reader gave nothing that names a worker's key.
+// lacksSigner reports whether the check failed only because the reader supplied no file that identifies a worker's key.
 func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) bool {
 	if len(failures) != 1 || given.Key != "" || given.Parts[dossier.FileSummary] != nil {
 		return false
@@ -27,13 +27,14 @@ func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) boo
 	return failure.KindOf(r, failures[0]) == failure.UnknownSigner && statedRecipe(given, nil) != nil
 }
 
-// contradictions returns the failures of a report, without those in which a genuine record disowns its result.
+// contradictions returns a report's failures, except those of the kind failure.Disowned. That kind means that the
+// record is genuine, but does not vouch for its result.
 func contradictions(r *dossier.Report) []string {
 	return slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
 }
 
-// lacksValidators reports whether the only failure is the reader's demand for a count. A dossier's report does not say that,
-// so the dossier is checked again without the demand.
+// lacksValidators reports whether the check failed only because the reader demands more validators. A dossier's report
+// does not show this, so the dossier is checked again without that demand.
 func lacksValidators(given *dossier.Given, r *dossier.Report) bool {
 	if len(r.Failures) != 1 || len(contradictions(r)) != 1 || r.Bundle == nil || r.Count == nil || r.Count.Demand(given.Validators) == nil {
 		return false
@@ -57,31 +58,31 @@ func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	r := b.Report
 	a := &Answer{SHA256: r.SHA256, Report: r.String()}
 	if lacksValidators(given, r) {
-		a.tooFew(r.Count, fmt.Sprintf("%v in this build", r.Count), given.Validators)
-		a.because(r.Failures)
-		a.context(given, r.Cluster, r.Simulated)
+		a.rejectTooFew(r.Count, fmt.Sprintf("%v in this build", r.Count), given.Validators)
+		a.addReason(r.Failures)
+		a.addFarmNotes(given, r.Cluster, r.Simulated)
 		return a, nil
 	}
 	bad := contradictions(r)
 	if len(bad) > 0 || r.Assurance == nil {
 		switch {
-		case a.untrusted(given, part(given, dossier.FileGenesis), part(given, dossier.FileStatus)):
+		case a.rejectUntrusted(given, readPartAgain(given, dossier.FileGenesis), readPartAgain(given, dossier.FileStatus)):
 		case lacksSigner(given, r, bad):
-			a.end(Rejected, "Not verified: the record is not complete", "The bundle is a worker's statement, and nothing here shows that a worker of the farm signed it.")
+			a.setEnding(Rejected, "Not verified: the record is not complete", "The bundle is a worker's statement, and nothing here shows that a worker of the farm signed it.")
 			a.say("Drop it together with %s, or with its signer's key. Do not use the file before that.", dossier.FileSummary)
 		default:
-			a.tampered(append(bad, "the bundle was not accepted"))
+			a.setTampered(append(bad, "the bundle was not accepted"))
 		}
 		return a, nil
 	}
 	a.Nodes, a.Sources = make([]check.Node, 1), &Sources{Count: -1}
 	a.describe(given, r)
-	if !a.faulty() {
+	if !a.endWithFault() {
 		named := asked || given.Cluster != nil
 		r.FarmNamed = asked || named && r.FarmNamed // a dropped key names no farm, because it may have come with the file
-		a.passed(r.Headline())
-		a.counted(r.Count, r.Counted())
-		a.doubts(r.Assurance.Lacks, named)
+		a.setPassed(r.Headline())
+		a.addCount(r.Count, r.Counted())
+		a.addCaveats(r.Assurance.Lacks, named)
 	}
 	if r.Account != "" && r.Verified() {
 		a.say("The account %q chose the command.", r.Account)
@@ -89,7 +90,7 @@ func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	if given.File == nil {
 		a.say("You gave no file, so this is about the build's record. Drop your file here to check it.")
 	}
-	a.context(given, r.Cluster, r.Simulated)
+	a.addFarmNotes(given, r.Cluster, r.Simulated)
 	return a, nil
 }
 
@@ -107,9 +108,9 @@ func OfPublicRecord(given *dossier.Given) (*Answer, error) {
 	return a, nil
 }
 
-// part returns a part that the check has read already, or nothing.
-func part(given *dossier.Given, name string) []byte {
-	raw, _ := read(given, name, attest.MaxBundleBytes)
+// readPartAgain returns the content of a file that the check has already read once. It ignores errors.
+func readPartAgain(given *dossier.Given, name string) []byte {
+	raw, _ := readPart(given, name, attest.MaxBundleBytes)
 	return raw
 }
 
@@ -129,7 +130,7 @@ func (a *Answer) describe(given *dossier.Given, r *dossier.Report) {
 		_, a.Sources.Commit, _ = attest.ParseSource(recipe.Source) // most builds name no commit
 	}
 	var t build.Transcript
-	if r.Domains > 0 && wire.Decode(part(given, dossier.FileTranscript), &t) == nil { // only a checked transcript sets Domains
+	if r.Domains > 0 && wire.Decode(readPartAgain(given, dossier.FileTranscript), &t) == nil { // only a checked transcript sets Domains
 		n.Workers, n.Rejected = check.Workers(&t, n.Row)
 	}
 
@@ -148,17 +149,18 @@ func (a *Answer) describe(given *dossier.Given, r *dossier.Report) {
 	}
 }
 
-// statedRecipe returns what the bundle says about the command, or a worker's statement that the summary lists.
+// statedRecipe returns the build's recipe from the given bundle. If that bundle is a summary, the recipe comes from one
+// of the workers' statements that the summary lists. It returns nil if there is none.
 func statedRecipe(given *dossier.Given, summary *attest.Summary) *attest.Recipe {
 	if summary == nil {
-		recipe, _ := attest.ReadRecipe(part(given, given.Bundle), nil)
+		recipe, _ := attest.ReadRecipe(readPartAgain(given, given.Bundle), nil)
 		return recipe
 	}
 	for name := range given.Parts { // order does not matter: all listed statements have the same command
 		if !strings.HasSuffix(name, dossier.BundleSuffix) {
 			continue
 		}
-		raw := part(given, name)
+		raw := readPartAgain(given, name)
 		if envelope, err := attest.Unbundled(raw); err == nil && slices.Contains(summary.Inputs, sha256.Sum256(envelope)) {
 			recipe, _ := attest.ReadRecipe(raw, nil)
 			return recipe

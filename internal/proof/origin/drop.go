@@ -21,13 +21,15 @@ import (
 // None is the choice "no file" in a Drop. No dropped file has this path.
 const None = "/"
 
-// Drop is all files that the reader has given to the page.
+// Drop is the set of files that the user has dropped on the verification web page, with the user's settings.
 type Drop struct {
-	// Files has the files by their paths. A file that was chosen alone has no directory. Further files of that name begin with "./".
+	// Files contains the dropped files by path. A file that was selected on its own has no directory in its path. If
+	// several such files have the same name, the later ones get the prefix "./".
 	Files map[string]io.ReaderAt
 	// Reader says which farm the reader trusts, and how many validators the reader demands. Its fields for files are ignored.
 	Reader dossier.Given
-	// Record, File and Key are the reader's choices: a path, None, or "" to let the names of the files decide.
+	// Record, File and Key are the user's choices of the evidence, the file to check and the key. Each is a path, or None,
+	// or "" to choose automatically by the files' names.
 	Record, File, Key string
 	// LookUp asks the reader's farm about given.File. It is nil if the reader has entered no address.
 	LookUp func(given *dossier.Given, file lineage.Sum) (*Answer, error)
@@ -51,8 +53,8 @@ func (d *Drop) Check() (*Answer, error) {
 		return d.ofReleases(proofs, names)
 	}
 	if d.Record == "" && d.File == "" && lacksReleaseProof(names, records) {
-		a := &Answer{Subject: listed(names)}
-		a.end(Rejected, notWhole+"a file is missing", "Missing: %s. These files seem to belong to a release, and the page cannot check a release without its proof.", releaseProof)
+		a := &Answer{Subject: joinNames(names)}
+		a.setEnding(Rejected, notWhole+"a file is missing", "Missing: %s. These files seem to belong to a release, and the page cannot check a release without its proof.", releaseProof)
 		return a, nil
 	}
 	files, evidence := d.split(names, records)
@@ -62,12 +64,14 @@ func (d *Drop) Check() (*Answer, error) {
 	}
 	a := worst(answers)
 	if len(evidence) > 0 {
-		a.say("The page took these of your files as evidence: %s.", listed(evidence))
+		a.say("The page took these of your files as evidence: %s.", joinNames(evidence))
 	}
 	return a, nil
 }
 
-// records returns the proofs and bundles. Beside a summary, the workers' bundles and the graph are only parts of its dossier.
+// records returns the names of the proofs and bundles to check. It skips the workers' bundles in a directory that has a
+// summary, because they are only parts of that summary's dossier. It returns graph files only if there is no other
+// record.
 func (d *Drop) records(names []string) (records []string) {
 	if d.Record == None {
 		return nil
@@ -147,8 +151,9 @@ func (d *Drop) checkEach(files, records []string) (answers []*Answer, _ error) {
 	return answers, nil
 }
 
-// checkWithAll checks a file with each record that is about it, and marks those records as used. A file that no record is about fails
-// with the first record. Without records, the farm is asked.
+// checkWithAll checks a file against each record (proof or bundle) that refers to it, and marks these records as used.
+// If no record refers to the file, it is checked against the first record and fails. If there are no records,
+// checkWithAll asks the farm.
 func (d *Drop) checkWithAll(file string, records []string, used map[string]bool) (answers []*Answer, _ error) {
 	if len(records) == 0 {
 		a, err := d.lookUp(file)
@@ -190,7 +195,7 @@ func (d *Drop) isProofOf(record, file string) bool {
 	return err == nil && p.File == sum
 }
 
-// checkAlone answers for a record that is about none of the files.
+// checkAlone checks a record (proof or bundle) that refers to none of the dropped files.
 func (d *Drop) checkAlone(record string) (*Answer, error) {
 	if isBundle(record) {
 		return d.checkFile("", record)
@@ -198,16 +203,16 @@ func (d *Drop) checkAlone(record string) (*Answer, error) {
 	a := &Answer{Subject: check.Shown(record)}
 	switch _, err := d.proof(record); {
 	case errors.Is(err, lineage.ErrProof):
-		a.tampered([]string{err.Error()})
+		a.setTampered([]string{err.Error()})
 	case err != nil:
 		return nil, err
 	default:
-		a.end(Unknown, "A proof without its file", "The page did not check %s, because it is for none of your files. Drop its file too.", a.Subject)
+		a.setEnding(Unknown, "A proof without its file", "The page did not check %s, because it is for none of your files. Drop its file too.", a.Subject)
 	}
 	return a, nil
 }
 
-// checkFile checks a file with a record. With the file "" it checks only the record.
+// checkFile checks a file against a record (proof or bundle). If the file's name is "", it checks only the record.
 func (d *Drop) checkFile(file, record string) (*Answer, error) {
 	given := d.given(record)
 	subject := check.Shown(record) + ", without a file"
@@ -238,7 +243,8 @@ func (d *Drop) lookUp(file string) (*Answer, error) {
 	return a, nil
 }
 
-// given returns a record with the files of its directory. A status list that was chosen alone applies to every record.
+// given returns the input for checking one record: the record and the other files in its directory. A status list that
+// was selected without a directory is added for every record.
 func (d *Drop) given(record string) *dossier.Given {
 	g := d.Reader
 	g.Bundle = path.Base(record)
@@ -278,7 +284,7 @@ func (d *Drop) open(name string) io.Reader {
 }
 
 func (d *Drop) read(name string, limit int64) ([]byte, error) {
-	return read(&dossier.Given{Parts: d.Files}, name, limit)
+	return readPart(&dossier.Given{Parts: d.Files}, name, limit)
 }
 
 func (d *Drop) sum(name string) (lineage.Sum, error) {

@@ -37,7 +37,7 @@ func with(some, more files) files {
 }
 
 func contentOf(g *dossier.Given, name string) string {
-	return string(must(read(g, name, math.MaxInt32)))
+	return string(must(readPart(g, name, math.MaxInt32)))
 }
 
 // answers wants an ending, and words in the subject, the title or the lines.

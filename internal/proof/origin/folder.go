@@ -17,8 +17,8 @@ import (
 // maxLinks limits the length of a chain of links. Linux has the same limit.
 const maxLinks = 40
 
-// folder compares dropped files with the results in a release's proof. Nobody has signed SHA256SUMS, so it only proposes which
-// output has which name. Each proposal is compared with the signed results.
+// folder compares the user's files with the results in a release's proof. SHA256SUMS is not signed, so it serves only
+// as a hint about which output has which name. Each of its lines is verified against the signed results.
 type folder struct {
 	drop  *Drop
 	proof *lineage.Proof
@@ -26,10 +26,11 @@ type folder struct {
 	left  map[string]lineage.Sum // the dropped files that nothing has accounted for yet
 	list  []sumsLine             // nil if SHA256SUMS is missing or damaged
 	all   *outputs
-	// placed has the name under which SHA256SUMS lists an output. The jobs of these outputs are the released jobs.
+	// placed maps each output to the name under which SHA256SUMS lists it. The jobs that made these outputs are the
+	// released jobs.
 	placed map[*output]string
 
-	// The findings name files by their paths in the folder.
+	// The fields of this group list the comparison's findings. They identify files by their paths in the folder.
 	made, changed, missing, foreign []string
 	renamed                         []string // only SHA256SUMS says that these names are right
 	loose                           []string // chosen without their directories
@@ -48,7 +49,7 @@ func newFolder(d *Drop, proof string, p *lineage.Proof, files []string) (_ *fold
 			return nil, err
 		}
 	}
-	name, _, found := f.take(releaseSums)
+	name, _, found := f.takeFile(releaseSums)
 	if !found {
 		f.missing = append(f.missing, releaseSums)
 		return f, nil
@@ -70,8 +71,9 @@ func (f *folder) fail(p, format string, args ...any) {
 	f.failures = append(f.failures, check.Shown(p)+" "+fmt.Sprintf(format, args...))
 }
 
-// take accounts for the file at a path of the folder, or else for a file of that path which was dropped beside the folder.
-func (f *folder) take(p string) (name string, sum lineage.Sum, found bool) {
+// takeFile removes the file at path p from the files that remain to be compared, and returns its name and digest. It looks
+// inside the folder first, and then among the files that were dropped separately.
+func (f *folder) takeFile(p string) (name string, sum lineage.Sum, found bool) {
 	for _, name := range []string{f.root + "/" + p, p} {
 		if sum, found = f.left[name]; found {
 			delete(f.left, name)
@@ -86,16 +88,18 @@ func (f *folder) pathOf(name string) string { return strings.TrimPrefix(path.Cle
 
 func (f *folder) leftNames() []string { return slices.Sorted(maps.Keys(f.left)) }
 
-// takeStatus returns the reader's status list as a part, unless the release has an output of that name.
+// takeStatus takes the user's status list from the remaining files, and returns it in the form of dossier.Given.Parts.
+// It returns nil if the release has an output with the status list's name.
 func (f *folder) takeStatus() map[string]io.ReaderAt {
 	if slices.ContainsFunc(f.list, func(l sumsLine) bool { return path.Base(l.name) == dossier.FileStatus }) {
 		return nil
 	}
-	name, _, _ := f.take(dossier.FileStatus)
+	name, _, _ := f.takeFile(dossier.FileStatus)
 	return map[string]io.ReaderAt{dossier.FileStatus: f.drop.Files[name]}
 }
 
-// compare accounts for every file. r is the report on the proof's jobs. An error means that a file cannot be read.
+// compare compares every file with the release, and records the findings in f. r is the report on the proof's jobs. An
+// error means that a file cannot be read.
 func (f *folder) compare(r *check.Report) error {
 	f.all = outputsOf(f.proof, r)
 	f.placeListed()
@@ -107,12 +111,12 @@ func (f *folder) compare(r *check.Report) error {
 	}
 	links := f.links()
 	for _, name := range f.leftNames() {
-		f.compareLeft(f.pathOf(name), f.left[name], links)
+		f.compareUnlisted(f.pathOf(name), f.left[name], links)
 	}
 	return nil
 }
 
-// placeListed finds an output for each line of SHA256SUMS. No output serves two lines.
+// placeListed assigns an output to each line of SHA256SUMS. No output is assigned to two lines.
 func (f *folder) placeListed() {
 	flat := !slices.ContainsFunc(f.list, func(l sumsLine) bool { return strings.Contains(l.name, "/") })
 	for _, l := range f.list {
@@ -135,7 +139,8 @@ func (f *folder) placeListed() {
 	}
 }
 
-// findSwaps finds two renamed files of which each has a name that is more like the other's output.
+// findSwaps reports pairs of renamed files that appear to be swapped, because each file's name resembles the other
+// file's output more than its own.
 func (f *folder) findSwaps() {
 	renamed := slices.DeleteFunc(slices.Clone(f.all.files), func(o *output) bool { return !slices.Contains(f.renamed, f.placed[o]) })
 	for _, a := range renamed {
@@ -149,7 +154,8 @@ func (f *folder) findSwaps() {
 	}
 }
 
-// releasedJobs returns the jobs of which SHA256SUMS lists an output that no other job has made too.
+// releasedJobs returns the jobs that SHA256SUMS shows to be released. A job counts if a listed output was made by that
+// job alone.
 func (f *folder) releasedJobs() map[string]bool {
 	jobs := map[string]bool{}
 	for o := range f.placed {
@@ -160,14 +166,16 @@ func (f *folder) releasedJobs() map[string]bool {
 	return jobs
 }
 
-// isListed reports whether SHA256SUMS lists an output's content. Of equal outputs, placeListed may have chosen another.
+// isListed reports whether SHA256SUMS lists the output o, or an identical output of another job. placeListed may have
+// picked either of two identical outputs.
 func (f *folder) isListed(o *output) bool {
 	return slices.ContainsFunc(f.all.bySum[o.Digest], func(twin *output) bool {
 		return f.placed[twin] != "" && (twin == o || twin.job != o.job)
 	})
 }
 
-// findUnlisted finds the outputs that SHA256SUMS leaves out. A release has all files of a job, or none.
+// findUnlisted finds the outputs of released jobs that are missing from SHA256SUMS. A release must contain either all
+// outputs of a job or none.
 func (f *folder) findUnlisted() {
 	released := f.releasedJobs()
 	for _, o := range f.all.files {
@@ -177,7 +185,8 @@ func (f *folder) findUnlisted() {
 	}
 }
 
-// compareListed compares the files with SHA256SUMS. A file that was chosen alone has no directory, so it is found by its base name.
+// compareListed compares the files with SHA256SUMS. A file that the user selected without its directory is matched by
+// its base name.
 func (f *folder) compareListed() {
 	byBase := map[string][]string{}
 	for _, name := range f.leftNames() {
@@ -202,7 +211,9 @@ func (f *folder) compareListed() {
 	}
 }
 
-// match accounts for the first of some dropped files whose content is equal to a line's, or is not.
+// match pairs a line of SHA256SUMS with the first suitable file in names, and removes that file from the remaining
+// files. If equal is true, the file must have the line's digest, and otherwise it must have a different digest. match
+// reports whether it found a file.
 func (f *folder) match(l sumsLine, names []string, equal bool) bool {
 	for _, name := range names {
 		if sum, found := f.left[name]; !found || (sum == l.sum) != equal {
@@ -237,8 +248,8 @@ func (f *folder) links() map[string]string {
 	return links
 }
 
-// follow returns the path to which a path leads through links.
-func follow(p string, links map[string]string) string {
+// resolveLinks returns the path p with its symbolic links resolved. links maps each link's path to its target.
+func resolveLinks(p string, links map[string]string) string {
 	for range maxLinks {
 		link := p
 		for link != "." && link != "/" && links[link] == "" {
@@ -252,9 +263,10 @@ func follow(p string, links map[string]string) string {
 	return p
 }
 
-// compareLeft judges a file that SHA256SUMS does not list. A browser shows a link as a copy of its target.
-func (f *folder) compareLeft(p string, sum lineage.Sum, links map[string]string) {
-	target := follow(p, links)
+// compareUnlisted checks a file that SHA256SUMS does not list. The file may be a link to a listed file, because a browser
+// presents a link as a copy of its target.
+func (f *folder) compareUnlisted(p string, sum lineage.Sum, links map[string]string) {
+	target := resolveLinks(p, links)
 	at := slices.IndexFunc(f.list, func(l sumsLine) bool { return l.name == target })
 	switch wrong := f.all.misnamed(p, sum); {
 	case at >= 0 && f.list[at].sum != sum:
@@ -273,11 +285,11 @@ func (f *folder) compareLeft(p string, sum lineage.Sum, links map[string]string)
 	}
 }
 
-// limits says what the comparison could not show about this folder.
-func (f *folder) limits() (lines []string) {
+// caveats returns a sentence for each fact that the comparison of this folder could not establish.
+func (f *folder) caveats() (lines []string) {
 	add := func(format string, names []string) {
 		if len(names) > 0 {
-			lines = append(lines, fmt.Sprintf(format, listed(names)))
+			lines = append(lines, fmt.Sprintf(format, joinNames(names)))
 		}
 	}
 	var absent []string

@@ -1,6 +1,9 @@
-// Package origin says where a file came from, for the checker's page: an ending, a few plain lines, a graph and the
-// whole report. The code of gavel verify checks all evidence, and this package only compares a release's folder with it.
-// It calls a file genuine only if that code verifies it, and it returns no graph of evidence that failed its check.
+// Package origin tells the verification web page where a file came from. An answer has an outcome (its Ending), a few
+// plain sentences, a graph and the full report.
+//
+// All evidence is checked by the code of gavel verify. This package only adds the comparison of a release's folder with
+// that evidence. It calls a file genuine only if that code verifies it, and returns no graph for evidence that failed
+// its check.
 package origin
 
 import (
@@ -21,10 +24,10 @@ import (
 	"gavel/verify/evidence"
 )
 
-// Ending decides how an answer looks. Only Genuine is green.
+// Ending is the outcome of a check, which determines how the page displays the answer. Only Genuine is shown in green.
 type Ending string
 
-// The endings.
+// These are the possible outcomes of a check.
 const (
 	Genuine     Ending = "genuine"     // the commands succeeded, and other machines got the same files
 	Unconfirmed Ending = "unconfirmed" // it is genuine, but nothing shows that other machines got it
@@ -34,7 +37,7 @@ const (
 	Unknown     Ending = "unknown"     // the farm knows no build of it
 )
 
-// maxLeaves is how many names of sources an answer has. The report has all.
+// maxLeaves limits the number of source files that an answer names. The full report names all of them.
 const maxLeaves = 100
 
 // Answer is the result of a check.
@@ -45,7 +48,8 @@ type Answer struct {
 	SHA256 string   `json:"sha256,omitempty"`
 	// Subject names the dropped file or the release that the title is about.
 	Subject string `json:"subject,omitempty"`
-	// Nodes are the steps, and Sources is what they began with. Both are empty if the evidence is bad.
+	// Nodes are the steps that led to the file, and Sources are the inputs that no step made. Both are empty if the
+	// evidence is bad.
 	Nodes   []check.Node `json:"nodes,omitempty"`
 	Sources *Sources     `json:"sources,omitempty"`
 	// Report is the text that gavel verify or gavel audit prints, without the line that names the file.
@@ -54,7 +58,8 @@ type Answer struct {
 	count *assurance.Count // of the weakest step; nil if the lines give none
 }
 
-// ParseValidators reads the page's field Validators, which takes the numbers of the flag --validators. An empty field demands no count.
+// ParseValidators parses the page's input field "Validators", which accepts the same numbers as the flag --validators.
+// An empty field sets no minimum.
 func ParseValidators(text string) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 16)
 	if err != nil {
@@ -67,7 +72,7 @@ func ParseValidators(text string) (int, error) {
 type Sources struct {
 	Count int      `json:"count"` // -1 if the evidence does not list them
 	Names []string `json:"names,omitempty"`
-	// Commit is somebody's claim. The page has no clone to compare the sources with.
+	// Commit is an unverified claim, because the page has no clone with which to compare the sources.
 	Commit string `json:"commit,omitempty"`
 }
 
@@ -75,8 +80,8 @@ func (a *Answer) say(format string, args ...any) {
 	a.Lines = append(a.Lines, fmt.Sprintf(format, args...))
 }
 
-// end sets the ending, and adds the line that explains it.
-func (a *Answer) end(e Ending, title, format string, args ...any) {
+// setEnding sets the answer's outcome and title, and adds a line that explains them.
+func (a *Answer) setEnding(e Ending, title, format string, args ...any) {
 	a.Ending, a.Title = e, title
 	a.say(format, args...)
 }
@@ -88,7 +93,7 @@ func (a *Answer) empty() bool { return a.SHA256 == fmt.Sprintf("%x", sha256.Sum2
 // NotFound is the answer about a file that the farm does not know.
 func NotFound(file [32]byte) *Answer {
 	a := &Answer{SHA256: fmt.Sprintf("%x", file)}
-	a.end(Unknown, "Unknown file", "This farm knows no build that made these bytes.")
+	a.setEnding(Unknown, "Unknown file", "This farm knows no build that made these bytes.")
 	if a.empty() {
 		a.say(emptyFile)
 		return a
@@ -98,38 +103,39 @@ func NotFound(file [32]byte) *Answer {
 	return a
 }
 
-// tampered ends an answer whose evidence failed its check.
-func (a *Answer) tampered(failures []string) {
-	a.end(Tampered, "Tampered with", "The file and its record do not fit together. One of them was changed, or the record is of another file. Do not use the file.")
-	a.because(failures)
+// setTampered sets the outcome for evidence that failed its check, and quotes the first failure.
+func (a *Answer) setTampered(failures []string) {
+	a.setEnding(Tampered, "Tampered with", "The file and its record do not fit together. One of them was changed, or the record is of another file. Do not use the file.")
+	a.addReason(failures)
 }
 
-// because adds the first failure.
-func (a *Answer) because(failures []string) {
+// addReason adds a line that quotes the first failure.
+func (a *Answer) addReason(failures []string) {
 	a.say("The check says: %s.", check.Shown(failures[0]))
 }
 
-// untrusted ends an answer if the evidence is of a farm or a recovery that the reader does not trust. Such evidence
-// fails its check although nobody changed it.
-func (a *Answer) untrusted(given *dossier.Given, genesis, status []byte) bool {
+// rejectUntrusted sets the outcome Rejected if the evidence comes from a farm or a recovery that the reader does not trust,
+// and reports whether it did. Such evidence fails its check although nobody tampered with it.
+func (a *Answer) rejectUntrusted(given *dossier.Given, genesis, status []byte) bool {
 	g, err := dossier.ReadGenesis(genesis)
 	if err != nil {
 		return false
 	}
 	if id := g.Digest(); given.Cluster != nil && *given.Cluster != id {
-		a.end(Rejected, "Not from the farm that you trust", "The record is of cluster %.6x, and you entered %.6x. Do not use the file.", id, *given.Cluster)
+		a.setEnding(Rejected, "Not from the farm that you trust", "The record is of cluster %.6x, and you entered %.6x. Do not use the file.", id, *given.Cluster)
 		return true
 	}
 	_, _, err = evidence.Founders(g).Accepting(given.Recoveries...).OfStatus(status)
 	if recovery, ok := errors.AsType[*build.UnacceptedError](err); ok {
-		a.end(Rejected, "Not verified: the farm was recovered", "Ask the farm's admin for the id of the recovery, which begins with %.4x, and enter it below.", recovery.ID)
+		a.setEnding(Rejected, "Not verified: the farm was recovered", "Ask the farm's admin for the id of the recovery, which begins with %.4x, and enter it below.", recovery.ID)
 		return true
 	}
 	return false
 }
 
-// faulty ends an answer by the gravest fault among its nodes. It reports whether there is one.
-func (a *Answer) faulty() bool {
+// endWithFault sets the outcome from the most serious fault among the answer's steps. It reports whether any step has a
+// fault.
+func (a *Answer) endWithFault() bool {
 	for _, fault := range []check.Fault{check.FaultRefuted, check.FaultWithdrawn, check.FaultFailed, check.FaultUnrepeated, check.FaultDisowned} {
 		at := slices.IndexFunc(a.Nodes, func(n check.Node) bool { return n.Fault == fault })
 		if at < 0 {
@@ -139,25 +145,26 @@ func (a *Answer) faulty() bool {
 		switch fault {
 		case check.FaultRefuted:
 			worker := append(slices.Clip(n.Workers), "a worker")[0]
-			a.end(Tampered, "Tampered with", "%s came from a wrong result of %s, and the farm refuted that result. Do not use the file.", n.Output, worker)
+			a.setEnding(Tampered, "Tampered with", "%s came from a wrong result of %s, and the farm refuted that result. Do not use the file.", n.Output, worker)
 		case check.FaultWithdrawn:
-			a.end(Rejected, "Withdrawn by the farm", "Other machines built %s again later and got another result. Do not use the file.", n.Output)
+			a.setEnding(Rejected, "Withdrawn by the farm", "Other machines built %s again later and got another result. Do not use the file.", n.Output)
 		case check.FaultFailed:
-			a.end(Failed, "Genuine record of a failed build", "The build of %s failed: %s. Do not use its files.",
+			a.setEnding(Failed, "Genuine record of a failed build", "The build of %s failed: %s. Do not use its files.",
 				n.Output, cmp.Or(strings.TrimPrefix(n.Why, "its command failed: "), "a command did not succeed"))
 			a.say("Nobody changed the record.")
 		case check.FaultUnrepeated:
-			a.end(Rejected, "Not verified: the build does not reproduce", "The record is genuine, but machines got different results for %s.", n.Output)
+			a.setEnding(Rejected, "Not verified: the build does not reproduce", "The record is genuine, but machines got different results for %s.", n.Output)
 		default:
-			a.end(Rejected, "Not verified: the farm does not accept the result", "The record of %s is genuine, but %s.", n.Output, n.Why)
+			a.setEnding(Rejected, "Not verified: the farm does not accept the result", "The record of %s is genuine, but %s.", n.Output, n.Why)
 		}
 		return true
 	}
 	return false
 }
 
-// passed sets the ending and the title from the headline of a report without failures. Only a headline without a caveat is green.
-func (a *Answer) passed(first string) {
+// setPassed sets the outcome and the title for a report without failures, given the report's headline. The outcome is
+// Genuine only if the headline has no caveat, and Unconfirmed otherwise.
+func (a *Answer) setPassed(first string) {
 	a.Ending, a.Title = Genuine, "Genuine"
 	if first != headline.Verified {
 		_, caveats, _ := strings.Cut(first, ",")
@@ -166,8 +173,9 @@ func (a *Answer) passed(first string) {
 	}
 }
 
-// counted adds the line with the count of the weakest step. text is the count as the report words it.
-func (a *Answer) counted(count *assurance.Count, text string) {
+// addCount adds a line that says how many machines vouch for the least verified step. text is that count in the report's
+// wording.
+func (a *Answer) addCount(count *assurance.Count, text string) {
 	a.count = count
 	if count.Machines == 0 {
 		a.say("The count is %s.", text)
@@ -176,10 +184,11 @@ func (a *Answer) counted(count *assurance.Count, text string) {
 	a.say("The count is %s. A result is right if one of its machines really ran the step with sound tools.", text)
 }
 
-// doubts explains the caveats of a report without failures. lacks is that of the report.
-func (a *Answer) doubts(lacks string, named bool) {
+// addCaveats adds lines that explain the caveats of a report without failures. lacks is the report's Lacks, and named is
+// true if the reader has named the farm.
+func (a *Answer) addCaveats(lacks string, named bool) {
 	if lacks != "" {
-		a.because([]string{lacks})
+		a.addReason([]string{lacks})
 	}
 	if !named {
 		a.say("Anybody can start a farm. Enter the id of the cluster that you trust, and check again.")
@@ -189,15 +198,15 @@ func (a *Answer) doubts(lacks string, named bool) {
 	}
 }
 
-// tooFew ends an answer whose evidence is genuine, but has fewer validators than the reader demands.
-func (a *Answer) tooFew(count *assurance.Count, text string, validators int) {
+// rejectTooFew sets the outcome Rejected for genuine evidence that has fewer validators than the reader demands.
+func (a *Answer) rejectTooFew(count *assurance.Count, text string, validators int) {
 	a.count = count
-	a.end(Rejected, "Not verified: too few validators", "The count is %s, but you demand %d machines: the builder and %s.",
+	a.setEnding(Rejected, "Not verified: too few validators", "The count is %s, but you demand %d machines: the builder and %s.",
 		text, validators+1, plural.Of(validators, "validator", "validators"))
 }
 
-// context adds the lines about rejected results and about the farm.
-func (a *Answer) context(given *dossier.Given, cluster string, simulated bool) {
+// addFarmNotes adds the lines about rejected results and about the farm.
+func (a *Answer) addFarmNotes(given *dossier.Given, cluster string, simulated bool) {
 	if at := slices.IndexFunc(a.Nodes, func(n check.Node) bool { return len(n.Rejected) > 0 }); at >= 0 {
 		a.say("%s sent another result, and the farm rejected it.", strings.Join(a.Nodes[at].Rejected, " and "))
 	}

@@ -11,8 +11,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// output is a file or a link that a job of a release has made. The farm has signed its digest and its path in the job's directory.
-// Only the commit has that directory, and the pattern of names in a flat folder.
+// output is a file or link that a job of a release has made. The farm has signed its digest, and its path relative to
+// the job's directory. The proof does not determine its name in the release's folder, because only the commit specifies
+// the job's directory and the naming pattern for a flat folder.
 type output struct {
 	build.Output
 	job string
@@ -22,7 +23,7 @@ func (o *output) String() string {
 	return fmt.Sprintf("the output %s of job %s", check.Shown(o.Path), check.Shown(o.job))
 }
 
-// outputs are those of all jobs of a release, also of jobs whose outputs are not published.
+// outputs contains the outputs of all jobs of a release, including jobs whose outputs are not published.
 type outputs struct {
 	files, links []*output
 	bySum        map[lineage.Sum][]*output
@@ -49,8 +50,9 @@ func outputsOf(p *lineage.Proof, r *check.Report) *outputs {
 	return all
 }
 
-// fit says how well a name in the folder fits the output's signed path. It is 0 for any name but the path itself, the path below
-// a directory, and the two plain names in a flat folder: the base name and the path with dashes. A longer match fits better.
+// fit scores how well a name in the folder matches the output's signed path. The score is the length of the match. A
+// name matches if it is the path, ends in the path, is the path's base name, or is the path with dashes for slashes.
+// The last two forms occur in a flat folder. Any other name scores 0.
 func (o *output) fit(name string) int {
 	switch {
 	case strings.HasSuffix("/"+name, "/"+o.Path), name == strings.ReplaceAll(o.Path, "/", "-"):
@@ -61,7 +63,8 @@ func (o *output) fit(name string) int {
 	return 0
 }
 
-// likeness says how much of the output's stem and job a name contains. A flat folder's pattern makes names of these.
+// likeness scores how much a name resembles the output. The output's stem (its base name up to the first dot) and its
+// job's name each add their length if the name contains them. Names in a flat folder are built from these two parts.
 func (o *output) likeness(name string) (bytes int) {
 	stem, _, _ := strings.Cut(path.Base(o.Path), ".")
 	for _, word := range []string{stem, o.job} {
@@ -85,7 +88,8 @@ func bestFit(candidates []*output, name string) *output {
 	})
 }
 
-// rival returns an output with other content than sum whose path fits a name, or nil.
+// rival returns the output whose path best matches name, among the outputs whose digest differs from sum. It returns
+// nil if none matches.
 func (all *outputs) rival(name string, sum lineage.Sum) (best *output) {
 	for _, o := range all.files {
 		if o.Digest != sum && o.fit(name) > 0 && (best == nil || o.fit(name) > best.fit(name)) {
@@ -95,7 +99,8 @@ func (all *outputs) rival(name string, sum lineage.Sum) (best *output) {
 	return best
 }
 
-// misnamed says why a name belongs to another output than the one with this content, or returns "".
+// misnamed returns an explanation if a file has the name of one output but the content (sum) of another. Otherwise it
+// returns "".
 func (all *outputs) misnamed(name string, sum lineage.Sum) string {
 	own := bestFit(all.bySum[sum], name)
 	if own == nil || own.fit(name) > 0 || name == own.job { // a flat folder may name a file after its job

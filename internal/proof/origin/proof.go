@@ -15,14 +15,15 @@ import (
 	"gavel/verify/evidence"
 )
 
-// PieceBytes is how much of a file is read at once. Each read in a browser is slow.
+// PieceBytes is the size of each read from a file. Reads are large because every read in a browser is slow.
 const PieceBytes = 4 << 20
 
-// Check checks a file with its proof or its bundle. It returns an error only if nothing was checked. The answer is Genuine only
-// if the reader has named the farm: by its id, or by asking it for the record of given.Build. A dropped key or genesis names no farm.
+// Check checks a file against its proof or bundle. It returns an error only if nothing was checked. The answer is
+// Genuine only if the reader has named the farm, either by entering its id or by fetching the record of given.Build
+// from it. A key or genesis among the dropped files does not count as naming a farm.
 func Check(given *dossier.Given) (*Answer, error) {
 	asked := given.Build != nil
-	if start, _ := read(given, given.Bundle, 32); !lineage.IsProof(start) { // the check of a bundle reports an error
+	if start, _ := readPart(given, given.Bundle, 32); !lineage.IsProof(start) { // the check of a bundle reports an error
 		return ofBundle(given, asked)
 	}
 	if given.File == nil {
@@ -44,7 +45,7 @@ func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 
 // ofProof checks a proof. asked says that the evidence came from the farm at the reader's address, so that farm counts as named.
 func ofProof(given *dossier.Given, file lineage.Sum, asked bool) (*Answer, error) {
-	raw, err := read(given, given.Bundle, lineage.MaxProofBytes)
+	raw, err := readPart(given, given.Bundle, lineage.MaxProofBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -61,35 +62,37 @@ func ofProof(given *dossier.Given, file lineage.Sum, asked bool) (*Answer, error
 	}
 	r, graph := check.Trace(p, file, o)
 	if graph == nil {
-		if a := begin(r); a.untrustedProof(given, p, o) {
+		if a := newAnswer(r); a.rejectUntrustedProof(given, p, o) {
 			return a, nil
 		}
 	}
 	return ofSteps(given, r, graph, asked), nil
 }
 
-// untrustedProof calls untrusted with the proof's status list, and then with the reader's.
-func (a *Answer) untrustedProof(given *dossier.Given, p *lineage.Proof, o check.Options) bool {
-	return a.untrusted(given, p.Genesis, p.Status) || len(o.StatusLists) > 0 && a.untrusted(given, p.Genesis, o.StatusLists[0])
+// rejectUntrustedProof calls rejectUntrusted with the proof's status list, and then with the reader's status list. It reports
+// whether either call rejected the proof.
+func (a *Answer) rejectUntrustedProof(given *dossier.Given, p *lineage.Proof, o check.Options) bool {
+	return a.rejectUntrusted(given, p.Genesis, p.Status) || len(o.StatusLists) > 0 && a.rejectUntrusted(given, p.Genesis, o.StatusLists[0])
 }
 
-// optionsOf returns what the reader trusts and demands, and the status list if the reader gave one.
+// optionsOf returns the check options for the reader's trust settings and requirements. They include the status list if
+// the reader supplied one.
 func optionsOf(given *dossier.Given) (o check.Options, err error) {
 	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}, Validators: given.Validators}
 	if given.Parts[dossier.FileStatus] != nil {
 		o.StatusLists = make([][]byte, 1)
-		if o.StatusLists[0], err = read(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
+		if o.StatusLists[0], err = readPart(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
 			err = fmt.Errorf("%s is empty", dossier.FileStatus)
 		}
 	}
 	return o, err
 }
 
-// ofSteps is the answer about a proof's steps. graph is nil if the evidence is bad.
+// ofSteps returns the answer for a checked proof. graph is nil if the evidence is bad.
 func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bool) *Answer {
-	a := begin(r)
+	a := newAnswer(r)
 	if graph == nil {
-		a.tampered(r.Failures)
+		a.setTampered(r.Failures)
 		return a
 	}
 	a.Nodes, graph.Leaves = graph.Nodes, gitLast(graph.Leaves)
@@ -100,19 +103,19 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bo
 	switch {
 	case r.Verified():
 		r.Farm.Named = r.Farm.Named || asked
-		a.passed(r.Headline())
-		a.counted(r.Count, r.Counted())
+		a.setPassed(r.Headline())
+		a.addCount(r.Count, r.Counted())
 		if r.InRelease {
 			a.say(notCompared)
 		}
-		a.doubts(r.Lacks, r.Farm.Named)
+		a.addCaveats(r.Lacks, r.Farm.Named)
 		a.say("The farm built this file in %s. %s", plural.Of(len(a.Nodes), "step", "steps"), r.Chosen())
 	case r.TooFew():
-		a.tooFew(r.Count, r.Counted(), given.Validators)
-		a.because(r.Failures)
-	case !a.faulty():
-		a.end(Rejected, "Not verified: an input is not explained", "The record is genuine, but it does not show where all inputs came from.")
-		a.because(r.Failures)
+		a.rejectTooFew(r.Count, r.Counted(), given.Validators)
+		a.addReason(r.Failures)
+	case !a.endWithFault():
+		a.setEnding(Rejected, "Not verified: an input is not explained", "The record is genuine, but it does not show where all inputs came from.")
+		a.addReason(r.Failures)
 	}
 	if j := r.Job; j != nil {
 		a.say("It belongs to %s.", check.Shown(j.String()))
@@ -120,7 +123,7 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bo
 			a.Sources.Commit = check.Shown(j.Commit)
 		}
 	}
-	a.context(given, r.Farm.Cluster, r.Farm.Simulated)
+	a.addFarmNotes(given, r.Farm.Cluster, r.Farm.Simulated)
 	return a
 }
 
@@ -137,14 +140,15 @@ func gitLast(paths []string) []string {
 	return append(sources, git...)
 }
 
-// begin returns an answer with the text of gavel verify -v.
-func begin(r *check.Report) *Answer {
+// newAnswer returns an answer whose Report is the text that gavel verify -v prints.
+func newAnswer(r *check.Report) *Answer {
 	_, lines, _ := strings.Cut(r.Brief(""), "\n")
 	return &Answer{SHA256: r.SHA256, Report: lines + r.String()}
 }
 
-// read reads one byte more than the limit at most, so that the check refuses a larger file. A missing part is empty.
-func read(given *dossier.Given, name string, limit int64) ([]byte, error) {
+// readPart reads the named file, up to limit+1 bytes. The extra byte lets the check detect and reject an oversized file. A
+// missing file is returned as empty.
+func readPart(given *dossier.Given, name string, limit int64) ([]byte, error) {
 	part := given.Parts[name]
 	if part == nil {
 		return nil, nil

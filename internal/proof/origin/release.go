@@ -16,8 +16,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// These are the files that gavel release writes beside the outputs. Package verifying has the same names, but it needs git, so
-// a browser cannot run it.
+// These are the files that gavel release writes next to the outputs. Package verifying defines the same names, but
+// cannot be imported here, because it needs git and so cannot run in a browser.
 const (
 	releaseProof  = "release.proof"
 	releaseSums   = "SHA256SUMS"
@@ -50,7 +50,8 @@ func lacksReleaseProof(names, records []string) bool {
 	return len(names) > 1 && (hasName(names, releaseSums) || hasName(names, releaseBundle)) && !slices.ContainsFunc(records, other)
 }
 
-// releaseProofs returns the proof of each release's folder among the records. A proof inside such a folder is one of its files.
+// releaseProofs returns the records that are the proof of a release's folder. Any other proof inside such a folder
+// counts as an ordinary file of that release.
 func (d *Drop) releaseProofs(records []string) (proofs []string) {
 	records = slices.Clone(records)
 	rank := func(name string) int { // outer folders come first, and in each folder release.proof
@@ -71,7 +72,7 @@ func (d *Drop) releaseProofs(records []string) (proofs []string) {
 	return proofs
 }
 
-// folderOf returns the index of the proof whose folder has a file, or -1.
+// folderOf returns the index of the proof whose folder contains the named file, or -1.
 func folderOf(proofs []string, name string) int {
 	return slices.IndexFunc(proofs, func(proof string) bool {
 		return path.Dir(proof) == "." || strings.HasPrefix(name, path.Dir(proof)+"/")
@@ -92,7 +93,7 @@ func (d *Drop) ofReleases(proofs, names []string) (*Answer, error) {
 	return worst(answers), nil
 }
 
-// ofRelease checks one program of a release, or else its whole folder.
+// ofRelease checks either a single program of a release or the release's whole folder.
 func (d *Drop) ofRelease(proof string, files []string) (*Answer, error) {
 	programs := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return name == dossier.FileStatus })
 	own := append([]string{releaseSums, releaseBundle, releaseKey, inputsArchive}, ignoreNames...)
@@ -126,7 +127,7 @@ func (d *Drop) ofProgram(proof, file string) (*Answer, error) {
 	jobs := check.OfRelease(p, sum, &check.Release{}, check.Options{Trust: dossier.Trust{Recoveries: d.Reader.Recoveries}})
 	if wrong := outputsOf(p, jobs).misnamed(file, sum); wrong != "" {
 		a = &Answer{Subject: a.Subject, SHA256: a.SHA256, Report: a.Report}
-		a.tampered([]string{check.Shown(file) + " " + wrong})
+		a.setTampered([]string{check.Shown(file) + " " + wrong})
 		return a, nil
 	}
 	a.say("The page checked only this file. To check the whole release, drop %s and the folder's other files too.", releaseSums)
@@ -135,7 +136,7 @@ func (d *Drop) ofProgram(proof, file string) (*Answer, error) {
 
 func damagedProof(name string, err error) *Answer {
 	a := &Answer{Subject: check.Shown(name)}
-	a.tampered([]string{fmt.Sprintf("%s: %v", name, err)})
+	a.setTampered([]string{fmt.Sprintf("%s: %v", name, err)})
 	return a
 }
 
@@ -160,8 +161,8 @@ func (d *Drop) ofFolder(proof string, files []string) (*Answer, error) {
 	r := check.OfRelease(p, lineage.Sum{}, &check.Release{}, o)
 	a := &Answer{Subject: check.Shown(proof), Report: section("FAILED", r.Failures)}
 	if len(r.Steps) == 0 {
-		if !a.untrustedProof(&given, p, o) {
-			a.tampered(r.Failures)
+		if !a.rejectUntrustedProof(&given, p, o) {
+			a.setTampered(r.Failures)
 		}
 		return a, nil
 	}
@@ -174,24 +175,24 @@ func (d *Drop) ofFolder(proof string, files []string) (*Answer, error) {
 	a.Subject = fmt.Sprintf("release %s, said to be of commit %.12s", check.Shown(p.Release.Tag), p.Commit)
 	a.Report = f.report(r)
 	a.endFolder(f, r, given.Validators)
-	a.context(&given, r.Farm.Cluster, r.Farm.Simulated)
+	a.addFarmNotes(&given, r.Farm.Cluster, r.Farm.Simulated)
 	return a, nil
 }
 
-// endFolder ends the answer about a folder by its gravest finding. The evidence in r is genuine.
+// endFolder sets the outcome of a folder's check from its most serious finding. The evidence in r must be genuine.
 func (a *Answer) endFolder(f *folder, r *check.Report, validators int) {
 	unconfirmed := slices.ContainsFunc(r.Steps, func(s check.Step) bool { return s.Confirmations < check.ReleaseConfirmations })
 	switch {
 	case len(f.changed) > 0:
-		a.end(Tampered, "Tampered with", "Changed: %s. Do not use the release.", listed(f.changed))
-		a.because(f.failures)
+		a.setEnding(Tampered, "Tampered with", "Changed: %s. Do not use the release.", joinNames(f.changed))
+		a.addReason(f.failures)
 	case r.TooFew():
-		a.tooFew(r.Count, r.Counted(), validators)
+		a.rejectTooFew(r.Count, r.Counted(), validators)
 	case !r.Verified():
-		a.end(Rejected, "Not verified: a job's result does not count", "The record is genuine, but the release cannot rest on one of its jobs. Do not use the release.")
-		a.because(r.Failures)
+		a.setEnding(Rejected, "Not verified: a job's result does not count", "The record is genuine, but the release cannot rest on one of its jobs. Do not use the release.")
+		a.addReason(r.Failures)
 	case unconfirmed:
-		a.end(Rejected, "Not verified: too few validators", "The count is %s, but a release needs %d validators for each job.", r.Counted(), check.ReleaseConfirmations)
+		a.setEnding(Rejected, "Not verified: too few validators", "The count is %s, but a release needs %d validators for each job.", r.Counted(), check.ReleaseConfirmations)
 	case len(f.missing) > 0:
 		a.Ending, a.Title = Rejected, notWhole+"a file is missing"
 	case len(f.foreign) > 0:
@@ -201,20 +202,20 @@ func (a *Answer) endFolder(f *folder, r *check.Report, validators int) {
 		return
 	}
 	if len(f.missing) > 0 {
-		a.say("Missing: %s.", listed(f.missing))
+		a.say("Missing: %s.", joinNames(f.missing))
 	}
 	if len(f.foreign) > 0 {
-		a.say("Not part of the release: %s.", listed(f.foreign))
+		a.say("Not part of the release: %s.", joinNames(f.foreign))
 	}
 	if len(f.made) > 0 {
-		a.say("These files have the content that the farm's jobs made: %s.", listed(f.made))
+		a.say("These files have the content that the farm's jobs made: %s.", joinNames(f.made))
 	}
 	a.say(notCompared)
 }
 
 func (a *Answer) passedFolder(f *folder, r *check.Report) {
 	r.SHA256 = "" // a folder has no digest
-	a.passed(r.Headline())
+	a.setPassed(r.Headline())
 	switch {
 	case a.Ending != Genuine:
 	case len(f.unchecked) > 0:
@@ -224,20 +225,21 @@ func (a *Answer) passedFolder(f *folder, r *check.Report) {
 	default:
 		a.Title = "Genuine files, not compared with the project's commit"
 	}
-	a.counted(r.Count, r.Counted())
+	a.addCount(r.Count, r.Counted())
 	a.say(notCompared)
-	a.doubts(r.Lacks, r.Farm.Named)
-	a.say("The farm built %s: %s. %s", plural.Of(len(f.made), "file", "files"), listed(f.made), r.Chosen())
+	a.addCaveats(r.Lacks, r.Farm.Named)
+	a.say("The farm built %s: %s. %s", plural.Of(len(f.made), "file", "files"), joinNames(f.made), r.Chosen())
 	for _, sentence := range slices.Concat(r.Release.Dissent, r.Revoked) {
 		a.say("The check says: %s.", sentence)
 	}
-	a.Lines = append(a.Lines, f.limits()...)
+	a.Lines = append(a.Lines, f.caveats()...)
 }
 
 // saltField is the number of the field salt in an action of the Remote Execution API.
 const saltField = 9
 
-// checkClaims compares the tag, the commit and the jobs' names, which nobody has signed, with the salts of the signed actions.
+// checkClaims compares the proof's unsigned claims (the tag, the commit and the jobs' names) with the salts of the
+// signed actions.
 func checkClaims(p *lineage.Proof, r *check.Report) error {
 	blobs := lineage.NewBlobs(p.Blobs)
 	for _, j := range p.Release.Jobs {

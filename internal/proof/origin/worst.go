@@ -9,13 +9,14 @@ import (
 	"gavel/internal/proof/check"
 )
 
-// byGravity lists the endings from the best to the worst.
+// byGravity lists the outcomes of a check from the best to the worst.
 var byGravity = []Ending{Genuine, Unconfirmed, Unknown, Failed, Rejected, Tampered}
 
-// maxNamed is how many files the lines of an answer name for one finding. The report names all.
+// maxNamed limits how many files an answer's lines name for one finding. The full report names all of them.
 const maxNamed = 12
 
-// worstFirst orders answers by their endings, and those with equal endings by their counts.
+// worstFirst is a comparison that sorts answers from the worst outcome to the best. Answers with the same outcome are
+// sorted by their count of machines.
 func worstFirst(a, b *Answer) int {
 	graver := slices.Index(byGravity, b.Ending) - slices.Index(byGravity, a.Ending)
 	if graver != 0 || a.count == nil || b.count == nil {
@@ -24,7 +25,8 @@ func worstFirst(a, b *Answer) int {
 	return cmp.Or(a.count.Machines-b.count.Machines, a.count.Operators-b.count.Operators)
 }
 
-// worst returns the worst of one or more answers, with a line and a report for each.
+// worst combines one or more answers into one. The result is the worst answer, extended by summary lines and by the
+// reports of all answers.
 func worst(answers []*Answer) *Answer {
 	if len(answers) == 1 {
 		return answers[0]
@@ -51,8 +53,9 @@ func worst(answers []*Answer) *Answer {
 	return &a
 }
 
-// listed returns the first of some untrusted names, for a line of an answer.
-func listed(names []string) string {
+// joinNames joins the first maxNamed names for a line of an answer, and counts the rest. The names are untrusted, and are
+// quoted if necessary.
+func joinNames(names []string) string {
 	var shown []string
 	for _, name := range names[:min(len(names), maxNamed)] {
 		shown = append(shown, check.Shown(name))

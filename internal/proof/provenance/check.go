@@ -16,25 +16,29 @@ import (
 	"gavel/verify/keys"
 )
 
-// maxFileBytes bounds the provenance of a file. It has one command, of at most a few MiB.
+// maxFileBytes limits the size of a file's provenance. A provenance contains one command, which takes at most a few
+// MiB.
 const maxFileBytes = 16 << 20
 
-// Claims are what the holder of the cluster's key says about a file.
+// Claims are the facts about a file that its provenance asserts, signed with the cluster's key.
 type Claims struct {
 	Step   lineage.Step // that made the file
 	Action lineage.Sum  // of that step
-	// Job is the CI job that had the file, or nil. It had it through JobStep, which may be another run than Step.
+	// Job is the CI job that built the file or got it from a cache, or nil. JobStep is the step through which the job got
+	// the file, and may be a different run than Step.
 	Job     *cirun.Run
 	JobStep lineage.Step
 	Cached  bool // the job got the file from a cache; else it ordered JobStep
-	// KeyReplaced says that the signing key is no longer the cluster's. Nothing shows when it signed.
+	// KeyReplaced is true if the cluster has since replaced the signing key. The provenance does not show when it was
+	// signed.
 	KeyReplaced bool
 }
 
-// Check returns the claims of a file's provenance if a key of the cluster signed it, which was not revoked. events
-// are those of a status list that the caller has verified. A bundle has one form, so every changed byte fails.
+// Check verifies a file's provenance, and returns its claims. The provenance must be signed with a key of the cluster
+// that was not revoked. events must come from a status list that the caller has verified. The bundle must be in
+// canonical form, so any changed byte fails the check.
 func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (*Claims, error) {
-	r, replaced, err := open(bundle, file, g, events)
+	r, replaced, err := verifyBundle(bundle, file, g, events)
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +58,8 @@ func Check(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidenc
 	return c, nil
 }
 
-// open checks the form of a bundle, that it is about a file, and that a key of the cluster signed it.
-func open(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (_ *attest.Report, keyReplaced bool, _ error) {
+// verifyBundle checks that a bundle is in canonical form, is about the given file, and is signed with a key of the cluster.
+func verifyBundle(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (_ *attest.Report, keyReplaced bool, _ error) {
 	if len(bundle) > maxFileBytes {
 		return nil, false, fmt.Errorf("the file's provenance has %d bytes, but the limit is %d", len(bundle), maxFileBytes)
 	}
@@ -104,8 +108,9 @@ func signerOf(bundle []byte, g *raftfsm.Genesis, events []evidence.Event) (pkix 
 	return pkix, !bytes.Equal(pkix, present), nil
 }
 
-// Logged compares the job with the verified record of Step's build. proven says that the log has the job's claims, so
-// that a majority of the coordinators checked its token. Otherwise they rest on the cluster's key.
+// Logged compares the CI job with b, the verified record of Step's build. proven is true if the log contains the job's
+// claims, which means that a majority of the coordinators checked the job's token. Otherwise only the cluster's key
+// vouches for the claims.
 func (c *Claims) Logged(b *build.Build) (proven bool, err error) {
 	if c.Job == nil || c.Cached || c.JobStep.Build != b.ID {
 		return false, nil

@@ -18,7 +18,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// releaseSalt finds the commit and the tag in the salt that every recipe gives the action of a job.
+// releaseSalt extracts the commit and the tag from the salt of a release job's action. Every version of the release
+// recipe sets such a salt.
 var releaseSalt = regexp.MustCompile(`(?s)^gavel release \d+: .*, commit ([0-9a-f]{40}|[0-9a-f]{64}), tag ([^ ]+)$`)
 
 type releaseStatement = slsa[releaseExternal, releaseInternal]
@@ -83,7 +84,7 @@ func Release(jobs []*Facts) ([]byte, error) {
 	return s.bytes()
 }
 
-// ReleaseClaims are what the holder of the cluster's key says about a release.
+// ReleaseClaims are the facts that a release's statement asserts, signed with the cluster's key.
 type ReleaseClaims struct {
 	Commit, Tag string
 	Builds      []build.ID
@@ -91,9 +92,10 @@ type ReleaseClaims struct {
 	PKIX        []byte   // of the key that signed
 }
 
-// CheckRelease is Check for the statement of a release. file is one of its files.
+// CheckRelease verifies the statement about a release, in the same way as Check verifies a file's provenance. file is
+// the digest of any file of the release.
 func CheckRelease(bundle []byte, file lineage.Sum, g *raftfsm.Genesis, events []evidence.Event) (*ReleaseClaims, error) {
-	r, _, err := open(bundle, file, g, events)
+	r, _, err := verifyBundle(bundle, file, g, events)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
-// Package provenance writes the cluster's SLSA provenance of one action and of a finished file, and checks the
-// latter. It signs nothing and believes its caller: package signer decides what the farm stands by. Equal facts
-// give equal bytes.
+// Package provenance writes the cluster's SLSA provenance for one action or for a finished file. It also verifies the
+// provenance of a file. The package signs nothing and trusts its caller: package signer decides which statements the
+// farm signs. Equal facts encode to equal bytes.
 package provenance
 
 import (
@@ -31,34 +31,35 @@ const (
 	ReleaseType = "gavel:release/v1"
 )
 
-// Facts are what the farm's evidence says about one step.
+// Facts describes one step, based on the farm's evidence.
 type Facts struct {
-	// Of has cluster, build, action and result. For a shift, action and result are those of the row.
+	// Of supplies the cluster, the build, the action and the result. For a shift, the action and the result are those of
+	// the row.
 	Of         *attest.Provenance
 	Row        int
 	Transcript lineage.Sum // the SHA-256 of the build's
 	Assurance  assurance.Assurance
 	Inputs     []lineage.File
 	Salt       string // of the action
-	// Below are the other steps that led to a file of the step.
+	// Below lists the earlier steps that led to an output file of this step.
 	Below []Earlier
 }
 
-// Earlier is a step that made an input, at any depth.
+// Earlier is a step that made a direct or indirect input of another step.
 type Earlier struct {
 	lineage.Step
 	Assurance assurance.Assurance
 	Source    string // git+URL@COMMIT, or ""
 }
 
-// Job is the CI job that had a file.
+// Job is the CI job that built a file or got it from a cache.
 type Job struct {
 	*cirun.Run
 	Step   lineage.Step // through which it had the file
 	Cached bool         // it got that step's result from a cache; else it ordered the step
 }
 
-// statement is that of an action or of a file.
+// statement is the provenance statement of an action or of a file.
 type statement struct{ slsa[external, internal] }
 
 // slsa is an in-toto statement with SLSA provenance, whose external and internal parameters are E and I.
@@ -92,7 +93,7 @@ type resource struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// external are the parameters that the requester chose.
+// external is SLSA's externalParameters: the settings that the requester chose.
 type external struct {
 	Action           evidence.Hex      `json:"action"`
 	InputRoot        evidence.Hex      `json:"inputRoot"`
@@ -122,7 +123,7 @@ type step struct {
 	Row   int          `json:"row"`
 }
 
-// internal are the parameters that the farm has established.
+// internal is SLSA's internalParameters: the facts about a build that the farm has established.
 type internal struct {
 	Cluster   evidence.Hex `json:"cluster"`
 	Simulated bool         `json:"simulated"`
@@ -136,7 +137,8 @@ type internal struct {
 	Confirmations  int          `json:"confirmations"`
 	Contradictions int          `json:"contradictions"`
 	Warm           bool         `json:"warm,omitempty"`
-	// Only the provenance of a file has these. Its Verdict and the four fields after it are those of Weakest.
+	// Steps and Weakest are set only in the provenance of a file. There, Verdict and the four fields after it describe the
+	// step Weakest.
 	Steps   int   `json:"steps,omitempty"`
 	Weakest *step `json:"weakestStep,omitempty"`
 }
@@ -147,7 +149,7 @@ func sha256Of(sum lineage.Sum) map[string]string {
 	return map[string]string{"sha256": hex.EncodeToString(sum[:])}
 }
 
-// Name is how users write a step: BUILD, or BUILD/ROW.
+// Name returns a step's name as users write it: BUILD, or BUILD/ROW.
 func Name(s lineage.Step) string {
 	if s.Row == lineage.Alone {
 		return hex.EncodeToString(s.Build[:])
@@ -155,13 +157,13 @@ func Name(s lineage.Step) string {
 	return fmt.Sprintf("%x/%d", s.Build, s.Row)
 }
 
-// Succeeded reports whether the step's command did.
+// Succeeded reports whether the step's command succeeded.
 func (f *Facts) Succeeded() bool {
 	return f.Of.Result.Status == build.StatusExited && f.Of.Result.ExitCode == 0
 }
 
-// Action returns the statement of a step. The files that a failed command left are no subjects, so that no tool
-// accepts the statement for them.
+// Action returns the provenance statement of the step. If the command failed, its output files are not listed as
+// subjects, so that no tool accepts the statement for them.
 func (f *Facts) Action() ([]byte, error) {
 	s, err := f.statement(ActionType)
 	if err != nil {
@@ -185,7 +187,8 @@ func (f *Facts) Action() ([]byte, error) {
 	return s.bytes()
 }
 
-// File returns the provenance of a file that the step made. by may be nil. It names the inputs only by their root.
+// File returns the provenance of a file that the step made. by is the CI job that had the file, and may be nil. The
+// provenance identifies the inputs only by the digest of their root directory.
 func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
 	s, err := f.statement(FileType)
 	if err != nil {
@@ -204,7 +207,7 @@ func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
 	weakest := slices.MinFunc(all, func(a, b Earlier) int {
 		return cmp.Or(modeOf(a.Assurance)-modeOf(b.Assurance), a.Assurance.Confirmations-b.Assurance.Confirmations)
 	})
-	s.assure(weakest.Assurance)
+	s.setAssurance(weakest.Assurance)
 	d.Internal.Steps, d.Internal.Weakest = len(all), &step{weakest.Build, weakest.Row}
 	for _, e := range f.Below {
 		s.addSource(e.Source)
@@ -223,7 +226,7 @@ func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
 	return s.bytes()
 }
 
-// statement returns what both kinds have in common.
+// statement returns a statement with the fields that the provenance of an action and of a file have in common.
 func (f *Facts) statement(buildType string) (*statement, error) {
 	p, a := f.Of, f.Assurance
 	if err := a.Meets(assurance.Order{}); err != nil {
@@ -248,7 +251,7 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 		Cluster: p.Cluster, Simulated: p.Simulated, step: step{p.Build, f.Row}, Transcript: f.Transcript,
 		Status: p.Result.Status.String(), ExitCode: p.Result.ExitCode, Signal: p.Result.Signal,
 	}
-	s.assure(a)
+	s.setAssurance(a)
 	s.addSource(p.Source)
 	if image, ok := strings.CutPrefix(p.Platform, "sha256:"); ok {
 		d.Dependencies = append(d.Dependencies, resource{URI: "gavel:image", Digest: map[string]string{"sha256": image}})
@@ -259,11 +262,12 @@ func (f *Facts) statement(buildType string) (*statement, error) {
 	return s, nil
 }
 
-// modes end builder.id, the weakest first. SLSA demands another id for each mode with other security attributes. Only
-// the strongest has the cluster's own id, so that a reader who trusts that id accepts no weaker result.
+// modes lists the suffixes of builder.id, from the weakest verification to the strongest. SLSA requires a separate id
+// for each mode with different security attributes. Only the strongest mode has no suffix, so a reader who trusts the
+// cluster's plain id accepts no weaker result.
 var modes = []string{"/not-reproducible", "/unsampled-warm", "/unsampled", "/narrowed-warm", "/narrowed", "/warm", ""}
 
-// modeOf returns an index of modes.
+// modeOf returns the index in modes that describes how well a result was checked.
 func modeOf(a assurance.Assurance) int {
 	mode := 0
 	if a.Verdict == assurance.Unsampled {
@@ -280,14 +284,15 @@ func modeOf(a assurance.Assurance) int {
 	return mode
 }
 
-// assure says how well the subject was checked.
-func (s *statement) assure(a assurance.Assurance) {
+// setAssurance records in the statement how well its subject was checked.
+func (s *statement) setAssurance(a assurance.Assurance) {
 	in := &s.Predicate.BuildDefinition.Internal
 	in.Verdict, in.Validators, in.Confirmations, in.Contradictions, in.Warm = verdicts[a.Verdict], a.Validators, a.Confirmations, a.Contradictions, a.Warm
 	s.Predicate.RunDetails.Builder.ID = attest.FormStated.VerifierID(in.Cluster, in.Simulated) + modes[modeOf(a)]
 }
 
-// addSource adds the commit that a step's action names as a dependency, once. The farm has not compared it with the inputs.
+// addSource adds the commit in source to the statement's dependencies, unless it is already listed. The commit is the
+// requester's claim: the farm has not compared it with the inputs.
 func (s *statement) addSource(source string) {
 	d := &s.Predicate.BuildDefinition
 	if _, commit, err := attest.ParseSource(source); err == nil && !slices.ContainsFunc(d.Dependencies, func(r resource) bool { return r.URI == source }) {

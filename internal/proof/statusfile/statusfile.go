@@ -16,23 +16,23 @@ import (
 const (
 	// MaxEventBytes limits an event. The largest is a roster, of a few kilobytes for each of its members.
 	MaxEventBytes = 128 << 10
-	// maxHeadBytes limits the note in JSON, where a byte may take six.
+	// maxHeadBytes limits the size of the JSON-encoded checkpoint note. Escaping can turn each byte of the note into six.
 	maxHeadBytes = 6*tlog.MaxNoteBytes + 32
 )
 
-// ErrForm says that a file is not a status list as coordinators write it.
+// ErrForm means that a file is not a status list in the canonical form that coordinators write.
 var ErrForm = errors.New("it is not in canonical form")
 
 // File is a served status list.
 type File struct {
 	Note, List []byte
-	// Says is the unchecked checkpoint in the note.
+	// Says is the checkpoint that Note contains. Its signatures have not been verified.
 	Says tlog.Checkpoint
-	// Frame is the file with null in place of the list.
+	// Frame is the file's content, with the list replaced by null.
 	Frame []byte
 }
 
-// Split cuts a file into its parts.
+// Split separates a status list file into the parts of a File.
 func Split(raw []byte) (*File, error) {
 	const between = `","status":`
 	at := bytes.Index(raw[:min(len(raw), maxHeadBytes)], []byte(between))
@@ -51,8 +51,9 @@ func Split(raw []byte) (*File, error) {
 	return f, err
 }
 
-// Events yields leaf and entry of the events whose entry begins with a text. The entry of a malformed event is nil.
-// A quote in a JSON string has a backslash, so no string can pose as an event.
+// Events yields the leaf number and the entry of each event whose entry starts with the prefix `begins`. The entry of a
+// malformed event is nil. The search needs no JSON parser: quotes inside a JSON string are escaped, so a string cannot
+// be mistaken for an event.
 func (f *File) Events(begins string) iter.Seq2[uint64, []byte] {
 	const open, between, end = `{"entry":`, `,"leaf":"`, `"}`
 	return func(yield func(uint64, []byte) bool) {

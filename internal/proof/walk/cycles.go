@@ -5,10 +5,12 @@ import (
 	"slices"
 )
 
-// breakCycles is called when all known files have producers. Those that are still not settled wait for a stray
-// file, or for each other, as a file and the step that copies it do.
-// It returns one file of each such group whose next producer is to be
-// tried. If a group has no producer left, nothing made its files from other files, so the topmost becomes a leaf.
+// breakCycles continues the walk when no new files remain to be looked up, and returns the files whose next producer
+// should be tried. At that point, each unsettled file waits either for a source that nobody can explain (a stray file),
+// or for other files in a cycle. A step that copies a file forms such a cycle.
+//
+// breakCycles picks one file from each waiting group. If a group has no untried producer, no step made its files from
+// other files, so its topmost file becomes a leaf.
 func (w *walker) breakCycles() (level []*file) {
 	for len(level) == 0 {
 		if w.open = slices.DeleteFunc(w.open, func(f *file) bool { return f.settled }); len(w.open) == 0 {
@@ -16,7 +18,7 @@ func (w *walker) breakCycles() (level []*file) {
 		}
 		groups := lowestCycles(w.open)
 		strays := slices.DeleteFunc(slices.Concat(groups...), func(f *file) bool { return !f.stray })
-		if level = w.otherWays(strays); len(level) > 0 {
+		if level = w.filesWithAlternatives(strays); len(level) > 0 {
 			break
 		}
 		for _, group := range groups {
@@ -30,9 +32,10 @@ func (w *walker) breakCycles() (level []*file) {
 	return level
 }
 
-// otherWays returns the lowest files above stray ones that have another sound producer. After a change of a comment,
-// say, two steps have made the same object, and only one of them read the commit's source.
-func (w *walker) otherWays(below []*file) (level []*file) {
+// filesWithAlternatives returns the nearest files that depend on the given stray files, and that have another sound producer to
+// try. For example, after a comment has changed, two steps have made the same object file, but only one of them read
+// the commit's source.
+func (w *walker) filesWithAlternatives(below []*file) (level []*file) {
 	for seen := map[*file]bool{}; len(below) > 0 && len(level) == 0; {
 		var above []*file
 		for _, f := range below {
@@ -45,14 +48,15 @@ func (w *walker) otherWays(below []*file) (level []*file) {
 			}
 		}
 		level = slices.DeleteFunc(slices.Clone(above), func(f *file) bool {
-			return len(f.untried) == 0 || w.order(f, f.untried[0]) != rankSound
+			return len(f.untried) == 0 || w.priority(f, f.untried[0]) != rankSound
 		})
 		below = above
 	}
 	return level
 }
 
-// byNextProducer puts first the file with the best untried producer, and of equal ones the topmost.
+// byNextProducer is a comparison that sorts first the file with the best untried producer. In a tie, the file nearer to
+// the top of the graph comes first.
 func byNextProducer(a, b *file) int {
 	if len(a.untried) == 0 || len(b.untried) == 0 {
 		return cmp.Or(len(b.untried)-len(a.untried), a.number-b.number)

@@ -15,8 +15,9 @@ import (
 
 func (w *walker) named() bool { return w.Build != build.ID{} }
 
-// lastProducers returns the producers of the wanted files. A file that the named build did not make keeps only its
-// refuted ones, because the farm lists a refuted result under the build that refuted it.
+// lastProducers returns the producers of the wanted files. If Options.Build is set and that build did not make a file,
+// only the file's refuted producers are returned. They are kept because the farm lists a refuted result under the build
+// that refuted it.
 func (w *walker) lastProducers(ctx context.Context) ([]lineage.Producer, error) {
 	if !w.named() {
 		return w.farm.Producers(ctx, sums(w.unasked))
@@ -29,8 +30,9 @@ func (w *walker) lastProducers(ctx context.Context) ([]lineage.Producer, error) 
 	return slices.DeleteFunc(found, func(p lineage.Producer) bool { return !made[p.File] && !p.Refuted }), err
 }
 
-// anchor notes whose steps the proof follows. wanted are the files that have producers.
-func (w *walker) anchor(wanted []*file) {
+// recordLastSteps records the candidates for the proof's last step, whose accounts determine which earlier steps the proof
+// follows. wanted are the requested files that have producers.
+func (w *walker) recordLastSteps(wanted []*file) {
 	for _, f := range wanted {
 		w.others = w.others || f.untried[0].Others
 		for i := range f.untried {
@@ -46,32 +48,33 @@ func (w *walker) anchor(wanted []*file) {
 	}
 }
 
-// related reports whether the followed account ordered a producer's action or was given its result. Below bazel-out/
-// every account counts that made the wanted file, because gavel confirm repeats a colleague's last step as the caller.
+// related reports whether the account that the proof follows ordered p's action or received its result. For a file
+// below bazel-out/, every account that made the wanted file counts. The reason is that gavel confirm repeats a
+// colleague's last step under the caller's account.
 func (w *walker) related(f *file, p lineage.Producer) bool {
 	return !p.Others && (!w.others || f.generated) || p.Beside && (w.others || f.generated)
 }
 
-// order returns a number by which the producers of a file are tried, the lowest first.
-func (w *walker) order(f *file, p lineage.Producer) int {
+// priority returns the sort key for the producer p of file f. The producer with the lowest key is tried first.
+func (w *walker) priority(f *file, p lineage.Producer) int {
 	if f.wanted && w.named() && p.Build != w.Build || !f.wanted && !w.related(f, p) {
 		return ranks + rank(p)
 	}
 	return rank(p)
 }
 
-// edge reports whether the step that made a settled input belongs to the proof.
-func (w *walker) edge(f *file) bool {
+// includesMaker reports whether the step that made a settled input belongs to the proof.
+func (w *walker) includesMaker(f *file) bool {
 	return f.maker != nil && (w.related(f, f.maker.Producer) || w.flaw(f) != nil)
 }
 
-// flaw returns a file at or below a settled one whose step was refuted. Without such a file it returns one whose step
-// belongs to the proof and fails --strict, or nil.
+// flaw searches the settled file f and its transitive inputs for a file that a refuted step made. If there is none, it
+// returns a file whose step belongs to the proof and fails --strict. It returns nil if there is neither.
 func (w *walker) flaw(f *file) *file {
 	if f.maker == nil || f.judged {
 		return f.flaw
 	}
-	below, related := w.worst(f.maker.inputs), w.related(f, f.maker.Producer)
+	below, related := w.worstFlaw(f.maker.inputs), w.related(f, f.maker.Producer)
 	f.judged = true
 	switch {
 	case below != nil && (related || below.maker.Refuted):
@@ -82,8 +85,9 @@ func (w *walker) flaw(f *file) *file {
 	return f.flaw
 }
 
-// worst returns the worst flaw of some files, or nil.
-func (w *walker) worst(files []*file) (found *file) {
+// worstFlaw returns the most serious result of w.flaw among the files, or nil. A refuted step is more serious than one that
+// fails --strict.
+func (w *walker) worstFlaw(files []*file) (found *file) {
 	for _, f := range files {
 		if flaw := w.flaw(f); flaw != nil && (found == nil || flaw.maker.Refuted && !found.maker.Refuted) {
 			found = flaw

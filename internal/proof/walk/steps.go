@@ -14,8 +14,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// try opens the next producer of each file, with one call for all of them.
-func (w *walker) try(ctx context.Context, level []*file) error {
+// tryNextProducers takes the next untried producer of each file, and fetches the evidence for all of them in one call.
+func (w *walker) tryNextProducers(ctx context.Context, level []*file) error {
 	var fresh []*step
 	for _, f := range level {
 		p := f.untried[0]
@@ -34,7 +34,7 @@ func (w *walker) try(ctx context.Context, level []*file) error {
 	if len(w.steps) > lineage.MaxSteps {
 		return fmt.Errorf("the file depends on more than %d steps, which is too many for a proof", lineage.MaxSteps)
 	}
-	if err := w.fetch(ctx, fresh); err != nil {
+	if err := w.fetchEvidence(ctx, fresh); err != nil {
 		return err
 	}
 	for _, f := range level {
@@ -45,8 +45,8 @@ func (w *walker) try(ctx context.Context, level []*file) error {
 	return nil
 }
 
-// fetch gives steps their evidence and their inputs.
-func (w *walker) fetch(ctx context.Context, steps []*step) error {
+// fetchEvidence fetches the evidence of the steps from the farm, and reads their inputs.
+func (w *walker) fetchEvidence(ctx context.Context, steps []*step) error {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -74,16 +74,17 @@ func (w *walker) fetch(ctx context.Context, steps []*step) error {
 		if err := ctx.Err(); err != nil { // a level may have thousands of steps, each with a million inputs
 			return err
 		}
-		if err := w.read(s, builds[s.Build]); err != nil {
+		if err := w.readStep(s, builds[s.Build]); err != nil {
 			return fmt.Errorf("reading the step that made %s, in build %x: %w", cmp.Or(s.Path, "a result"), s.Build[:6], err)
 		}
 	}
 	return nil
 }
 
-// read takes a step from the evidence of its build. The inputs of a refuted step do not matter.
-func (w *walker) read(s *step, b lineage.Build) error {
-	at := slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && s.Refuted && lists(a.Refuted, s.File) })
+// readStep fills in s and its inputs from the evidence of its build. The inputs of a refuted step are not read, because
+// they do not matter.
+func (w *walker) readStep(s *step, b lineage.Build) error {
+	at := slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && s.Refuted && manifestHasFile(a.Refuted, s.File) })
 	if at < 0 && (!s.Refuted || s.Assurance.Withdrawn) { // a withdrawn result is the one that was delivered
 		at = slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && len(a.Refuted) == 0 })
 	}
@@ -107,7 +108,7 @@ func (w *walker) read(s *step, b lineage.Build) error {
 	seen, workspace := map[lineage.Sum]bool{}, recipe.Workspace()
 	for _, in := range inputs {
 		in.Path = lineage.Usual(workspace, in.Path)
-		if w.leaf(recipe, in) {
+		if w.isLeaf(recipe, in) {
 			continue
 		}
 		f := w.file(in.SHA256, in.Path)
@@ -130,14 +131,14 @@ func (w *walker) read(s *step, b lineage.Build) error {
 	return nil
 }
 
-// leaf reports whether an input needs no producer: a link, the empty file, a package, or a file of the commit.
-func (w *walker) leaf(of *lineage.Recipe, in lineage.File) bool {
+// isLeaf reports whether an input needs no producer: a link, the empty file, a package, or a file of the commit.
+func (w *walker) isLeaf(of *lineage.Recipe, in lineage.File) bool {
 	return in.Target != "" || in.SHA256 == lineage.EmptySum || of.Beside && strings.HasPrefix(in.Path, attest.DependenciesDir+"/") ||
 		w.Committed != nil && w.Committed(in)
 }
 
-// lists reports whether an encoded manifest has a file.
-func lists(manifest []byte, sum lineage.Sum) bool {
+// manifestHasFile reports whether an encoded manifest lists a file with this digest.
+func manifestHasFile(manifest []byte, sum lineage.Sum) bool {
 	var m build.Manifest
 	return wire.Decode(manifest, &m) == nil && slices.ContainsFunc(m.Outputs, func(o build.Output) bool { return o.Digest == sum })
 }

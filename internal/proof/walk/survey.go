@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Checker is check.Steps for the caller's farm.
+// Checker verifies the evidence of steps. It is check.Steps, with the options for the caller's farm.
 type Checker func(*lineage.Proof) (map[lineage.Step]lineage.Checked, error)
 
 // Step is a step whose evidence has passed its check.
@@ -24,9 +24,10 @@ type Step struct {
 	Action lineage.Sum
 	Recipe *lineage.Recipe
 
-	// Only Survey.Follow sets these.
+	// The fields of this group are set only by Survey.Follow.
 	Below *Flaw // the worst flaw among the steps below this one, or nil
-	// Overtaken says that the result is not confirmed, and that the farm knows a confirmed run of the action with other files.
+	// Overtaken is true if this result is unconfirmed, and the farm has a confirmed run of the same action that produced
+	// different files.
 	Overtaken bool
 	inputs    []*file
 }
@@ -42,7 +43,7 @@ func (s *Step) Inputs() iter.Seq[lineage.Sum] {
 	}
 }
 
-// RefutedBelow yields each refuted or withdrawn step below this one.
+// RefutedBelow yields each refuted or withdrawn step that this step depends on.
 func (s *Step) RefutedBelow() iter.Seq[*Flaw] {
 	return func(yield func(*Flaw) bool) {
 		seen := map[*file]bool{}
@@ -73,7 +74,8 @@ type Survey struct {
 	checked map[lineage.Step]*Step
 }
 
-// NewSurvey returns a survey that knows no step yet. A step is flawed if fewer parties than validators vouch for it besides the first.
+// NewSurvey returns an empty Survey. A step counts as flawed if it is confirmed by fewer than `validators` parties
+// besides the first.
 func NewSurvey(farm lineage.Farm, check Checker, validators int) *Survey {
 	w := newWalker(farm, Options{})
 	w.validators = validators
@@ -84,10 +86,10 @@ func NewSurvey(farm lineage.Farm, check Checker, validators int) *Survey {
 // Step returns a step whose evidence has passed its check, or nil.
 func (v *Survey) Step(s lineage.Step) *Step { return v.checked[s] }
 
-// Blobs has the actions, commands and directories of the steps.
+// Blobs returns the actions, commands and directories of the survey's steps.
 func (v *Survey) Blobs() lineage.Blobs { return v.w.blobs }
 
-// Add fetches and checks the evidence of some steps, and of none below them.
+// Add fetches and checks the evidence of the given steps, but not of the steps that made their inputs.
 func (v *Survey) Add(ctx context.Context, steps []lineage.Step) error {
 	var fresh []*step
 	for _, s := range steps {
@@ -96,14 +98,15 @@ func (v *Survey) Add(ctx context.Context, steps []lineage.Step) error {
 			fresh = append(fresh, v.w.steps[key])
 		}
 	}
-	if err := v.w.fetch(ctx, fresh); err != nil {
+	if err := v.w.fetchEvidence(ctx, fresh); err != nil {
 		return err
 	}
 	return v.checkEvidence(fresh)
 }
 
-// Follow adds some steps, and follows their inputs by their digests down to the sources, however old the steps below are. It
-// returns the other steps that made the files of an unconfirmed one. Call it once, before Add.
+// Follow adds the given steps, and traces their inputs by digest back to the sources, regardless of the age of the
+// earlier steps. If a given step is unconfirmed, Follow returns the other steps that made the same files. Call Follow
+// once, before Add.
 func (v *Survey) Follow(ctx context.Context, steps []lineage.Step) (twins []*Step, _ error) {
 	if err := v.Add(ctx, steps); err != nil {
 		return nil, err
@@ -115,7 +118,7 @@ func (v *Survey) Follow(ctx context.Context, steps []lineage.Step) (twins []*Ste
 			unconfirmed[top] = w.unconfirmedFiles(top)
 		}
 	}
-	level, err := w.ask(ctx)
+	level, err := w.queryProducers(ctx)
 	if err == nil {
 		err = w.descend(ctx, level)
 	}
@@ -127,7 +130,7 @@ func (v *Survey) Follow(ctx context.Context, steps []lineage.Step) (twins []*Ste
 	}
 	for _, s := range steps {
 		top := v.checked[s]
-		top.Below = flawOf(w.worst(top.inputs))
+		top.Below = flawOf(w.worstFlaw(top.inputs))
 		for _, f := range unconfirmed[top] {
 			switch {
 			case f.maker == nil:
@@ -141,7 +144,7 @@ func (v *Survey) Follow(ctx context.Context, steps []lineage.Step) (twins []*Ste
 	return twins, nil
 }
 
-// Below yields the steps that Follow found below some steps, each once.
+// Below yields each step that Follow found among the dependencies of the given steps. No step is yielded twice.
 func (v *Survey) Below(steps []*Step) iter.Seq[*Step] {
 	return func(yield func(*Step) bool) {
 		var queue []*file
@@ -151,7 +154,7 @@ func (v *Survey) Below(steps []*Step) iter.Seq[*Step] {
 		seen := map[*step]bool{}
 		for ; len(queue) > 0; queue = queue[1:] {
 			f := queue[0]
-			if !v.w.edge(f) || f.maker.Refuted || seen[f.maker] {
+			if !v.w.includesMaker(f) || f.maker.Refuted || seen[f.maker] {
 				continue
 			}
 			seen[f.maker] = true
@@ -176,12 +179,12 @@ func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
 	return files
 }
 
-// Unexplained returns the sorted paths of the generated inputs that Follow met and that no step of the account made. It leaves out copies of sources,
-// and the files that Bazel is known to write or link itself. A runfile may be a source or a local command's output, and its path does
-// not tell which. So a directory of runfiles stands for all such files in it.
+// Unexplained returns the sorted paths of the generated inputs that Follow encountered and that no step of the account
+// made. It omits copies of sources, and files that Bazel is known to write or link itself. Runfiles are reported by
+// their directory, because a runfile's path does not show whether it is a source or a local command's output.
 func (v *Survey) Unexplained() (paths []string) {
 	for _, f := range v.w.files {
-		if path := cmp.Or(f.made, f.runfiles); f.settled && !v.w.edge(f) && path != "" && !f.source {
+		if path := cmp.Or(f.made, f.runfiles); f.settled && !v.w.includesMaker(f) && path != "" && !f.source {
 			paths = append(paths, path)
 		}
 	}
@@ -189,14 +192,14 @@ func (v *Survey) Unexplained() (paths []string) {
 	return slices.Compact(paths)
 }
 
-// needsCommand reports whether a command must have made an input, as far as its path tells.
+// needsCommand reports whether an input's path shows that a command must have made the input.
 func needsCommand(path string) bool {
 	linked := strings.Contains(path, ".runfiles/") || strings.Contains(path, "/_virtual_includes/")
 	return lineage.Generated(path) && !linked && !strings.Contains(path, "/testlogs/") && !lineage.WrittenByBazel(path)
 }
 
-// checkEvidence replaces the farm's word about each step with what its evidence shows. That a step was refuted needs no
-// evidence.
+// checkEvidence verifies the evidence of each step, and replaces the assurance that the farm reported with the verified
+// one. It skips refuted steps, because the farm's claim of a refutation needs no evidence.
 func (v *Survey) checkEvidence(steps []*step) error {
 	steps = slices.DeleteFunc(steps, func(s *step) bool { return s.Refuted })
 	fresh := slices.DeleteFunc(slices.Clone(steps), func(s *step) bool { return v.checked[s.Step] != nil })

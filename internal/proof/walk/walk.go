@@ -1,5 +1,5 @@
-// Package walk gathers the proof of a file from a farm, one level of the graph at a time. It chooses which steps
-// belong to the proof and checks none of them: package check does. No step that it chooses needs its own output.
+// Package walk gathers the proof of a file from a farm, one level of the dependency graph at a time. It chooses which
+// steps belong to the proof, but leaves their verification to package check. No chosen step depends on its own output.
 package walk
 
 import (
@@ -18,24 +18,27 @@ import (
 var (
 	// ErrUnknown says that no step made the file, as far as the caller may see.
 	ErrUnknown = errors.New("no build of this farm made the file")
-	// ErrForeign says that the caller may not read the steps that made the file.
+	// ErrForeign means that the caller may not read the steps that made the file.
 	ErrForeign = errors.New("another account built the file, and this key may not read that account's commands")
 	// ErrPending says that a step has no verdict yet, so a later walk may succeed.
 	ErrPending = errors.New("has no verdict yet")
 )
 
-// Options change what a proof holds.
+// Options controls the content of the gathered proof.
 type Options struct {
-	// Committed, unless nil, reports whether the commit has an input. Such a file is a leaf, whoever also made it.
-	// Producers whose sources are all in the commit then come before stronger ones.
+	// Committed, unless nil, reports whether an input is a file of the commit. Such an input is a leaf of the proof, even
+	// if a step also made it. With Committed set, a producer whose sources are all in the commit is preferred over a better
+	// verified one.
 	Committed func(lineage.File) bool
-	// Provenances keeps the workers' own statements, which only a policy with builders reads.
+	// Provenances includes the workers' own statements in the proof. They are needed only for a policy that lists builders.
 	Provenances bool
-	// Build, unless zero, has the last step. Otherwise that is the best step that made the file.
+	// Build, unless zero, is the build that must contain the proof's last step. If it is zero, the last step is the best
+	// step that made the file.
 	Build build.ID
 }
 
-// file is a digest that is wanted, or that a step reads.
+// file is a node of the dependency graph, identified by its digest. It is either a requested file or the input of a
+// step.
 type file struct {
 	sum     lineage.Sum
 	path    string // under which it was first seen
@@ -56,7 +59,7 @@ type file struct {
 	flaw      *file  // see walker.flaw
 }
 
-// step is a producer with its evidence.
+// step is a step that made a file, together with the evidence of its build.
 type step struct {
 	lineage.Producer
 	evidence  lineage.Build   // with only this step's action
@@ -69,11 +72,11 @@ type step struct {
 type walker struct {
 	Options
 	farm lineage.Farm
-	// anybody says that the caller reads the work of other accounts, as an admin may.
+	// anybody is true if the walk may use the steps of other accounts, which an admin can read.
 	anybody bool
-	// lenient makes leaves of the files of commands that failed or do not reproduce.
+	// lenient makes a file a leaf of the proof if its command failed or is not reproducible.
 	lenient bool
-	// others says that the last step is another account's. beside are the steps that may be the last one.
+	// others is true if the proof's last step belongs to another account. beside lists the candidates for the last step.
 	others  bool
 	beside  []lineage.Step
 	files   map[lineage.Sum]*file
@@ -82,14 +85,16 @@ type walker struct {
 	steps   map[stepKey]*step
 	blobs   lineage.Blobs
 	proof   lineage.Proof
-	// unchecked are the blobs that came since the last check of evidence. Only a Survey needs them.
+	// unchecked lists the blobs that were fetched since evidence was last checked. It is filled only if surveying is true,
+	// because only a Survey needs it.
 	surveying bool
 	unchecked [][]byte
-	// validators is the count that a Survey demands of each step.
+	// validators is the number of validators that a Survey requires for each step.
 	validators int
 }
 
-// stepKey names a step. One row can have several refuted results, which their files tell apart.
+// stepKey identifies a step. It includes a file's digest, because one row can have several refuted results that differ
+// in their files.
 type stepKey struct {
 	lineage.Step
 	refuted lineage.Sum
@@ -113,9 +118,9 @@ func File(ctx context.Context, farm lineage.Farm, sum lineage.Sum, o Options) (*
 	return w.gather(last), last[0].Producer, nil
 }
 
-// Outputs returns one graph for several files, and names none of them as its File. It returns nil if the graph would
-// add nothing to the attestations of their own steps. The file of a command that failed or
-// does not reproduce is a leaf.
+// Outputs returns one proof that covers several files, and whose File field is unset. It returns nil if the proof would
+// add nothing to the attestations of the steps that made these files. The output of a command that failed or is not
+// reproducible becomes a leaf.
 func Outputs(ctx context.Context, farm lineage.Farm, sums []lineage.Sum, o Options) (*lineage.Proof, error) {
 	w := newWalker(farm, o)
 	w.lenient = true
@@ -123,7 +128,7 @@ func Outputs(ctx context.Context, farm lineage.Farm, sums []lineage.Sum, o Optio
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(last, func(s *step) bool { return s.Refuted || slices.ContainsFunc(s.inputs, w.edge) }) {
+	if !slices.ContainsFunc(last, func(s *step) bool { return s.Refuted || slices.ContainsFunc(s.inputs, w.includesMaker) }) {
 		return nil, nil
 	}
 	return w.gather(last), nil
@@ -133,7 +138,8 @@ func newWalker(farm lineage.Farm, o Options) *walker {
 	return &walker{Options: o, farm: farm, files: map[lineage.Sum]*file{}, steps: map[stepKey]*step{}, blobs: lineage.Blobs{}}
 }
 
-// walk settles all files below the wanted ones, and returns the steps that made these.
+// walk chooses a producer for each wanted file and for all files that it depends on. It returns the steps that made the
+// wanted files.
 func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, _ error) {
 	for _, sum := range wanted {
 		w.file(sum, "the file").wanted = true
@@ -148,15 +154,15 @@ func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, 
 	} else if !slices.ContainsFunc(found, w.usable) {
 		return nil, fmt.Errorf("%w (build %x)", ErrForeign, found[0].Build[:6])
 	}
-	level := w.offer(found)
-	w.anchor(level)
+	level := w.assignProducers(found)
+	w.recordLastSteps(level)
 	if err := w.descend(ctx, level); err != nil {
 		return nil, err
 	}
 	for _, sum := range wanted {
 		switch f := w.files[sum]; {
 		case len(f.tried) == 0:
-		case w.named(), f.maker == nil, !w.edge(f) && slices.Contains(f.tried[0].inputs, f):
+		case w.named(), f.maker == nil, !w.includesMaker(f) && slices.Contains(f.tried[0].inputs, f):
 			last = append(last, f.tried[0]) // it may only have copied the file, and the proof shows that
 		default:
 			last = append(last, f.maker)
@@ -165,13 +171,14 @@ func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, 
 	return last, nil
 }
 
-// descend settles some files that have producers, and all files below them.
+// descend chooses a producer for each file in level, and then for all their transitive inputs. The files in level must
+// have candidate producers.
 func (w *walker) descend(ctx context.Context, level []*file) (err error) {
 	for len(level) > 0 {
-		if err := w.try(ctx, level); err != nil {
+		if err := w.tryNextProducers(ctx, level); err != nil {
 			return err
 		}
-		if level, err = w.ask(ctx); err != nil {
+		if level, err = w.queryProducers(ctx); err != nil {
 			return err
 		}
 		if len(level) == 0 {
@@ -201,8 +208,8 @@ func sums(files []*file) (out []lineage.Sum) {
 	return out
 }
 
-// ask looks for the producers of the new files, and returns the files that have some.
-func (w *walker) ask(ctx context.Context) ([]*file, error) {
+// queryProducers asks the farm for the producers of the newly found files, and returns the files that have any.
+func (w *walker) queryProducers(ctx context.Context) ([]*file, error) {
 	if len(w.unasked) == 0 {
 		return nil, nil
 	}
@@ -210,12 +217,13 @@ func (w *walker) ask(ctx context.Context) ([]*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	return w.offer(found), nil
+	return w.assignProducers(found), nil
 }
 
-// offer gives the new files their producers, and returns those that have some. The others are leaves, but a
-// stray file waits until its readers have tried their other producers.
-func (w *walker) offer(found []lineage.Producer) (made []*file) {
+// assignProducers attaches the producers in found to the newly found files, and returns the files that have any. A file without a
+// producer becomes a leaf. The exception is a stray file (a source that the commit lacks), which stays unsettled so
+// that other producers of the dependent files are tried first.
+func (w *walker) assignProducers(found []lineage.Producer) (made []*file) {
 	for _, p := range found {
 		if f := w.files[p.File]; f != nil && len(f.tried) == 0 && !f.settled && w.usable(p) && (rank(p) != rankFaulty || !w.lenient) {
 			f.untried = append(f.untried, p)
@@ -228,7 +236,7 @@ func (w *walker) offer(found []lineage.Producer) (made []*file) {
 			}
 			continue
 		}
-		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int { return w.order(f, a) - w.order(f, b) })
+		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int { return w.priority(f, a) - w.priority(f, b) })
 		made = append(made, f)
 	}
 	w.unasked = nil
@@ -240,7 +248,8 @@ func byBazel(path string) bool {
 	return lineage.Generated(path) || strings.HasPrefix(path, lineage.External)
 }
 
-// The kinds of producers, the best first. Within a kind the farm's order by strength holds.
+// These ranks classify producers, the best first. Producers of equal rank stay in the farm's order, which puts the best
+// verified first.
 const (
 	rankSound = iota
 	rankFaulty
@@ -261,7 +270,8 @@ func rank(p lineage.Producer) int {
 	return rankSound
 }
 
-// settle fixes which step made a file, and then settles the files whose steps waited only for this one.
+// settle records maker as the step that made f. It then settles the outputs of each step for which f was the last
+// unsettled input.
 func (f *file) settle(maker *step) {
 	if f.settled {
 		return
@@ -276,7 +286,7 @@ func (f *file) settle(maker *step) {
 	}
 }
 
-// gather returns the proof of these steps and of all below them.
+// gather returns the proof that contains the given steps and the steps that they depend on.
 func (w *walker) gather(last []*step) *lineage.Proof {
 	var steps []*step
 	p, seen := w.proof, map[*step]bool{}
@@ -293,7 +303,7 @@ func (w *walker) gather(last []*step) *lineage.Proof {
 			shown[s.evidence.Actions[0].Digest] = true
 		}
 		for _, f := range s.inputs {
-			if w.edge(f) {
+			if w.includesMaker(f) {
 				queue = append(queue, f.maker)
 			}
 		}
@@ -308,7 +318,7 @@ func (w *walker) gather(last []*step) *lineage.Proof {
 	return &p
 }
 
-// buildsOf joins the evidence of the steps that share a build.
+// buildsOf groups the steps' evidence by build.
 func buildsOf(steps []*step) (builds []lineage.Build) {
 	places := map[build.ID]int{}
 	for _, s := range steps {
