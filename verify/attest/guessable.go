@@ -31,7 +31,7 @@ func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 	return runs
 }
 
-// Guessed returns a warning if a validator could have guessed the named subjects without building them (see
+// Guessed returns a warning if a validator could have guessed the named output files without building them (see
 // Guessable). Otherwise it returns "".
 func (s *Summary) Guessed(names []string) string {
 	const because = "left no output, or only empty files, so rebuilds prove little. A validator could guess the result without building"

@@ -18,13 +18,13 @@ var ErrProvenance = errors.New("the provenance cannot be written")
 // they are on a panel (docs/spec/PROTOCOL.md, panel).
 type Role string
 
-// These are the roles in which a worker signs a provenance.
+// These are the roles in which a worker signs a provenance statement.
 const (
 	RoleBuilder   Role = "builder"
 	RoleValidator Role = "validator"
 )
 
-// Digest identifies a blob as REAPI does.
+// Digest identifies a blob by its SHA-256 and size, as in the Remote Execution API (REAPI).
 type Digest struct {
 	SHA256    [32]byte
 	SizeBytes int64

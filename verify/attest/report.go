@@ -199,7 +199,7 @@ func (r *Report) listNotProven() {
 		"that the key belongs to the expected signer: this was not checked",
 		"that the statement is in a public log: "+log)
 	if r.Predicate == PredicateVSA {
-		r.NotProven = append(r.NotProven, r.doubtVerification()...)
+		r.NotProven = append(r.NotProven, r.unprovenBySummary()...)
 	} else {
 		r.NotProven = append(r.NotProven,
 			"that the builder was chosen by auction or draw, and did not choose itself",

@@ -32,7 +32,7 @@ func (r *Report) claimVerification(v *vsa.VerificationSummary) {
 	}
 }
 
-// claimSummary adds the claims in a Gavel cluster's summary that go beyond SLSA's fields.
+// claimSummary adds to the report the claims of a Gavel cluster's summary that are not among SLSA's standard fields.
 func (r *Report) claimSummary(s *Summary) {
 	claim := func(format string, args ...any) { r.Claimed = append(r.Claimed, fmt.Sprintf(format, args...)) }
 	var domains []string
@@ -75,8 +75,8 @@ func (r *Report) claimSummary(s *Summary) {
 	}
 }
 
-// doubtVerification returns the facts that a verification summary alone cannot prove.
-func (r *Report) doubtVerification() []string {
+// unprovenBySummary returns the facts that a verification summary alone cannot prove.
+func (r *Report) unprovenBySummary() []string {
 	if r.Summary == nil {
 		return []string{
 			"that the verifier checked anything: the only evidence is the verifier's own statement",

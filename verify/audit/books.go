@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Books holds a farm's money totals in micro-credits, computed from the transfers in the log. Only a farm with a treasurer has
-// books. The treasurer is the account that records deposits and payouts.
+// Books contains a farm's money totals in micro-credits, computed from the transfers in the log. They are reported only
+// for a farm with a treasurer, the account that records deposits and payouts.
 type Books struct {
 	Deposits int64 `json:"deposits"`
 	Payouts  int64 `json:"payouts"`

@@ -99,16 +99,16 @@ func (a *auditor) load(ctx context.Context, builds []*certifiedBuild) error {
 
 // check collects the faults in the build's files. reportFileFaults reports them later, when the leaf's index is known.
 func (c *certifiedBuild) check() {
-	if f := c.files.transcript; c.has(f) && !bytes.Equal(f.raw, c.raw) {
+	if f := c.files.transcript; c.requireFile(f) && !bytes.Equal(f.raw, c.raw) {
 		c.fault(f.path, "a transcript whose digest matches the file name", fmt.Sprintf("%d bytes that hash to %x", len(f.raw), build.TranscriptDigest(f.raw)))
 	}
 	if c.content == nil {
 		return
 	}
-	if f := c.files.manifest; c.has(f) {
+	if f := c.files.manifest; c.requireFile(f) {
 		c.checkManifest(f.path, f.raw)
 	}
-	if f := c.files.summary; !(errors.Is(f.err, fs.ErrNotExist) && c.cannotBeSummarised()) && c.has(f) {
+	if f := c.files.summary; !(errors.Is(f.err, fs.ErrNotExist) && c.cannotBeSummarised()) && c.requireFile(f) {
 		c.checkEnvelope(f.path, f.raw)
 	}
 	if c.summary != nil && c.manifest != nil {
@@ -116,8 +116,8 @@ func (c *certifiedBuild) check() {
 	}
 }
 
-// has reports whether f is present. It records a fault if the file is missing or too large.
-func (c *certifiedBuild) has(f file) bool {
+// requireFile reports whether f is present. It records a fault if the file is missing or too large.
+func (c *certifiedBuild) requireFile(f file) bool {
 	want, got, none := missingFileDeviation(f.err)
 	if none {
 		c.fault(f.path, want, got)
@@ -171,7 +171,7 @@ func (c *certifiedBuild) checkSummary() {
 	if got := len(c.summary.Inputs); got != len(logged) {
 		c.fault("predicate.inputAttestations", fmt.Sprintf("%d (one for each provenance)", len(logged)), fmt.Sprint(got))
 	}
-	c.leftOut(len(logged))
+	c.checkLeftOut(len(logged))
 	// The log cannot confirm two parts of the summary: the digests of unpublished statements, and the
 	// reasons why statements were left out. So copy both parts from the summary.
 	want, err := of.Summary(c.summary.Inputs, c.summary.LeftOut).Statement()
@@ -184,10 +184,10 @@ func (c *certifiedBuild) checkSummary() {
 	}
 }
 
-// leftOut checks the summary's list of workers whose provenance is not in the log. Each listed worker must
-// have agreed on the result. The reason given for each must be correct, as far as the log shows. The argument
-// logged is the number of provenances that the log must have.
-func (c *certifiedBuild) leftOut(logged int) {
+// checkLeftOut checks the summary's list of workers whose provenance is not in the log. Each listed worker must have agreed
+// on the result. The reason given for each worker must be correct, as far as the log shows. logged is the number of
+// provenances that the log must have.
+func (c *certifiedBuild) checkLeftOut(logged int) {
 	b := &c.transcript.Build
 	agreeing := b.Agreeing()
 	if len(agreeing) != logged+len(c.summary.LeftOut) {
@@ -218,9 +218,9 @@ func (c *certifiedBuild) leftOut(logged int) {
 	}
 }
 
-// ecdsaHolds reports whether r's signature is valid, as far as the digest alone can show. An ECDSA signature is verified.
+// signatureMayBeValid reports whether r's signature is valid, as far as the digest alone can show. An ECDSA signature is verified.
 // An Ed25519 signature always passes, because verifying it needs the whole statement.
-func ecdsaHolds(r *attest.Record) bool {
+func signatureMayBeValid(r *attest.Record) bool {
 	pub, err := keys.ParsePKIX(r.PKIX)
 	if err != nil {
 		return false

@@ -83,7 +83,7 @@ func (a *auditor) replayEpoch(ctx context.Context, at uint64) (items []raftfsm.I
 		return nil, nil
 	}
 	a.epochs = number
-	a.prove(false)
+	a.verifyBeaconSignatures(false)
 	return items, nil
 }
 
@@ -115,7 +115,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	a.receipts.checkAgainstEntry(a, at, e)
 	applied, err := a.apply(e)
 	if errors.As(err, new(raftfsm.OtherDraft)) {
-		a.prove(true)
+		a.verifyBeaconSignatures(true)
 		if a.report.Clean() {
 			return nil, false, err
 		}
@@ -132,7 +132,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	}
 	if record := wire.Encode(e); !bytes.Equal(record, applied.Record) {
 		if err := a.checkSwitch(e); err != nil {
-			a.prove(true)
+			a.verifyBeaconSignatures(true)
 			if a.report.Clean() {
 				return nil, false, fmt.Errorf("%w: the farm switched rules at entry %d: %w", ErrUnusable, e.Index, err)
 			}

@@ -30,11 +30,11 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
-	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, forgetfulMemory{}) // never resume: a resumed audit would not copy every file
+	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, noMemory{}) // never resume: a resumed audit would not copy every file
 	if err != nil {
 		return nil, errors.Join(err, removeExport(dir, made))
 	}
-	if opened, err := a.signatures(a.note); a.note != nil && err == nil {
+	if opened, err := a.verifySignatures(a.note); a.note != nil && err == nil {
 		if err := write(dir, tlog.CheckpointPath, a.ownSignaturesOnly(opened)); err != nil {
 			return nil, err
 		}
@@ -69,7 +69,7 @@ func (a *auditor) ownSignaturesOnly(opened *tlog.Opened) []byte {
 			out = append(out, line...)
 		}
 	}
-	if again, err := a.signatures(out); err != nil || len(again.Cosigners) != len(opened.Cosigners) {
+	if again, err := a.verifySignatures(out); err != nil || len(again.Cosigners) != len(opened.Cosigners) {
 		return a.note
 	}
 	return out

@@ -53,7 +53,7 @@ func (a *auditor) read(ctx context.Context, path string, limit int64) ([]byte, e
 	a.known[path] = true
 	raw, err := a.src.Read(ctx, path, limit)
 	if errors.Is(err, tlog.ErrTooLarge) || errors.As(err, new(*tlog.NotRegularError)) {
-		return nil, &misshapen{path, limit, tlog.Lacking(err, limit)}
+		return nil, &badFileError{path, limit, tlog.Lacking(err, limit)}
 	}
 	if err == nil && a.o.List != nil {
 		a.digests[path] = sha256.Sum256(raw)
@@ -61,19 +61,19 @@ func (a *auditor) read(ctx context.Context, path string, limit int64) ([]byte, e
 	return raw, err
 }
 
-// misshapen is the error for a path that holds a directory, a pipe or an oversized file.
-type misshapen struct {
+// badFileError is the error for a path that holds a directory, a pipe or an oversized file.
+type badFileError struct {
 	path  string
 	limit int64
 	got   string
 }
 
-func (m *misshapen) Error() string { return m.path + ": " + m.got }
+func (m *badFileError) Error() string { return m.path + ": " + m.got }
 
 // missingFileDeviation converts a read error to the Want and Got texts of a violation. ok is true only if err says that the
 // file is missing, too large or not a regular file.
 func missingFileDeviation(err error) (want, got string, ok bool) {
-	bad := new(misshapen)
+	bad := new(badFileError)
 	switch {
 	case errors.As(err, &bad):
 		return fmt.Sprintf("a regular file of at most %d bytes", bad.limit), bad.got, true

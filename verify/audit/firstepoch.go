@@ -9,17 +9,19 @@ import (
 )
 
 const (
-	// firstEpochPatience is several times the length of an epoch.
+	// firstEpochPatience is how long an audit waits for a new farm to publish its first epoch. It is several times the
+	// length of an epoch.
 	firstEpochPatience = 10 * time.Second
 	firstEpochPause    = 500 * time.Millisecond
 )
 
 var errNoEpoch = errors.New("no epoch could be replayed")
 
-// growing is a source that reads from a running farm.
+// growing is implemented by log sources that read from a running farm, whose log may still grow.
 type growing interface{ Grows() }
 
-// awaitFirstEpoch repeats an audit while a log that may grow has no epoch. A new farm's first build ends before its first epoch.
+// awaitFirstEpoch calls audit, and retries for up to firstEpochPatience while the log has no epoch yet. It retries only
+// if grows is true. The wait is needed because a new farm finishes its first build before it publishes its first epoch.
 func awaitFirstEpoch(ctx context.Context, grows bool, audit func() (*Report, error)) (*Report, error) {
 	for deadline := time.Now().Add(firstEpochPatience); ; {
 		report, err := audit()

@@ -14,7 +14,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// checkWithoutReplay checks the leaves that the replay did not reach. It makes only the "formal" checks, which need no farm state.
+// checkWithoutReplay checks the leaves that the replay did not reach. It makes only the checks that need no farm state.
 func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 	for i := range leaves {
 		x := &leaves[i]
@@ -25,18 +25,18 @@ func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 		case x.of == nil:
 			a.report.deviate(x.index, "leaf", "a leaf of a farm's log", fmt.Sprint(x.err))
 		case x.of.Epoch != nil:
-			err = a.formalEpoch(ctx, x)
+			err = a.checkEpochWithoutReplay(ctx, x)
 		case x.of.Build != nil:
-			err = a.formalBuild(ctx, x)
+			err = a.checkBuildWithoutReplay(ctx, x)
 		case a.isSummary(x):
 			a.checkProvenance(x)
-			err = a.formalSummary(ctx, x)
+			err = a.checkSummaryWithoutReplay(ctx, x)
 		case x.of.Record != nil:
 			a.checkProvenance(x)
 		case x.of.Roster != nil:
-			a.formalRoster(x)
+			a.checkRosterWithoutReplay(x)
 		case x.of.Handover != nil:
-			a.formalHandover(x)
+			a.checkHandoverWithoutReplay(x)
 		case x.of.Key != nil:
 			if key, err := x.of.ClusterKeyAfter(a.clusterKey()); err == nil && !equal(key, a.clusterKey()) {
 				a.clusterKeys = append(a.clusterKeys, key)
@@ -49,9 +49,9 @@ func (a *auditor) checkWithoutReplay(ctx context.Context, leaves []leaf) error {
 	return nil
 }
 
-// formalEpoch checks an epoch without a replay. The epoch must continue the hash chain, its entries must
+// checkEpochWithoutReplay checks an epoch without a replay. The epoch must continue the hash chain, its entries must
 // match its leaf, and their money movements must add up in the audit's own ledger.
-func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
+func (a *auditor) checkEpochWithoutReplay(ctx context.Context, x *leaf) error {
 	e := x.of.Epoch
 	if want := a.lastEpoch + 1; e.Number != want {
 		a.report.deviate(x.index, "number", fmt.Sprint(want), fmt.Sprint(e.Number))
@@ -68,7 +68,7 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 		a.withheld = append(a.withheld, withheldEpoch{e.Number, x.index})
 		return nil
 	}
-	a.publishedAfter()
+	a.reportWithheldEpochs()
 	if entries == nil || e.Number == a.epochs+1 && a.report.Stopped != "" {
 		return nil // the violation in this epoch was already reported
 	}
@@ -89,9 +89,9 @@ func (a *auditor) formalEpoch(ctx context.Context, x *leaf) error {
 // withheldEpoch is an epoch whose entries are not in the log's directory. `at` is the index of the epoch's leaf.
 type withheldEpoch struct{ number, at uint64 }
 
-// publishedMeanwhile reports whether the first epoch file that was missing has appeared since. If so, the farm is still
-// publishing, and the gap before the later epochs' files is no sign of a removed file. The caller then treats the later epochs
-// as unpublished too, and the next audit checks them.
+// publishedMeanwhile reports whether the first missing epoch file has appeared since the audit tried to read it. If so,
+// the farm is still publishing, and the gap does not mean that a file was removed. The caller then treats the later
+// epochs as unpublished too, and leaves them to the next audit.
 func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	if len(a.withheld) == 0 {
 		return false
@@ -100,9 +100,9 @@ func (a *auditor) publishedMeanwhile(ctx context.Context) bool {
 	return err == nil
 }
 
-// publishedAfter reports a violation for each epoch in a.withheld. Call it when a later epoch's entries are found: the farm
+// reportWithheldEpochs reports a violation for each epoch in a.withheld. Call it when a later epoch's entries are found: the farm
 // publishes epochs in order, so the earlier files should exist.
-func (a *auditor) publishedAfter() {
+func (a *auditor) reportWithheldEpochs() {
 	for _, w := range a.withheld {
 		a.report.deviate(w.at, evidence.EpochPath(w.number), "a file with the epoch's entries (later epochs are already published)", "no such file")
 		a.report.Stopped = fmt.Sprintf("at epoch %d, whose entries are missing", w.number)
@@ -111,8 +111,8 @@ func (a *auditor) publishedAfter() {
 	a.withheld = nil
 }
 
-// formalBuild checks the transcript and the certificate of a build that has no result.
-func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
+// checkBuildWithoutReplay checks the transcript and the certificate of a build that has no result.
+func (a *auditor) checkBuildWithoutReplay(ctx context.Context, x *leaf) error {
 	b := x.of.Build
 	path := evidence.TranscriptPath(raftfsm.ID(b.Transcript))
 	raw, err := a.read(ctx, path, tlog.MaxFileBytes)
@@ -139,7 +139,7 @@ func (a *auditor) formalBuild(ctx context.Context, x *leaf) error {
 		a.report.deviate(x.index, "certificate.signature", "48 bytes in hex", string(b.Certificate.Signature))
 		return nil
 	}
-	a.certificate(x.index, raftfsm.ID(b.Transcript), t.GroupKey, &c)
+	a.verifyCertificate(x.index, raftfsm.ID(b.Transcript), t.GroupKey, &c)
 	return nil
 }
 
@@ -154,8 +154,9 @@ func (a *auditor) groupKey() (key beacon.GroupKey, known bool) {
 	return k.Group.Key, k.Done
 }
 
-// formalHandover checks a handover (a change of the beacon's key) that the replay did not reach. The old key must have signed the new.
-func (a *auditor) formalHandover(x *leaf) {
+// checkHandoverWithoutReplay checks a handover (a change of the beacon's key) that the replay did not reach. The old key must have
+// signed the new key.
+func (a *auditor) checkHandoverWithoutReplay(x *leaf) {
 	before, after, err := x.of.Handover.Check(a.cluster)
 	if key, known := a.groupKey(); err == nil && known && key != before {
 		err = fmt.Errorf("the handover is signed by group key %x…, but the current group key is %x…", before[:8], key[:8])
@@ -167,8 +168,8 @@ func (a *auditor) formalHandover(x *leaf) {
 	a.handedTo = append(a.handedTo, after)
 }
 
-// certificate verifies a build's certificate, which is the coordinators' joint signature on the build's transcript.
-func (a *auditor) certificate(at uint64, transcript raftfsm.ID, began beacon.GroupKey, c *build.Certificate) {
+// verifyCertificate verifies a build's certificate, which is the coordinators' joint signature on the build's transcript.
+func (a *auditor) verifyCertificate(at uint64, transcript raftfsm.ID, began beacon.GroupKey, c *build.Certificate) {
 	listed := false
 	for _, digest := range c.Transcripts {
 		listed = listed || digest == transcript
@@ -256,7 +257,7 @@ func (a *auditor) pendingItem(ctx context.Context, x *leaf, w raftfsm.Transcript
 	if err != nil {
 		return item, nil // a.load reports the unreadable transcript
 	}
-	a.certificate(x.index, item.Transcript, t.GroupKey, &item.Certificate)
+	a.verifyCertificate(x.index, item.Transcript, t.GroupKey, &item.Certificate)
 	return item, nil
 }
 

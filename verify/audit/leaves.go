@@ -85,7 +85,7 @@ func (r *leafReader) fill(ctx context.Context) error {
 	inParallel(len(leaves), func(i int) {
 		if x := &leaves[i]; x.raw != nil {
 			x.of, x.err = evidence.Read(x.raw)
-			x.forged = x.of != nil && x.of.Record != nil && !ecdsaHolds(x.of.Record)
+			x.forged = x.of != nil && x.of.Record != nil && !signatureMayBeValid(x.of.Record)
 		}
 	})
 	r.bundle = append(r.bundle, r.span.cut(leaves)...)

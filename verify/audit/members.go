@@ -62,16 +62,16 @@ func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool)
 		return Recovery{}, false
 	}
 	for _, r := range a.report.Recoveries {
-		if _, err := a.signaturesAt(note, r.Leaf); err == nil && c.Size > r.Leaf {
+		if _, err := a.verifySignaturesAt(note, r.Leaf); err == nil && c.Size > r.Leaf {
 			return r, true
 		}
 	}
 	return Recovery{}, false
 }
 
-// formalRoster checks a roster change that the replay did not reach. The leaf must name the beacon's current public key (the
+// checkRosterWithoutReplay checks a roster change that the replay did not reach. The leaf must name the beacon's current public key (the
 // group key). If the change is a recovery, the leaf also names a new group key, which becomes the current one.
-func (a *auditor) formalRoster(x *leaf) {
+func (a *auditor) checkRosterWithoutReplay(x *leaf) {
 	key, known := a.groupKey()
 	if r := x.of.Roster; r.Recovery != nil {
 		if next, err := hex.DecodeString(string(r.GroupKey)); err == nil && len(next) == len(key) { // checkRosters reports an invalid key

@@ -20,23 +20,23 @@ type memory interface {
 	save(a *auditor, ended bool) error
 }
 
-// forgetfulMemory implements memory for an audit that neither loads nor saves a state.
-type forgetfulMemory struct{}
+// noMemory implements memory for an audit that neither loads nor saves a state.
+type noMemory struct{}
 
-func (forgetfulMemory) start(_ context.Context, a *auditor, marks []uint64) error {
+func (noMemory) start(_ context.Context, a *auditor, marks []uint64) error {
 	a.startAtZero(marks)
 	return nil
 }
 
-func (forgetfulMemory) keep(context.Context, *auditor, *segment) error { return nil }
-func (forgetfulMemory) compare(*auditor)                               {}
-func (forgetfulMemory) save(*auditor, bool) error                      { return nil }
+func (noMemory) keep(context.Context, *auditor, *segment) error { return nil }
+func (noMemory) compare(*auditor)                               {}
+func (noMemory) save(*auditor, bool) error                      { return nil }
 
 func (a *auditor) startAtZero(marks []uint64) {
 	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}
 }
 
-// keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, keep returns ctx's error.
+// keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, saveProgress returns ctx's error.
 func (a *auditor) keep(ctx context.Context, s *segment) error {
 	interrupted := ctx.Err() // read first, so that keep reports an interruption only after memory.keep had a chance to save
 	return cmp.Or(a.memory.keep(ctx, a, s), interrupted)

@@ -16,33 +16,33 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Newer counts the leaves that the replay did not reach, because their entries are not published yet, or because it stopped.
-// They were checked only as far as is possible without the farm state.
+// Newer counts the log leaves that the audit's replay did not reach, either because their entries are not published yet
+// or because the replay stopped. These leaves get only the checks that need no farm state.
 type Newer struct {
 	Leaves      uint64 `json:"leaves"`
 	Builds      uint64 `json:"builds"` // builds that delivered a result
 	Undelivered uint64 `json:"undelivered_builds"`
 	Withdrawn   uint64 `json:"withdrawn_builds"`
-	// Unread is the number of these Builds whose files were not found. A summary's leaf does not name its build, so
-	// the audit finds the files only in a log whose directory it can list.
+	// Unread is the number of Builds whose files were not found. A summary's leaf does not name its build, so the audit can
+	// find the files only if it can list the log's directory.
 	Unread uint64 `json:"unread_builds"`
 }
 
-// A summary's file is summariesDir, its build's id, and summarySuffix.
+// The path of a build's summary file is summariesDir, followed by the build's id and summarySuffix.
 const (
 	summariesDir  = "vsa/"
 	summarySuffix = ".dsse.json"
 )
 
-// summaryFiles finds the files of the summaries that the replay did not reach.
+// summaryFiles matches summary files with the leaves that the replay did not reach.
 type summaryFiles struct {
 	listed bool
 	unread []string // paths that the search has not looked at
-	// unmatched has the paths that the search has read, and that belong to no leaf so far. byPart finds them by their
-	// signature and by their statement's digest, so a file still meets its leaf if one of the two was changed.
+	// unmatched is the set of summary files that have been read, but not yet matched with a leaf. byPart indexes the paths
+	// both by signature and by statement digest, so that a file is still matched if one of the two was altered.
 	unmatched map[string]bool
 	byPart    map[string]string
-	// firstUnread is the first leaf that has no file.
+	// firstUnread is the first summary leaf for which no file was found.
 	firstUnread *leaf
 }
 
@@ -68,7 +68,7 @@ func (a *auditor) listSummaries() ([]string, error) {
 	}), err
 }
 
-// findSummary returns the path of the file that has a record's signature or statement, or "".
+// findSummary returns the path of the summary file that has the same signature or statement as a log record, or "".
 func (a *auditor) findSummary(ctx context.Context, r *attest.Record) (path string, err error) {
 	s := &a.summaries
 	if !s.listed {
@@ -89,15 +89,16 @@ func (a *auditor) findSummary(ctx context.Context, r *attest.Record) (path strin
 		if len(s.unread) == 0 {
 			return "", nil
 		}
-		if err := a.lookAtSummary(ctx, s.unread[0], r.PKIX); err != nil {
+		if err := a.indexSummary(ctx, s.unread[0], r.PKIX); err != nil {
 			return "", err
 		}
 		s.unread = s.unread[1:]
 	}
 }
 
-// lookAtSummary adds a file to the unmatched ones. key is a key of the cluster, whose kind says how a leaf hashes the statement.
-func (a *auditor) lookAtSummary(ctx context.Context, path string, key []byte) error {
+// indexSummary reads a summary file and adds it to the unmatched files. key is a key of the cluster. Its type
+// determines how a leaf hashes the statement.
+func (a *auditor) indexSummary(ctx context.Context, path string, key []byte) error {
 	s := &a.summaries
 	raw, err := a.read(ctx, path, tlog.MaxFileBytes)
 	if _, _, missing := missingFileDeviation(err); err != nil && !missing {
@@ -116,9 +117,10 @@ func (a *auditor) lookAtSummary(ctx context.Context, path string, key []byte) er
 	return nil
 }
 
-// formalSummary checks the files of a build with a result, without a replay. x is the leaf of the build's summary. The
-// summary must be the logged one, and must follow from the manifest and from the transcript that the coordinators certified.
-func (a *auditor) formalSummary(ctx context.Context, x *leaf) error {
+// checkSummaryWithoutReplay checks the files of a build with a result, if the replay did not reach that build. x is the leaf of the
+// build's summary. The summary file must match that leaf, the manifest, and the transcript that the coordinators
+// certified.
+func (a *auditor) checkSummaryWithoutReplay(ctx context.Context, x *leaf) error {
 	path, err := a.findSummary(ctx, x.of.Record)
 	if err != nil {
 		return err
@@ -144,7 +146,8 @@ func (a *auditor) formalSummary(ctx context.Context, x *leaf) error {
 	return nil
 }
 
-// openSummary reads a summary's file, which the given key must have signed for this cluster and for the build in the file's name.
+// openSummary reads and checks a summary file. The summary must be signed with the given key, and be about this cluster
+// and the build in the file's name.
 func (a *auditor) openSummary(ctx context.Context, path string, key []byte) (*certifiedBuild, error) {
 	id, _ := buildOfSummary(path) // listSummaries has checked the path
 	c := &certifiedBuild{a: a, name: fmt.Sprintf("build %x", id[:8]), key: key}
@@ -152,7 +155,7 @@ func (a *auditor) openSummary(ctx context.Context, path string, key []byte) (*ce
 	if _, _, missing := missingFileDeviation(err); err != nil && !missing {
 		return nil, err
 	}
-	if c.has(file{path, raw, err}) {
+	if c.requireFile(file{path, raw, err}) {
 		c.checkEnvelope(path, raw)
 	}
 	if s := c.summary; s != nil && (s.Build != id || s.Cluster != a.cluster) {
@@ -170,7 +173,7 @@ func (c *certifiedBuild) checkFilesOfSummary(ctx context.Context, at uint64) err
 	if _, _, missing := missingFileDeviation(f.err); f.err != nil && !missing {
 		return f.err
 	}
-	if !c.has(f) {
+	if !c.requireFile(f) {
 		return nil
 	}
 	t, err := build.ReadTranscript(f.raw, s.Transcript)
@@ -178,7 +181,7 @@ func (c *certifiedBuild) checkFilesOfSummary(ctx context.Context, at uint64) err
 		c.fault(f.path, "a transcript whose digest matches the file name", err.Error())
 		return nil
 	}
-	a.certificate(at, s.Transcript, t.GroupKey, &s.Certificate)
+	a.verifyCertificate(at, s.Transcript, t.GroupKey, &s.Certificate)
 	c.raw = f.raw
 	if err := a.load(ctx, []*certifiedBuild{c}); err != nil {
 		return err
@@ -190,8 +193,9 @@ func (c *certifiedBuild) checkFilesOfSummary(ctx context.Context, at uint64) err
 	return nil
 }
 
-// reportUnmatchedSummaries reports the invalid summary files, if a leaf has no file: one of them may be that leaf's. A valid
-// file without a leaf is no violation, because a coordinator writes the file before the checkpoint has its leaf.
+// reportUnmatchedSummaries reports invalid summary files that match no leaf. It does so only if some leaf lacks its
+// file, because an invalid file may belong to that leaf. A valid file without a leaf is not a violation, because a
+// coordinator writes the file before it publishes the leaf.
 func (a *auditor) reportUnmatchedSummaries(ctx context.Context) error {
 	s := &a.summaries
 	for _, path := range slices.Sorted(maps.Keys(s.unmatched)) {
@@ -214,8 +218,9 @@ func (a *auditor) reportUnmatchedSummaries(ctx context.Context) error {
 	return nil
 }
 
-// count adds a leaf that the replay did not reach. ofCluster says that a key of the cluster signed the leaf's record.
-func (n *Newer) count(x *evidence.Leaf, ofCluster bool) {
+// add counts a leaf that the replay did not reach. ofCluster is true if a key of the cluster signed the leaf's
+// record.
+func (n *Newer) add(x *evidence.Leaf, ofCluster bool) {
 	n.Leaves++
 	switch {
 	case x == nil:
@@ -228,7 +233,7 @@ func (n *Newer) count(x *evidence.Leaf, ofCluster bool) {
 	}
 }
 
-// String says what the leaves are, and how far they were checked.
+// String describes the leaves that the replay did not reach, and how thoroughly they were checked.
 func (n *Newer) String() string {
 	text := fmt.Sprintf("%s, among them %s with a result and %d without", leafCount(n.Leaves), plural.Count(n.Builds, "build"), n.Undelivered)
 	if n.Withdrawn > 0 {

@@ -44,7 +44,7 @@ const (
 const maxMonthsBack = 36
 
 type periodMemory struct {
-	forgetfulMemory
+	noMemory
 	whole bool // audit the whole log
 }
 
@@ -127,14 +127,14 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 		return false
 	}
 	if err == nil {
-		replay, err = vouched(a.genesis, snapshot, e)
+		replay, err = replayFromSnapshot(a.genesis, snapshot, e)
 	}
 	if err != nil {
 		a.report.warn("the audit cannot start from the saved state of epoch %d: %v", epoch, err)
 		return false
 	}
 	a.leaves.span.from = index + 1
-	a.takeEvents(index + 1)
+	a.loadEventsFromStatus(index + 1)
 	a.takeOver(&resumeState{Leaves: index + 1, Epochs: epoch, Index: e.Last, Keys: a.clusterKeys, Events: a.events, Ledger: *a.ledger}, replay, a.leaves)
 	a.ledgerSpoiled = true
 	a.report.Start = &Start{source, index + 1, time.UnixMilli(e.WallMillis).UTC().Truncate(time.Second)}
@@ -142,8 +142,8 @@ func (a *auditor) beginAt(ctx context.Context, source string, epoch uint64, snap
 	return true
 }
 
-// vouched returns a replay that starts from a snapshot. It fails unless the snapshot has the hashes that epoch e's leaf records.
-func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
+// replayFromSnapshot returns a replay that starts from a snapshot. It fails unless the snapshot has the hashes that epoch e's leaf records.
+func replayFromSnapshot(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm.Replay, err error) {
 	defer func() {
 		if p := recover(); p != nil { // a forged snapshot may make the state machine panic
 			err = fmt.Errorf("it is not a valid state: %v", p)
@@ -161,14 +161,14 @@ func vouched(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) (r *raftfsm
 // keep saves nothing. After the period's last segment it loads the later key and roster changes, which say who must sign the checkpoint.
 func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
-		a.takeEvents(a.checkpoint.Size)
+		a.loadEventsFromStatus(a.checkpoint.Size)
 	}
 	return nil
 }
 
-// takeEvents fills a.events and a.clusterKeys from the status list, for all leaves with an index below `leaves`. The status
+// loadEventsFromStatus fills a.events and a.clusterKeys from the status list, for all leaves with an index below `leaves`. The status
 // list is not verified yet; a.finish does that.
-func (a *auditor) takeEvents(leaves uint64) {
+func (a *auditor) loadEventsFromStatus(leaves uint64) {
 	seen := a.seenAhead(leaves)
 	a.events, a.clusterKeys = seen.Events, seen.Keys
 }

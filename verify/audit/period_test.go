@@ -75,7 +75,7 @@ func TestAPeriodBeginsAndEndsAtAnyEpoch(t *testing.T) {
 	for at := 0; at < len(honest); at += 1 + len(honest)/60 {
 		forged := bytes.Clone(honest)
 		forged[at] ^= 1
-		if _, err := vouched(w.Genesis, forged, leaves[middle]); err == nil {
+		if _, err := replayFromSnapshot(w.Genesis, forged, leaves[middle]); err == nil {
 			t.Errorf("a state with another byte %d of %d is accepted", at, len(honest))
 		}
 	}

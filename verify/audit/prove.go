@@ -12,16 +12,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// unverifiedEntry is a replayed entry whose beacon signatures are not verified yet. auditor.prove verifies them in a batch.
+// unverifiedEntry is a replayed entry whose beacon signatures are not verified yet. auditor.verifyBeaconSignatures
+// verifies them in a batch.
 type unverifiedEntry struct {
 	at    uint64 // index of the log leaf for the epoch that contains the entry
 	index uint64
 	data  []byte
 }
 
-// prove verifies the beacon signatures that the replay has so far accepted without a check. It does nothing until proveAt
+// verifyBeaconSignatures verifies the beacon signatures that the replay has so far accepted without a check. It does nothing until proveAt
 // signatures have accumulated, unless `last` is true.
-func (a *auditor) prove(last bool) {
+func (a *auditor) verifyBeaconSignatures(last bool) {
 	if n := a.replay.Unproven(); n == 0 || n < proveAt && !last {
 		return
 	}

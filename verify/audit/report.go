@@ -27,7 +27,8 @@ func (d *Deviation) String() string {
 	return fmt.Sprintf("%s: %s: want %s, got %s", where, d.Field, d.Want, d.Got)
 }
 
-// Report is the result of an audit. Its counters say how many things of each kind were replayed. Newer counts the rest.
+// Report is the result of an audit. Its counters give the number of replayed items of each kind. Newer counts the items
+// that the replay did not reach.
 type Report struct {
 	Cluster   string   `json:"cluster"` // the cluster's id (the digest of its genesis), in hex
 	Origin    string   `json:"origin"`  // the log's name
@@ -72,7 +73,8 @@ type Report struct {
 	Warnings  []string `json:"warnings"`
 	NotProven []string `json:"not_proven"`
 
-	// reveals covers only the builds that this run replayed, because the saved state of an audit has no such counter.
+	// reveals counts the revealed results that were compared with their commitments. It covers only the builds that this
+	// run replayed, because an audit's saved state does not include this counter.
 	reveals reveals
 }
 

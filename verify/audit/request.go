@@ -120,7 +120,8 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 	return o, nil
 }
 
-// newestSummaries lists the summary files in a coordinator's log, newest first. It leaves out those that are packed.
+// newestSummaries lists the summary files in a coordinator's log, newest first. It omits files that have been packed
+// into bundles.
 func newestSummaries(logDir string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(logDir, summariesDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

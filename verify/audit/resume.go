@@ -37,7 +37,7 @@ type resumingMemory struct {
 	leaves uint64
 	stored seenCheckpoint
 
-	// A later audit can resume at the end of the last epoch before any violation. boundary is the index of that epoch's leaf.
+	// boundary is the index of the leaf that ends the last epoch before any violation. A later audit can resume there.
 	// stoppable is true until this audit moves past that leaf. The state can be captured only while stoppable is true.
 	boundary  uint64
 	position  tlog.Position
@@ -112,9 +112,9 @@ func (m *resumingMemory) read(a *auditor, raw []byte) (*resumeState, error) {
 	return r, nil
 }
 
-// compare reports a violation if the log does not extend the checkpoint of the earlier audit. If the leaves
-// were lost in a recovery that the user has accepted, compare only adds a warning. So it does for a damaged copy, which has
-// failed the audit already and says nothing about the log that the farm signed.
+// compare reports a violation if the log does not extend the earlier audit's checkpoint. In two cases it only adds a
+// warning. The first is that the leaves were lost in a recovery which the user has accepted. The second is a damaged
+// copy of the log, which has already failed the audit and proves nothing about the log that the farm signed.
 func (m *resumingMemory) compare(a *auditor) {
 	if m.seen == nil {
 		return
@@ -130,7 +130,8 @@ func (m *resumingMemory) compare(a *auditor) {
 	a.checkExtends(earlierName, m.earlier)
 }
 
-// leavesAreDamaged reports whether the audit has failed, and the leaves are not those that the log's checkpoint signs.
+// leavesAreDamaged reports whether the audit has found a violation, and the leaves do not hash to the root in the log's
+// checkpoint.
 func (a *auditor) leavesAreDamaged() bool {
 	root, ok := a.rootAt(a.checkpoint.Size)
 	return !a.report.Clean() && (!ok || root != a.checkpoint.Root)
@@ -184,7 +185,7 @@ func (m *resumingMemory) save(a *auditor, ended bool) error {
 // with the keys known so far. The state has no digests of the genesis, the status list and the trusted root,
 // because every audit checks those files again.
 func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
-	a.prove(true)
+	a.verifyBeaconSignatures(true)
 	seen := a.seenAhead(math.MaxUint64)
 	if _, err := seen.open(a.genesis); err != nil || !a.report.Clean() {
 		return nil
@@ -207,9 +208,9 @@ func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	return r
 }
 
-// seenAhead returns the log's checkpoint, with the keys and events needed to verify its signatures. The audit may not have read
-// all leaves yet, so seenAhead takes the missing keys and events from the status list, up to but excluding leaf index `leaves`.
-// The status list is still unverified here; the audit checks it against the log at the end.
+// seenAhead returns the log's checkpoint, with the keys and events that are needed to verify its signatures. The audit
+// may not have read all leaves yet, so the missing keys and events come from the status list, for leaf indexes below
+// `leaves`. The status list is still unverified here. The audit checks it against the log at the end.
 func (a *auditor) seenAhead(leaves uint64) seenCheckpoint {
 	seen := seenCheckpoint{Note: a.note, Keys: slices.Clip(a.clusterKeys), Events: slices.Clip(a.events), Recoveries: a.o.Recoveries}
 	if s, err := evidence.ReadUnverifiedStatus(a.status); err == nil && len(s.Events) > len(a.events) {

@@ -97,7 +97,7 @@ func (s *seenCheckpoint) open(g *raftfsm.Genesis) (*tlog.Opened, error) {
 		return nil, errors.New("the first cluster key in the saved state differs from the one in the genesis")
 	}
 	then := auditor{genesis: g, o: Options{Recoveries: s.Recoveries}, clusterKeys: s.Keys, events: s.Events}
-	return then.signatures(s.Note)
+	return then.verifySignatures(s.Note)
 }
 
 // auditTerms holds digests of the rules and options that affect an audit's findings.

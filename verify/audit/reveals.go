@@ -10,12 +10,13 @@ import (
 // reveals counts the results that the replay has compared with their commitments.
 type reveals struct {
 	matched, mismatched uint64
-	// copyable says that a commitment did not rule out a copy: a worker had a digest without its files, or a challenge
-	// repeated a build whose result was public.
+	// copyable is true if the commitments did not rule out that a worker copied a result. That is the case if a worker knew
+	// a digest but lacked the files, or if a challenge repeated a build whose result was already public.
 	copyable bool
 }
 
-// add counts the runs of a build. Its record must come from the replay, whose state machine has hashed each revealed result again.
+// add counts the revealed results of a build. b must come from the replay, whose state machine has compared each
+// revealed result with its commitment.
 func (n *reveals) add(b *build.Build) {
 	for i := range b.Attempts {
 		switch b.Attempts[i].State {
@@ -28,7 +29,8 @@ func (n *reveals) add(b *build.Build) {
 	}
 }
 
-// commitments says what the audit found about commit and reveal. It returns "" if the audit has no finding.
+// commitments returns the report's line on whether the revealed results matched their commitments. It returns "" if the
+// audit found a violation or has nothing to say.
 func (r *Report) commitments() string {
 	n, scope := r.reveals, ""
 	if r.Resumed > 0 {

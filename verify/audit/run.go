@@ -119,10 +119,10 @@ func runOnce(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	return runResuming(ctx, src, o)
 }
 
-// Whole is like Run, but ignores Options.Resume and Options.Period. A program that calls only Whole is smaller, because it
-// does not link the code that saves states.
+// Whole audits the entire log. It is like Run, but ignores Options.Resume and Options.Period. A program that calls only
+// Whole is smaller, because it does not link the code that saves states.
 func Whole(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
-	return reportOf(run(ctx, src, o, forgetfulMemory{}))
+	return reportOf(run(ctx, src, o, noMemory{}))
 }
 
 func reportOf(a *auditor, err error) (*Report, error) {
@@ -145,7 +145,7 @@ func run(ctx context.Context, src tlog.Source, o Options, m memory) (*auditor, e
 }
 
 func (a *auditor) audit(ctx context.Context) error {
-	if ok, err := a.begin(ctx); err != nil || !ok {
+	if ok, err := a.readGenesisAndCheckpoints(ctx); err != nil || !ok {
 		return err
 	}
 	err := a.walk(ctx)
@@ -155,8 +155,8 @@ func (a *auditor) audit(ctx context.Context) error {
 	return errors.Join(err, a.memory.save(a, err == nil))
 }
 
-// begin reads the genesis and the checkpoint. ok is false if the genesis is invalid or is not the trusted one.
-func (a *auditor) begin(ctx context.Context) (ok bool, err error) {
+// readGenesisAndCheckpoints reads the genesis and the checkpoints. ok is false if the genesis is invalid or is not the trusted one.
+func (a *auditor) readGenesisAndCheckpoints(ctx context.Context) (ok bool, err error) {
 	raw, err := a.read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
 	if err != nil {
 		return false, fmt.Errorf("%w: reading its genesis: %w", ErrUnusable, err)
@@ -218,17 +218,18 @@ func (a *auditor) readCheckpoints(ctx context.Context) error {
 
 var errOrigin = errors.New("its first line must be the log's name")
 
-// signatures checks that a checkpoint is signed by the log's key and by a majority of the roster at that time.
-func (a *auditor) signatures(note []byte) (opened *tlog.Opened, err error) {
+// verifySignatures checks that a checkpoint is signed by the log's key and by a majority of the roster at that time.
+func (a *auditor) verifySignatures(note []byte) (opened *tlog.Opened, err error) {
 	c, err := tlog.ReadUnverified(note)
 	if err != nil {
 		return nil, err
 	}
-	return a.signaturesAt(note, c.Size)
+	return a.verifySignaturesAt(note, c.Size)
 }
 
-// signaturesAt is like a.signatures, but uses the roster that was in force when the log had `size` leaves.
-func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
+// verifySignaturesAt checks the signatures on a checkpoint against the log's key and the roster that was in force when the
+// log had `size` leaves.
+func (a *auditor) verifySignaturesAt(note []byte, size uint64) (opened *tlog.Opened, err error) {
 	trust := evidence.Unrevoked(a.trustAt(size), size, a.logged())
 	for _, key := range slices.Backward(a.clusterKeys) {
 		trust.LogKey = key
@@ -242,7 +243,7 @@ func (a *auditor) signaturesAt(note []byte, size uint64) (opened *tlog.Opened, e
 // checkCheckpoints checks the signatures of the log's checkpoint and of the checkpoints in Options.Since. It
 // also checks that the log extends those earlier checkpoints.
 func (a *auditor) checkCheckpoints() error {
-	opened, err := a.signatures(a.note)
+	opened, err := a.verifySignatures(a.note)
 	if err == nil {
 		a.report.Cosigners = append(a.report.Cosigners, opened.Cosigners...)
 		a.reportUnknownSigners(tlog.CheckpointPath, a.note, opened)
@@ -256,7 +257,7 @@ func (a *auditor) checkCheckpoints() error {
 				fmt.Sprintf("recovery %.8s, which lost the last %d of them", r.ID, a.since[i].Size-r.Leaf))
 			continue
 		}
-		if _, err := a.signatures(n.Text); err != nil {
+		if _, err := a.verifySignatures(n.Text); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrUnusable, n.Name, err)
 		}
 		a.checkExtends(n.Name, a.since[i])
@@ -296,13 +297,13 @@ func (a *auditor) walk(ctx context.Context) error {
 	for {
 		s, err := a.leaves.next(ctx, max(a.epochs, a.lastEpoch))
 		if errors.Is(err, io.EOF) {
-			a.prove(true)
+			a.verifyBeaconSignatures(true)
 			return a.keep(ctx, nil)
 		}
 		if err != nil {
 			return err
 		}
-		if err := a.segment(ctx, s); err != nil {
+		if err := a.checkSegment(ctx, s); err != nil {
 			return err
 		}
 		a.count(s) // must follow a.segment, which may add cluster keys that a.count needs
@@ -322,7 +323,7 @@ func (a *auditor) count(s *segment) {
 		}
 		switch {
 		case x.unreplayed:
-			a.report.Newer.count(x.of, a.isSummary(x))
+			a.report.Newer.add(x.of, a.isSummary(x))
 		case a.isSummary(x):
 			a.report.Builds++
 		case x.of != nil && x.of.Build != nil:
@@ -342,13 +343,13 @@ func (a *auditor) reportProgress() {
 	}
 }
 
-// segment replays the epochs of s, and compares the leaves of s with the leaves that the replay expects.
-func (a *auditor) segment(ctx context.Context, s *segment) error {
+// checkSegment replays the epochs of s, and compares the leaves of s with the leaves that the replay expects.
+func (a *auditor) checkSegment(ctx context.Context, s *segment) error {
 	if a.halted {
 		return a.checkAfterReplay(ctx, s.leaves)
 	}
 	if s.last == 0 {
-		return a.end(ctx, s.leaves)
+		return a.endReplay(ctx, s.leaves)
 	}
 	var items []raftfsm.Item
 	for a.epochs < s.last && !a.halted {
@@ -368,7 +369,7 @@ func (a *auditor) segment(ctx context.Context, s *segment) error {
 		return nil
 	}
 	if a.untold && len(items) == 0 {
-		return a.end(ctx, s.leaves)
+		return a.endReplay(ctx, s.leaves)
 	}
 	n, err := a.alignPrefix(ctx, items, s.leaves)
 	if err != nil {
@@ -377,8 +378,8 @@ func (a *auditor) segment(ctx context.Context, s *segment) error {
 	return a.checkAfterReplay(ctx, s.leaves[n:])
 }
 
-// end stops the replay after the last published epoch, and checks the given leaves, which follow that epoch.
-func (a *auditor) end(ctx context.Context, leaves []leaf) error {
+// endReplay stops the replay after the last published epoch, and checks the given leaves, which follow that epoch.
+func (a *auditor) endReplay(ctx context.Context, leaves []leaf) error {
 	if err := a.keep(ctx, nil); err != nil {
 		return err
 	}

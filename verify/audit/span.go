@@ -12,13 +12,14 @@ import (
 // bundleLeaves is the number of leaves in one file of the log.
 const bundleLeaves = 256
 
-// span reads the leaves of a Period, and checks each leaf against the checkpoint's root.
+// span reads the log leaves of the audited month (see Period), and checks each leaf against the checkpoint's root.
 type span struct {
 	tiles    *tlog.Reader
 	from, to uint64 // the leaves [from, to) are not read yet
-	// untilMillis is the end of the month, and the span ends with the first epoch dated at or after it. A clock may have jumped
-	// ahead, so the span never ends before epoch notBefore, the epoch of the last state that the farm saved in the month. If
-	// notBefore is 0, the span runs to the end of the log.
+	// untilMillis is the end of the month. The span normally ends with the first epoch that is dated at or after that time.
+	//
+	// A clock may have jumped ahead, so the span never ends before the epoch notBefore. That is the epoch of the last state
+	// that the farm saved in the month. If notBefore is 0, the span runs to the end of the log.
 	untilMillis int64
 	notBefore   uint64
 }

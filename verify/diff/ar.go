@@ -34,7 +34,7 @@ func readAr(s *session, b Blob) (*archive, error) {
 		if err != nil || size < 0 || size > b.Size()-at {
 			return endAr(out, at-arHeader)
 		}
-		if err := s.take(1); err != nil {
+		if err := s.chargeMembers(1); err != nil {
 			return nil, err
 		}
 		name, content := strings.TrimRight(string(h[:16]), " "), io.NewSectionReader(b, at, size)
@@ -63,7 +63,8 @@ func readAr(s *session, b Blob) (*archive, error) {
 	return out, nil
 }
 
-// endAr returns the members found before a place where there is no header.
+// endAr ends the reading of an ar archive at the offset `at`, where a member header is missing. It returns the members
+// read so far, or an error if there are none.
 func endAr(out *archive, at int64) (*archive, error) {
 	if len(out.members) == 0 {
 		return nil, fmt.Errorf("%w: the member header is missing at byte %d", errAr, at)
@@ -72,7 +73,8 @@ func endAr(out *archive, at int64) (*archive, error) {
 	return out, nil
 }
 
-// gnuName resolves "/123", an offset into the table of long names. Other names end with "/".
+// gnuName resolves a GNU ar member name. A name such as "/123" is an offset into the table of long names. Any other
+// name has a trailing "/".
 func gnuName(name, long string) string {
 	if rest, ok := strings.CutPrefix(name, "/"); ok && rest != "" {
 		if at, err := strconv.Atoi(rest); err == nil && at >= 0 && at < len(long) {
@@ -87,7 +89,8 @@ func gnuName(name, long string) string {
 	return strings.TrimSuffix(name, "/")
 }
 
-// bsdName resolves "#1/20": the name is the content's first 20 bytes.
+// bsdName resolves a BSD ar member name. "#1/20" means that the real name is in the first 20 bytes of the member's
+// content.
 func bsdName(s *session, name string, content *io.SectionReader) (string, *io.SectionReader, error) {
 	n, err := strconv.ParseInt(name[3:], 10, 64)
 	if err != nil || n < 0 || n > content.Size() || n > maxNameBytes {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// archive is anything with named parts: an archive, a compressed file with one content, or an ELF
-// file with its sections.
+// archive is any file that consists of named parts (members). That includes real archives, compressed files with a
+// single content, and ELF files with their sections.
 type archive struct {
 	kind    string  // of members, for Difference.Kind
 	fields  []field // of the archive itself
@@ -34,26 +34,27 @@ func (a *archive) close() {
 	}
 }
 
-// member is one named part.
+// member is one named part of an archive, such as a file in a tar or a section of an ELF file.
 type member struct {
 	name   string
 	fields func() []field // nil if there are none; made only when needed, because there may be many
-	// open returns the content; nil if there is none. Content that is not a part of the archive's
-	// own bytes is a *spooled, which the caller must close.
+	// open returns the member's content, and is nil if the member has none. Content that is not a slice of the archive's
+	// own bytes is returned as a *spooled, which the caller must close.
 	open func() (Blob, error)
-	// packed is the content as it is stored; nil if open returns the same.
+	// packed is the content in its stored, possibly compressed form. It is nil if that form equals the result of open.
 	packed Blob
-	// stored is what open returns, if it is known without opening.
+	// stored is the result of open, if that is available without calling open.
 	stored Blob
-	// layout says where a program's loader puts the member; "" if it is not loaded. If a layout
-	// changes, other loaded members contain other addresses.
+	// layout describes where a program's loader puts the member in memory, or is "" if the member is not loaded. A changed
+	// layout also changes the addresses inside other loaded members.
 	layout string
-	// table marks members with offsets, names and digests of others, written by the tool that
-	// combined them.
+	// table is true for a member that contains the offsets, names or digests of other members. The tool that combined the
+	// members generates it.
 	table bool
-	// made marks members that this package invents for parts which the format has no member for.
+	// made is true for a synthetic member. This package creates such members for bytes that belong to no real member, such
+	// as padding.
 	made bool
-	// means is the cause of a different content, if the format determines it.
+	// means is the cause to report if the content differs. It is set only if the file format determines that cause.
 	means Cause
 	note  string
 }
@@ -69,10 +70,10 @@ func (m *member) size() int64 {
 // field is one value in a header.
 type field struct {
 	name, value string
-	// cause is the cause if the value differs. If it is "", the two values are judged as text, and
-	// otherwise is the cause if that shows nothing.
+	// cause is the cause to report if the value differs. If cause is "", the two values are analysed as text. If that finds
+	// no cause, the field `otherwise` is reported.
 	cause, otherwise Cause
-	// derived marks values that follow from others. They are reported only if nothing else
+	// derived is true for a value that is computed from other values. A difference in it is reported only if nothing else
 	// differs.
 	derived bool
 	mode    bool   // value is an octal mode
@@ -86,7 +87,7 @@ func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 func (s *session) compareArchives(d *Difference, x, y *archive, spans *spans, depth int) error {
 	var fs, derived findings
 	s.compareFields(&fs, &derived, "", x.fields, y.fields)
-	pairs, onlyA, onlyB, order := match(x, y)
+	pairs, onlyA, onlyB, order := matchMembers(x, y)
 	repacked, onlyA, onlyB := matchRepacked(x, y, onlyA, onlyB)
 	hashed, onlyA, onlyB, err := s.matchDigests(x, y, onlyA, onlyB)
 	if err != nil {
@@ -98,7 +99,7 @@ func (s *session) compareArchives(d *Difference, x, y *archive, spans *spans, de
 	}
 	for _, p := range pairs {
 		if len(d.Members) >= maxChildren {
-			other, err := s.another(&x.members[p.a], &y.members[p.b])
+			other, err := s.membersDiffer(&x.members[p.a], &y.members[p.b])
 			if err != nil {
 				return err
 			}
@@ -127,7 +128,7 @@ func (s *session) compareArchives(d *Difference, x, y *archive, spans *spans, de
 			}
 			m := &Difference{Name: side.of.members[i].name, Kind: side.of.kind, SizeA: -1, SizeB: -1, Findings: []Finding{{Cause: Content, Note: side.note}}}
 			if stored := side.of.members[i].stored; stored != nil {
-				if err := s.refs.alone(s, stored); err != nil {
+				if err := s.refs.addOneSided(s, stored); err != nil {
 					return err
 				}
 			}
@@ -155,7 +156,7 @@ func (s *session) compareArchives(d *Difference, x, y *archive, spans *spans, de
 	if len(d.Findings) == 0 && len(d.Members) == 0 && x.equalMeans != "" {
 		d.Findings = append(d.Findings, spans.repacked(Finding{Cause: x.equalMeans, Note: x.equalNote}))
 	}
-	shown, err := s.showFollowers(d, x, y)
+	shown, err := s.compareProgramTables(d, x, y)
 	if err != nil {
 		return err
 	}
@@ -164,8 +165,8 @@ func (s *session) compareArchives(d *Difference, x, y *archive, spans *spans, de
 	return nil
 }
 
-// addBroken reports where a list of members ends too early. If that is on one side only, it is a
-// difference.
+// addBroken records that an archive's list of members is truncated. x and y say where each side breaks off, and are
+// empty for an intact side. If only one side is broken, that counts as a difference.
 func (d *Difference) addBroken(fs *findings, x, y string) {
 	switch {
 	case x == "" && y == "":
@@ -188,7 +189,7 @@ func (d *Difference) addMember(m *Difference) {
 	d.Members = append(d.Members, m)
 }
 
-// known reports whether d or anything in it has a known cause.
+// known reports whether a cause was found for d or for any difference nested in d.
 func (d *Difference) known() bool {
 	if findings(d.Findings).known() {
 		return true
@@ -201,11 +202,13 @@ func (d *Difference) known() bool {
 	return false
 }
 
-// markFollowers marks parts without a cause that may differ only because others do: tables contain
-// offsets of the rest, and if a section moves or grows, code and data change too. Only tables that
-// no program loads are excused. Loaded parts stay unknown, because nothing shows that the change
-// is harmless. A part that was read on both sides and is really different stays unknown too.
-func markFollowers(d *Difference, x, y *archive, pairs []pair, read map[string]shown) {
+// markFollowers marks the members that have no cause of their own, and may differ only as a consequence of other
+// differences. For example, tables contain the offsets of other members, and code and data change if a section moves or
+// grows.
+//
+// Only tables that are not loaded at run time get MayFollow. Loaded members stay unexplained, because nothing shows
+// that their change is harmless. A member that was parsed on both sides and really differs stays unexplained too.
+func markFollowers(d *Difference, x, y *archive, pairs []pair, read map[string]sectionResult) {
 	if !d.known() {
 		return
 	}
@@ -222,7 +225,7 @@ func markFollowers(d *Difference, x, y *archive, pairs []pair, read map[string]s
 		seen, ok := read[d.Name]
 		switch {
 		case ok && seen.note != "":
-			d.follow(seen)
+			d.markFollows(seen)
 		case m == nil || m.made || d.known():
 		case m.table && m.layout == "" && !ok:
 			d.MayFollow = true
@@ -233,10 +236,10 @@ func markFollowers(d *Difference, x, y *archive, pairs []pair, read map[string]s
 	}
 }
 
-// follow marks d as different only because the build paths differ. Next to such a path, other
-// findings in the bytes are coincidences, and paths change the order in which a linker writes
-// strings.
-func (d *Difference) follow(by shown) {
+// markFollows marks d as a mere consequence of different build paths, and drops the findings that this explains. Other
+// findings in the bytes around such a path are coincidences. Different paths also change the order in which a linker
+// writes strings.
+func (d *Difference) markFollows(by sectionResult) {
 	path := slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Cause == BuildPath })
 	d.Findings = slices.DeleteFunc(d.Findings, func(f Finding) bool {
 		return !f.known() || path && f.Cause != BuildPath || by.paths && f.Cause == Ordering

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// judgeBuildID explains two build ids. If the ids and something else differ, the ids follow from
-// that. If the ids are the same, the code should be the same, because the id is a digest of it.
+// judgeBuildID annotates the differences between two programs, based on their build ids. If the ids differ and
+// something else does too, the different ids are marked as a consequence. If the ids are equal but the code differs, it
+// notes that the program was changed after linking, because the id is a digest of the linker's output.
 func (d *Difference) judgeBuildID(x, y *archive) {
 	if x.program == nil || y.program == nil {
 		return
@@ -46,8 +47,8 @@ func isCode(f *elf.File, name string) bool {
 	return s != nil && s.Flags&elf.SHF_EXECINSTR != 0
 }
 
-// sameBuildID reports whether both programs have the same build id of the kind that linkers make
-// by default, a SHA-1 of their output. Go computes its own kind from the inputs.
+// sameBuildID reports whether both programs have the same build id of the linkers' default kind, which is a SHA-1 of
+// the linker's output. Go's build ids do not count, because they are computed from the inputs.
 func sameBuildID(x, y *elf.File) bool {
 	const noteBytes = 16 + 20
 	var ids [2][]byte

@@ -2,7 +2,7 @@ package diff
 
 import "slices"
 
-// Cause says why two things differ.
+// Cause is the reason why two files or parts of files differ, such as a timestamp.
 type Cause string
 
 // The causes that can be found.
@@ -25,7 +25,7 @@ const (
 	Unknown     Cause = "unknown"             // no cause was found
 )
 
-// Finding is a cause and the place and values that show it.
+// Finding is the cause of a difference, with the location and the two values that are the evidence for it.
 type Finding struct {
 	Cause Cause `json:"cause"`
 	// Where is the place in the member: "mtime in the tar header", "line 12", "byte 1024". It is
@@ -34,7 +34,7 @@ type Finding struct {
 	// A and B are the values of the two sides, quoted if they come from the files.
 	A string `json:"a,omitempty"`
 	B string `json:"b,omitempty"`
-	// Note says what A and B alone do not show.
+	// Note is an explanation that adds to the values A and B.
 	Note string `json:"note,omitempty"`
 	// More counts further findings of the same cause at the same place.
 	More int `json:"more,omitempty"`
@@ -43,7 +43,7 @@ type Finding struct {
 // known reports whether the finding has a cause.
 func (f *Finding) known() bool { return f.Cause != Unknown && f.Cause != Content }
 
-// findings keeps up to maxEvidence findings of each cause.
+// findings is a list that stores at most maxEvidence findings for each cause.
 type findings []Finding
 
 func (fs *findings) add(f Finding) {

@@ -10,19 +10,20 @@ import (
 
 // Options are optional settings of a comparison. The zero value is a good default.
 type Options struct {
-	// Around are times at which the sides may have been made. Four or eight bytes are taken for a
-	// Unix time only if it is near one of them. Empty means now.
+	// Around lists times at which the compared files may have been built. Four or eight bytes are interpreted as a Unix
+	// time only if that time is near one of these times. If Around is empty, the current time is used.
 	Around []time.Time
-	// HostNames and Users are names that may occur in a side, such as this machine's. They let a
-	// different word be recognised as such a name.
+	// HostNames and Users list machine and user names that may occur in the compared files, such as this machine's name. A
+	// differing word that is in these lists is reported as a host name or a user name.
 	HostNames, Users []string
-	// ResultModes compares only whether files are executable, and not the rest of their mode. A
-	// farm's results have no more.
+	// ResultModes compares only the executable bit of files, and ignores the rest of their mode. A farm's build results
+	// record only that bit.
 	ResultModes bool
-	// Diffoscope also runs diffoscope and attaches its output. It must be installed then.
+	// Diffoscope also runs the program diffoscope, and attaches its output to the report. diffoscope must then be
+	// installed.
 	Diffoscope bool
-	// DiffoscopeForRest runs diffoscope, if it is installed, on files in a format that this
-	// package does not read and without a known cause.
+	// DiffoscopeForRest runs diffoscope, if it is installed, on the differing files that have an unsupported format and no
+	// known cause.
 	DiffoscopeForRest bool
 	// MaxDecompressedBytes lowers the limit for the total of decompressed content.
 	MaxDecompressedBytes int64
@@ -37,7 +38,7 @@ func Files(ctx context.Context, nameA, nameB string, a, b Blob, o Options) (*Dif
 	s := newSession(ctx, o)
 	d, err := s.compare(nameA, "file", a, b, 0)
 	if err == nil {
-		err = s.settle()
+		err = s.recheckListings()
 	}
 	if err != nil {
 		return nil, err
@@ -50,13 +51,13 @@ func Files(ctx context.Context, nameA, nameB string, a, b Blob, o Options) (*Dif
 
 // compare explains how two blobs differ. It returns nil if they are equal.
 func (s *session) compare(name, kind string, a, b Blob, depth int) (*Difference, error) {
-	spans, err := s.differ(a, b)
+	spans, err := s.compareBytes(a, b)
 	if err != nil || spans == nil {
 		return nil, err
 	}
 	d := &Difference{Name: name, Kind: kind, SizeA: a.Size(), SizeB: b.Size()}
 	if kind != sectionKind && kind != chunkKind && kind != partKind && (depth > 0 || s.refs.several) {
-		if err := s.refs.note(s, a, b); err != nil {
+		if err := s.refs.addPair(s, a, b); err != nil {
 			return nil, err
 		}
 	}
@@ -83,16 +84,16 @@ func (s *session) explain(d *Difference, a, b Blob, spans *spans, depth int) err
 	case depth >= maxDepth:
 		d.Notes = append(d.Notes, fmt.Sprintf("not looked inside: it is %s at depth %d, and %d is the limit", fa.name, depth, maxDepth))
 	default:
-		if done, err := s.inside(d, fa, fb, a, b, spans, depth); err != nil || done {
+		if done, err := s.compareInside(d, fa, fb, a, b, spans, depth); err != nil || done {
 			return err
 		}
 	}
-	return s.leaf(d, a, b, spans)
+	return s.compareRaw(d, a, b, spans)
 }
 
-// inside compares the members of two archives. done is false if they cannot be read, or if the
-// difference is outside of all members.
-func (s *session) inside(d *Difference, fa, fb *format, a, b Blob, spans *spans, depth int) (done bool, err error) {
+// compareInside compares two archives member by member. done is false if the archives cannot be read, or if the difference
+// lies outside all members.
+func (s *session) compareInside(d *Difference, fa, fb *format, a, b Blob, spans *spans, depth int) (done bool, err error) {
 	x, errA := s.open(fa, a)
 	y, errB := s.open(fb, b)
 	defer x.close()
@@ -132,15 +133,15 @@ func (s *session) inside(d *Difference, fa, fb *format, a, b Blob, spans *spans,
 	return len(d.Findings) > 0 || len(d.Members) > 0, nil
 }
 
-// open reads an archive's list of members. Many decoders are made for well-formed input only, so a
-// panic in one is returned as an error.
+// open reads an archive's list of members. It returns a decoder's panic as an error, because many decoders expect
+// well-formed input.
 func (s *session) open(f *format, b Blob) (out *archive, err error) {
-	defer recovered(&err)
+	defer recoverDecoder(&err)
 	return f.read(s, b)
 }
 
-// recovered turns a panic of a decoder into its error.
-func recovered(err *error) {
+// recoverDecoder recovers from a decoder's panic, and stores it in *err. It must be called with defer.
+func recoverDecoder(err *error) {
 	switch r := recover().(type) {
 	case nil:
 	case runtime.Error:

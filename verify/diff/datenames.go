@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// nameMarks maps names in dates, in lower case, to the marks that replace them; time zones are in
-// capitals. It has the months in English, German, French, Spanish, Italian, Portuguese, Dutch,
-// Swedish, Danish, Polish and Russian, but not short forms that are English words (set, out, ago).
+// nameMarks maps the names that occur in dates to the marker bytes that replace them. Names are in lower case, except
+// for time zones. The map has the months in English, German, French, Spanish, Italian, Portuguese, Dutch, Swedish,
+// Danish, Polish and Russian. It omits abbreviations that are also English words (set, out, ago).
 var nameMarks = marks(map[byte]string{
 	1: `january february march april june july august september october november december januari januar jänner
 		februari februar märz maart juni juli augustus oktober dezember janvier février mars avril juin juillet
@@ -35,9 +35,10 @@ func marks(of map[byte]string) map[string]byte {
 	return out
 }
 
-// spelled replaces names by marks, byte for byte, so that all offsets stay the same. A regular
-// expression with hundreds of names would be a hundred times slower.
-func spelled(text string) string {
+// markDateNames replaces each byte of a month's, day's or time zone's name by a marker byte, so that all offsets stay the
+// same. The date patterns then match these markers. A regular expression with hundreds of names would be a hundred
+// times slower.
+func markDateNames(text string) string {
 	var out []byte
 	for at := 0; at < len(text); {
 		end := at
@@ -68,7 +69,8 @@ func spelled(text string) string {
 	return string(out)
 }
 
-// markOf returns the mark for a name, or 0. Time zones must be in capitals.
+// markOf returns the marker byte for the name of a month, day or time zone, or 0 for any other word. Time zones must be
+// in capitals.
 func markOf(word string) byte {
 	const longest = 24
 	if len(word) < 2 || len(word) > longest {
@@ -80,8 +82,8 @@ func markOf(word string) byte {
 	return nameMarks[strings.ToLower(word)]
 }
 
-// startsDate reports whether a date may begin at that byte: at a digit or a name that is not part
-// of a longer one. A letter may precede it, as in demo2026-12-18.
+// startsDate reports whether a date may begin at text[at]. It may begin at the first digit of a number, or at the first
+// byte of a marked name. A letter may precede the date, as in demo2026-12-18.
 func startsDate(text string, at int) bool {
 	before := byte(' ')
 	if at > 0 {
@@ -96,9 +98,9 @@ func startsDate(text string, at int) bool {
 	return strings.HasPrefix(text[at:], "令和") || strings.HasPrefix(text[at:], "平成")
 }
 
-// findDates returns all matches of a pattern that is written for the beginning of a text.
+// findDates returns all matches of a date pattern in a text. The pattern must be anchored at its start.
 func findDates(pattern lazyRegexp, text string) (out [][]int) {
-	text = spelled(text)
+	text = markDateNames(text)
 	for at := 0; at < len(text); at++ {
 		if !startsDate(text, at) {
 			continue

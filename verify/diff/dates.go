@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// Parts of the regular expressions for dates. They match the output of spelled, which has \x01 for
-// each byte of a month, \x02 of a day, and \x03 of a time zone.
+// These are parts of the regular expressions for dates. They match the output of markDateNames, in which each byte of a
+// month's name is \x01, of a day's name \x02, and of a time zone \x03.
 const (
 	year   = `(?:19[7-9][0-9]|20[0-9]{2})`
 	month  = `(?:0[1-9]|1[0-2])`
@@ -16,11 +16,11 @@ const (
 	abbr   = `\x03+`
 	zone   = `(?: ?(?:Z\b|\x03*[+-][0-9]{2}[:']?[0-9]{2}'?|` + abbr + `))?(?: ` + abbr + `)?(?: \([A-Z][A-Za-z ]{2,40}\))?`
 	half   = `(?:[ \x{a0}\x{202f}]?(?i:a\.?m\b\.?|p\.?m\b\.?))?` // of the day
-	// clock is a time next to a date, so seconds and leading zeros may be missing. run also has no
-	// colons.
+	// clock matches a time of day next to a date, where seconds and leading zeros may be missing. run matches such a time
+	// without colons.
 	clock = `(?:[01][0-9]|2[0-3]|[0-9])[:.h][0-5][0-9](?:[:.m](?:[0-5][0-9]|60)(?:[.,][0-9]{1,9})?)?` + half + zone
 	run   = `(?:[01][0-9]|2[0-3])[-_]?[0-5][0-9][-_]?(?:[0-5][0-9]|60)(?:[.,][0-9]{1,9})?` + zone
-	// wide are times in Japanese, Chinese and Korean.
+	// wide matches times of day in Japanese, Chinese and Korean.
 	wide = `(?:午前|午後|上午|下午|오전|오후)? ?[0-9]{1,2} ?(?:時|时|点|시) ?(?:[0-9]{1,2} ?(?:分|분) ?)?(?:[0-9]{1,2} ?(?:秒|초))?`
 )
 
@@ -51,22 +51,22 @@ var (
 		`|[0-9]{2}` + month + day + `(?:[01][0-9]|2[0-3])[0-5][0-9][0-5][0-9]Z` // UTCTime of a certificate
 )
 
-// starting returns an expression that matches at the beginning of a text. startsDate finds the
-// places to try.
-func starting(text string) lazyRegexp { return lazy(`^(?:` + text + `)`) }
+// anchored returns the regular expression, anchored at the start of the text. startsDate finds the positions at which
+// to try it.
+func anchored(text string) lazyRegexp { return lazy(`^(?:` + text + `)`) }
 
-// dateMasks find dates and times. A date with its time is one match.
+// dateMasks are the masks that find dates and times. A date with a time of day counts as one match.
 var dateMasks = spelledMasks([]mask{
-	{cause: Timestamp, note: "a date and time", remark: zoneRemark, fits: endsThere, pattern: starting(stamps)},
-	{cause: Timestamp, note: "a date", fits: dateAlone, pattern: starting(`(?:` + days + ` )?(?:` + dates + `)`)},
-	{cause: Timestamp, note: "a date and time in digits", fits: dateInDigits, pattern: starting(digitStamps)},
-	{cause: Timestamp, note: "a date", fits: shortDate, pattern: starting(`[0-9]{1,2}[-/.][0-9]{1,2}[-/.][0-9]{2}`)},
-	{cause: Timestamp, note: "a date by the day of the year", fits: dayOfYear, pattern: starting(year + `-?(?:00[1-9]|0[1-9][0-9]|[12][0-9]{2}|3[0-5][0-9]|36[0-6])(?:T[0-2][0-9]:?[0-5][0-9](?::?[0-5][0-9])?Z?)?`)},
-	{cause: Timestamp, note: "a time of day", fits: timeOfDay, pattern: starting(`(?:[01][0-9]|2[0-3]|[0-9]):[0-5][0-9](?::(?:[0-5][0-9]|60)(?:[.,][0-9]{1,9})?)?` + half + zone)},
-	{cause: Timestamp, note: "seconds since 1970", remark: unixRemark, pattern: starting(`1[0-9]{9}(?:\.[0-9]{1,9})?`), holds: plausibleUnix, fits: noAmount},
-	{cause: Timestamp, note: "milli-, micro- or nanoseconds since 1970", pattern: starting(`1[0-9]{12}(?:[0-9]{3}){0,2}`), holds: plausibleUnix, fits: noAmount},
-	{cause: Timestamp, note: "the year of a copyright", fits: copyrightYear, pattern: starting(year)},
-	{cause: Timestamp, note: "how long something took", fits: tookTime, pattern: starting(`(?:[0-9]+ ?h ?)?(?:[0-9]+ ?m(?:in)? ?)?[0-9]+(?:[.,][0-9]+)? ?(?:ns|µs|us|ms|s|secs?|seconds)\b`)},
+	{cause: Timestamp, note: "a date and time", remark: zoneRemark, fits: endsThere, pattern: anchored(stamps)},
+	{cause: Timestamp, note: "a date", fits: dateAlone, pattern: anchored(`(?:` + days + ` )?(?:` + dates + `)`)},
+	{cause: Timestamp, note: "a date and time in digits", fits: dateInDigits, pattern: anchored(digitStamps)},
+	{cause: Timestamp, note: "a date", fits: shortDate, pattern: anchored(`[0-9]{1,2}[-/.][0-9]{1,2}[-/.][0-9]{2}`)},
+	{cause: Timestamp, note: "a date by the day of the year", fits: dayOfYear, pattern: anchored(year + `-?(?:00[1-9]|0[1-9][0-9]|[12][0-9]{2}|3[0-5][0-9]|36[0-6])(?:T[0-2][0-9]:?[0-5][0-9](?::?[0-5][0-9])?Z?)?`)},
+	{cause: Timestamp, note: "a time of day", fits: timeOfDay, pattern: anchored(`(?:[01][0-9]|2[0-3]|[0-9]):[0-5][0-9](?::(?:[0-5][0-9]|60)(?:[.,][0-9]{1,9})?)?` + half + zone)},
+	{cause: Timestamp, note: "seconds since 1970", remark: unixRemark, pattern: anchored(`1[0-9]{9}(?:\.[0-9]{1,9})?`), holds: plausibleUnix, fits: noAmount},
+	{cause: Timestamp, note: "milli-, micro- or nanoseconds since 1970", pattern: anchored(`1[0-9]{12}(?:[0-9]{3}){0,2}`), holds: plausibleUnix, fits: noAmount},
+	{cause: Timestamp, note: "the year of a copyright", fits: copyrightYear, pattern: anchored(year)},
+	{cause: Timestamp, note: "how long something took", fits: tookTime, pattern: anchored(`(?:[0-9]+ ?h ?)?(?:[0-9]+ ?m(?:in)? ?)?[0-9]+(?:[.,][0-9]+)? ?(?:ns|µs|us|ms|s|secs?|seconds)\b`)},
 })
 
 func spelledMasks(of []mask) []mask {
@@ -86,13 +86,13 @@ var (
 	rightsWord = lazy(`(?i)(?:copyright|©|\(c\)|&copy;)[\s0-9,–-]*$`)
 )
 
-// endsThere reports whether a number ends here, and is not the beginning of a longer one.
+// endsThere reports whether the matched number ends with the match, and is not the start of a longer number.
 func endsThere(_, _, after string) bool {
 	return after == "" || after[0] < '0' || after[0] > '9'
 }
 
-// dateAlone refuses dates without a time that are followed by more parts, such as versions and IP
-// addresses.
+// dateAlone reports whether a matched date without a time is plausible. It rejects a match that is part of a longer
+// sequence of numbers, such as a version or an IP address.
 func dateAlone(before, found, after string) bool {
 	if !endsThere(before, found, after) || len(after) > 1 && strings.ContainsAny(after[:1], "./") && after[1] >= '0' && after[1] <= '9' {
 		return false
@@ -100,7 +100,7 @@ func dateAlone(before, found, after string) bool {
 	return !strings.Contains(found, ".") || !strings.HasSuffix(before, ".")
 }
 
-// dateInDigits accepts eight digits only where a date is likely, because phone numbers and
+// dateInDigits reports whether eight digits are likely to be a date, judging by their context. Phone numbers and
 // passwords look the same.
 func dateInDigits(before, found, after string) bool {
 	if after != "" && wordByte(after[0]) && !strings.ContainsAny(after[:1], "_-.") || amountWord().MatchString(before) {
@@ -112,16 +112,17 @@ func dateInDigits(before, found, after string) bool {
 // hexBefore matches the beginning of a hexadecimal number.
 var hexBefore = lazy(`(?i)(?:^|[^0-9a-z])[0-9a-f]*[a-f]$`)
 
-// shortDate accepts a date with a two-digit year only if a time follows, a word before it says
-// that it is a date, or it can be read in no other way.
+// shortDate reports whether a matched date with a two-digit year is plausible. It is if a time follows, if a preceding
+// word marks it as a date, or if it has no other interpretation.
 func shortDate(before, found, after string) bool {
 	return max(strings.Count(found, "/"), strings.Count(found, "."), strings.Count(found, "-")) == 2 && endsThere(before, found, after) &&
 		(timeWord().MatchString(before) || dateNamed().MatchString(before) || timeAfter().MatchString(after) ||
 			americanOrNot().MatchString(found) && !strings.HasSuffix(before, "/") && !strings.HasPrefix(after, "/"))
 }
 
-// dayOfYear asks of a year and three digits that a word says what they are, or that they
-// are all there is: numbers of reports look the same.
+// dayOfYear reports whether a year followed by three digits is an ordinal date, and not a similar number such as that
+// of a report. It accepts a match that has a time, follows a word that names a date, or has a dash and is the entire
+// text.
 func dayOfYear(before, found, after string) bool {
 	if !endsThere(before, found, after) || after != "" && (wordByte(after[0]) || after[0] == '-') || amountWord().MatchString(before) {
 		return false
@@ -130,14 +131,15 @@ func dayOfYear(before, found, after string) bool {
 }
 
 var (
-	// americanOrNot is a month and a day that no month has for its number, of years 2000 to 2039.
+	// americanOrNot matches MM/DD/YY and DD/MM/YY if the day is above 12, so that it cannot be a month. The year must be
+	// between 2000 and 2039.
 	americanOrNot = lazy(`^(?:(?:0[1-9]|1[0-2])/(?:1[3-9]|2[0-9]|3[01])|(?:1[3-9]|2[0-9]|3[01])/(?:0[1-9]|1[0-2]))/[0-3][0-9]$`)
 	dateNamed     = lazy(`(?i)\b(?:dated?|on|datum|built|build|made|created|compiled|modified|generated|updated)[\s:="'(\[]*$`)
 	timeAfter     = lazy(`^,? [0-9]{1,2}:[0-5][0-9]`)
 )
 
-// timeOfDay distinguishes a time from a part of a MAC or IPv6 address, and a time without seconds
-// from a position in a file.
+// timeOfDay reports whether a match is a time of day. It rejects parts of MAC and IPv6 addresses, and positions in a
+// file that look like a time without seconds.
 func timeOfDay(before, found, after string) bool {
 	if !endsThere(before, found, after) || strings.HasSuffix(before, ":") || strings.HasPrefix(after, ":") && !strings.HasPrefix(after, ": ") {
 		return false
@@ -158,7 +160,8 @@ func noAmount(before, found, after string) bool {
 		!hexBefore().MatchString(before) && !amountWord().MatchString(before) && !amountWord().MatchString(after)
 }
 
-// tookTime distinguishes measured durations from configured ones.
+// tookTime reports whether a matched duration looks like a measurement, and not like a configured value such as a
+// timeout.
 func tookTime(before, found, _ string) bool {
 	return !waitWord().MatchString(before) && (strings.ContainsAny(found, ".,") || tookWord().MatchString(before))
 }

@@ -20,8 +20,9 @@ import (
 // ErrNoDiffoscope says that diffoscope was requested, but is not installed.
 var ErrNoDiffoscope = errors.New("diffoscope is not installed: apt-get install diffoscope-minimal (or diffoscope, with all its tools), or omit --diffoscope")
 
-// askDiffoscope runs diffoscope on the files that differ, or only on those in a format that this
-// package does not read. Only in the first case it is an error if diffoscope fails.
+// askDiffoscope runs diffoscope as the options request. With Options.Diffoscope, it runs on all differing files, and a
+// failure is an error. With Options.DiffoscopeForRest, it runs only on files in unsupported formats, and a failure only
+// adds a note.
 func (w *treeWalk) askDiffoscope(ctx context.Context) error {
 	program, missing := exec.LookPath("diffoscope")
 	if w.o.Diffoscope {
@@ -56,8 +57,8 @@ func (w *treeWalk) askDiffoscope(ctx context.Context) error {
 	return nil
 }
 
-// hasUnread reports whether something in d was compared only as bytes without finding a cause, and
-// does not belong to a format that this package reads.
+// hasUnread reports whether d or a nested difference is in an unsupported format, and was compared as raw bytes without
+// finding a cause.
 func (d *Difference) hasUnread() bool {
 	return d.unread && d.Kind != sectionKind && d.Kind != chunkKind && d.Kind != partKind || slices.ContainsFunc(d.Members, (*Difference).hasUnread)
 }
@@ -95,7 +96,7 @@ func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Dur
 	return err
 }
 
-// export writes one file. The os.Root keeps it inside the directory, whatever its path is.
+// export writes one file into diffoscope's directory. The os.Root prevents any path from escaping that directory.
 func export(ctx context.Context, root *os.Root, tree Tree, e *Entry, left *int64) (err error) {
 	if *left -= e.Size; *left < 0 {
 		return fmt.Errorf("%w: the files that differ have more than %d bytes in total", errBound, int64(maxExportBytes))
@@ -126,7 +127,7 @@ func runDiffoscope(ctx context.Context, program, dir string, most time.Duration)
 	c.Env = append(os.Environ(), "TMPDIR="+dir)
 	hostos.CancelChildren(c)
 	c.WaitDelay = 5 * time.Second
-	var out, complaints bounded
+	var out, complaints truncatingWriter
 	c.Stdout, c.Stderr = &out, &complaints
 	err := c.Run()
 	var status *exec.ExitError
@@ -142,10 +143,10 @@ func runDiffoscope(ctx context.Context, program, dir string, most time.Duration)
 	return "", fmt.Errorf("running diffoscope: %w: %s", err, Quote(complaints.String()))
 }
 
-// bounded keeps only the beginning of what is written to it.
-type bounded struct{ bytes.Buffer }
+// truncatingWriter stores only the first bytes that are written to it, and discards the rest.
+type truncatingWriter struct{ bytes.Buffer }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *truncatingWriter) Write(p []byte) (int, error) {
 	if room := maxDiffoscopeBytes - b.Len(); room > 0 {
 		b.Buffer.Write(p[:min(room, len(p))])
 	}

@@ -1,9 +1,11 @@
-// Package diff explains how two files, or two trees of files, differ that should be equal: in
-// which member of which archive in which file, in which bytes, and, if it can be found, why. It
-// never judges which side is right, never runs what it reads, and never follows a link out of a
-// tree. It starts another program, diffoscope, only if asked to. It reports a difference exactly
-// if bytes, types, modes or targets differ. It names a cause only with evidence for it; otherwise
-// the cause is "unknown". If it says that a difference follows from a cause, it has read both
-// sides to the last byte. limits.go limits what a hostile archive can make it read, keep or print.
-// Every name is quoted before it is shown on a terminal or in a browser.
+// Package diff explains how two files or file trees that should be equal differ. It locates each difference down to the
+// archive member and the bytes, and names the cause if it can find one.
+//
+// A difference is reported if and only if bytes, types, modes or link targets differ. A cause is named only with
+// evidence, and is otherwise "unknown". A difference is said to follow from a cause only after both sides were read to
+// the last byte.
+//
+// The package never judges which side is right, never runs what it reads, and never follows a link out of a tree. It
+// starts the program diffoscope only on request. limits.go bounds how much a hostile archive can make it read, store or
+// print. Every name is quoted before it is shown on a terminal or in a browser.
 package diff

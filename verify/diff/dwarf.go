@@ -7,9 +7,9 @@ import (
 	"sort"
 )
 
-// Codes of DWARF (version 5, sections 7.5 and 7.22) that determine how long a value is and what it
-// refers to. debug/dwarf cannot be used, because it does not say where a value is, and skips bytes
-// that matter.
+// These are the DWARF codes (version 5, sections 7.5 and 7.22) that determine a value's length and what it refers to.
+// Package debug/dwarf cannot be used instead, because it does not report a value's offset, and skips bytes that matter
+// for the comparison.
 const (
 	formAddr      = 0x01
 	formBlock2    = 0x03
@@ -38,8 +38,8 @@ const (
 	operandIsAddr = 0x03
 )
 
-// formBytes are the lengths of forms that have a fixed one. -1 is a LEB128, and offsetBytes an
-// offset of 4 or 8 bytes, depending on the unit.
+// formBytes gives the length in bytes of the DWARF forms that have a fixed encoding. -1 means a LEB128. offsetBytes
+// means an offset of 4 or 8 bytes, depending on the unit.
 var formBytes = map[uint64]int{
 	formData2: 2, formData4: 4, formData8: 8, 0x0b: 1, 0x0c: 1, 0x0d: -1, 0x0f: -1,
 	0x11: 1, 0x12: 2, 0x13: 4, 0x14: 8, 0x15: -1, formSecOffset: offsetBytes, 0x1a: -1, 0x1b: -1, 0x1c: 4, 0x1d: offsetBytes, 0x1e: 16,
@@ -49,18 +49,17 @@ var formBytes = map[uint64]int{
 
 const offsetBytes = -2
 
-// debugPair is the debugging information of two programs, read in step. It must be equal, except
-// for the places of strings, line tables and moved memory.
+// debugPair compares the DWARF debugging information of two programs by reading both in lockstep. The information must
+// be equal, except for the offsets of strings and line tables, and the addresses of data that moved.
 type debugPair struct {
 	s     *session
 	order binary.ByteOrder
 	roots *roots
 	moved moves
-	// of has both sides' content of each section, by name. If they are equal, both are the same
-	// slice.
+	// of maps a section's name to its content in both programs. Equal contents share one slice.
 	of map[string][2][]byte
-	// relocated has the relocations, by section and offset. In a file that is not linked yet,
-	// fields refer to others by them.
+	// relocated contains the relocations, by section and offset. In an unlinked object file, fields refer to other data
+	// through relocations.
 	relocated map[string]map[int]relocation
 	// units are the offsets of each side's line tables.
 	units [2][]uint64
@@ -73,7 +72,7 @@ type debugPair struct {
 // relocation is the target of a relocation on each side.
 type relocation struct{ a, b uint64 }
 
-// compare returns nil if both sides' information is the same.
+// compare returns nil if the debugging information of both programs is equivalent.
 func (d *debugPair) compare() error {
 	for _, pair := range d.of {
 		d.left += max(len(pair[0]), len(pair[1])) * maxStringsPerByte
@@ -91,17 +90,17 @@ func (d *debugPair) compare() error {
 	return nil
 }
 
-func (d *debugPair) open(section string) *both {
+func (d *debugPair) open(section string) *pairReader {
 	pair := d.of[section]
-	return &both{x: pair[0], y: pair[1], order: d.order}
+	return &pairReader{x: pair[0], y: pair[1], order: d.order}
 }
 
 // length reads a unit's length, and returns the size of its offsets.
-func length(b *both) (n, m uint64, offset int) {
-	if n, m = b.apart(4); n != 0xffffffff || m != 0xffffffff {
+func length(b *pairReader) (n, m uint64, offset int) {
+	if n, m = b.numberPair(4); n != 0xffffffff || m != 0xffffffff {
 		return n, m, 4
 	}
-	n, m = b.apart(8)
+	n, m = b.numberPair(8)
 	return n, m, 8
 }
 
@@ -127,7 +126,7 @@ func (d *debugPair) info() error {
 }
 
 // unit reads one unit of entries, after its length.
-func (d *debugPair) unit(b *both, offset int, tables map[uint64]abbreviations) {
+func (d *debugPair) unit(b *pairReader, offset int, tables map[uint64]abbreviations) {
 	version := b.number(2)
 	var kind, address uint64
 	if version >= 5 {
@@ -160,7 +159,7 @@ func (d *debugPair) unit(b *both, offset int, tables map[uint64]abbreviations) {
 			b.fail(true)
 		}
 	}
-	v := value{version: version, offset: offset, address: int(address)}
+	v := unitSizes{version: version, offset: offset, address: int(address)}
 	for !b.done() {
 		code := b.leb()
 		if code == 0 || b.err != nil {
@@ -176,29 +175,29 @@ func (d *debugPair) unit(b *both, offset int, tables map[uint64]abbreviations) {
 	}
 }
 
-// reference reads an offset. If there is a relocation for it, that is the target, and the bytes
-// themselves have no meaning and must be equal.
-func (d *debugPair) reference(b *both, section string, n int) relocation {
+// reference reads an offset of n bytes from both sides. If a relocation applies to the offset, it returns the
+// relocation's target instead. The bytes themselves then have no meaning, and must be equal.
+func (d *debugPair) reference(b *pairReader, section string, n int) relocation {
 	if r, ok := d.relocated[section][b.i]; ok {
 		b.raw(uint64(n))
 		return r
 	}
-	p, q := b.apart(n)
+	p, q := b.numberPair(n)
 	return relocation{p, q}
 }
 
-// value has a unit's sizes of values.
-type value struct {
+// unitSizes contains a DWARF unit's version, and the sizes of its offsets and addresses.
+type unitSizes struct {
 	version         uint64
 	offset, address int // bytes
 }
 
 // value reads one attribute's value.
-func (d *debugPair) value(b *both, a attribute, v value) {
+func (d *debugPair) value(b *pairReader, a attribute, v unitSizes) {
 	switch form := a.form; form {
 	case formPresent, formImplicit:
 	case formAddr:
-		d.place(b, v.address)
+		d.address(b, v.address)
 	case formString:
 		p, q := b.text()
 		if len(p) != len(q) || !d.same(p, q, a.of == uint64(dwarf.AttrCompDir)) {
@@ -234,7 +233,7 @@ func (d *debugPair) value(b *both, a attribute, v value) {
 }
 
 // plain reads a value of a known length that refers to no string.
-func (d *debugPair) plain(b *both, a attribute, v value) {
+func (d *debugPair) plain(b *pairReader, a attribute, v unitSizes) {
 	n, ok := formBytes[a.form]
 	if n == offsetBytes {
 		n = v.offset
@@ -253,25 +252,25 @@ func (d *debugPair) plain(b *both, a attribute, v value) {
 	}
 }
 
-// place reads a memory address, which must be the same or that of something that moved.
-func (d *debugPair) place(b *both, n int) {
-	if p, q := b.apart(n); !d.moved.place(p, q) {
+// address reads a memory address from both sides. The two addresses must be equal, or point to the same data that moved.
+func (d *debugPair) address(b *pairReader, n int) {
+	if p, q := b.numberPair(n); !d.moved.equivalent(p, q) {
 		b.fail(false)
 	}
 }
 
 // block reads n bytes, which may be an expression that begins with an address.
-func (d *debugPair) block(b *both, n uint64, v value) {
+func (d *debugPair) block(b *pairReader, n uint64, v unitSizes) {
 	if n == uint64(v.address)+1 && b.fits(n, n) && b.x[b.i] == operandIsAddr {
 		b.raw(1)
-		d.place(b, v.address)
+		d.address(b, v.address)
 		return
 	}
 	b.raw(n)
 }
 
 // stringAt compares the strings at two offsets.
-func (d *debugPair) stringAt(b *both, a attribute, at relocation) {
+func (d *debugPair) stringAt(b *pairReader, a attribute, at relocation) {
 	if b.err != nil {
 		return
 	}
@@ -287,7 +286,7 @@ func (d *debugPair) stringAt(b *both, a attribute, at relocation) {
 		b.fail(at.a >= uint64(len(pair[0])))
 		return
 	}
-	text := &both{x: pair[0], y: pair[1], i: int(at.a), j: int(at.b)}
+	text := &pairReader{x: pair[0], y: pair[1], i: int(at.a), j: int(at.b)}
 	p, q := text.text()
 	switch d.left -= len(p) + len(q); {
 	case d.left < 0:
@@ -301,22 +300,22 @@ func (d *debugPair) stringAt(b *both, a attribute, at relocation) {
 
 func (d *debugPair) same(p, q string, directory bool) bool { return d.roots.same(p, q, directory) }
 
-// sameTable reports whether two offsets belong to the same line table.
+// sameTable reports whether an offset in each program refers to the same line table.
 func (d *debugPair) sameTable(at relocation) bool {
 	i := sort.Search(len(d.units[0]), func(i int) bool { return d.units[0][i] >= at.a })
 	return i < len(d.units[0]) && d.units[0][i] == at.a && d.units[1][i] == at.b
 }
 
-// sameSlice reports whether two slices share their memory, as those of equal sections do.
+// sameSlice reports whether two slices share the same memory. The contents of equal sections do.
 func sameSlice(x, y []byte) bool {
 	return len(x) == len(y) && (len(x) == 0 || &x[0] == &y[0])
 }
 
-// attribute is an attribute that entries of one kind have.
+// attribute is the name and form of one attribute in a DWARF abbreviation.
 type attribute struct{ of, form uint64 }
 
-// abbreviations are the kinds of entries, by code. Attributes without a byte in an entry are left
-// out.
+// abbreviations maps a DWARF abbreviation code to the attributes of entries with that code. It omits attributes that
+// take no bytes in an entry.
 type abbreviations map[uint64][]attribute
 
 // readAbbreviations reads a table of .debug_abbrev, which must be equal on both sides. It returns
@@ -326,7 +325,7 @@ func readAbbreviations(raw []byte, at uint64) (out abbreviations, n int) {
 	if at >= uint64(len(raw)) {
 		return out, 0
 	}
-	b := &both{x: raw[at:], y: raw[at:]}
+	b := &pairReader{x: raw[at:], y: raw[at:]}
 	for {
 		code := b.leb()
 		if b.err != nil || code == 0 {

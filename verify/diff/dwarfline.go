@@ -5,8 +5,8 @@ import (
 	"debug/dwarf"
 )
 
-// lines reads .debug_line. Directories and files must be the same except for the build path, and
-// the program for the table's rows must be equal.
+// lines compares the .debug_line sections. Directories and files must be equal except for the build path. The line
+// number programs must be identical.
 func (d *debugPair) lines() error {
 	b := d.open(".debug_line")
 	for !b.done() {
@@ -25,7 +25,7 @@ func (d *debugPair) lines() error {
 }
 
 // lineUnit reads one table, after its length.
-func (d *debugPair) lineUnit(b *both, offset int) {
+func (d *debugPair) lineUnit(b *pairReader, offset int) {
 	version := b.number(2)
 	if version < 2 || version > 5 {
 		b.fail(true)
@@ -33,7 +33,7 @@ func (d *debugPair) lineUnit(b *both, offset int) {
 	if version == 5 {
 		b.raw(2) // lengths of addresses and of segments
 	}
-	n, m := b.apart(offset)
+	n, m := b.numberPair(offset)
 	head := b.part(n, m)
 	head.raw(4) // the shortest instruction, and how special codes are counted
 	if version >= 4 {
@@ -62,7 +62,7 @@ func (d *debugPair) lineUnit(b *both, offset int) {
 }
 
 // oldTables reads the directories and files of DWARF 2 to 4.
-func (d *debugPair) oldTables(b *both) {
+func (d *debugPair) oldTables(b *pairReader) {
 	for b.err == nil {
 		p, q := b.text()
 		if !d.same(p, q, true) {
@@ -87,7 +87,7 @@ func (d *debugPair) oldTables(b *both) {
 }
 
 // entryTable reads the directories or the files of DWARF 5.
-func (d *debugPair) entryTable(b *both, offset int, directories bool) {
+func (d *debugPair) entryTable(b *pairReader, offset int, directories bool) {
 	formats := make([]attribute, b.number(1))
 	for i := range formats {
 		formats[i] = attribute{b.leb(), b.leb()}
@@ -104,7 +104,7 @@ func (d *debugPair) entryTable(b *both, offset int, directories bool) {
 }
 
 // lineValue reads one value of a directory or a file.
-func (d *debugPair) lineValue(b *both, a attribute, offset int, directories bool) {
+func (d *debugPair) lineValue(b *pairReader, a attribute, offset int, directories bool) {
 	kind := attribute{form: a.form}
 	if directories {
 		kind.of = uint64(dwarf.AttrCompDir)
@@ -122,6 +122,6 @@ func (d *debugPair) lineValue(b *both, a attribute, offset int, directories bool
 		if n, ok := formBytes[a.form]; !ok || n == offsetBytes {
 			b.fail(true)
 		}
-		d.plain(b, kind, value{offset: offset})
+		d.plain(b, kind, unitSizes{offset: offset})
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 const sectionKind = "ELF section"
 
-// readELF lists an ELF file's sections, or its segments if it has no sections. A Go program's
-// build record comes first, because it has settings that people choose.
+// readELF lists an ELF file's sections, or its segments if it has no sections. For a Go program, the build information
+// is listed first, because it contains the settings that people choose.
 func readELF(s *session, b Blob) (*archive, error) {
 	metered := &meter{Blob: b, s: s, left: maxDirectoryBytes}
 	f, err := elf.NewFile(metered)
@@ -19,7 +19,7 @@ func readELF(s *session, b Blob) (*archive, error) {
 		return nil, err
 	}
 	metered.left = -1
-	if err := s.take(len(f.Sections) + len(f.Progs)); err != nil {
+	if err := s.chargeMembers(len(f.Sections) + len(f.Progs)); err != nil {
 		return nil, err
 	}
 	rest, err := restOfHeader(s, b, f)
@@ -53,7 +53,7 @@ func readELF(s *session, b Blob) (*archive, error) {
 			}
 		}}
 		if sections == 0 && p.Filesz > 0 {
-			content := part(b, p.Off, p.Filesz)
+			content := clampedSection(b, p.Off, p.Filesz)
 			m.open = func() (Blob, error) { return content, nil }
 		}
 		out.members = append(out.members, m)
@@ -104,8 +104,9 @@ func betweenSections(s *session, b Blob, f *elf.File) (*hidden, error) {
 	return out, err
 }
 
-// part returns a part of a file. Place and length come from a header, and may be wrong.
-func part(b Blob, at, n uint64) Blob {
+// clampedSection returns the n bytes of b at the offset `at`. Both numbers come from an untrusted header, so they are clamped to
+// the size of b.
+func clampedSection(b Blob, at, n uint64) Blob {
 	size := uint64(b.Size())
 	at = min(at, size)
 	return io.NewSectionReader(b, int64(at), int64(min(n, size-at)))
@@ -121,7 +122,7 @@ func sectionMember(s *session, b Blob, f *elf.File, x *elf.Section) member {
 			{name: "type", value: x.Type.String(), cause: Unknown},
 			{name: "flags", value: (x.Flags &^ elf.SHF_COMPRESSED).String(), cause: Unknown},
 			{name: "packing", value: packing(x.Flags), cause: Compression},
-			{name: "rest of the header", value: fmt.Sprintf("at 0x%x, aligned %d, entries of %d bytes, refers to %s and %s", unloaded, x.Addralign, x.Entsize, linked(f, x.Link, true), linked(f, x.Info, x.Type == elf.SHT_REL || x.Type == elf.SHT_RELA)), cause: Unknown},
+			{name: "rest of the header", value: fmt.Sprintf("at 0x%x, aligned %d, entries of %d bytes, refers to %s and %s", unloaded, x.Addralign, x.Entsize, linkedSectionName(f, x.Link, true), linkedSectionName(f, x.Info, x.Type == elf.SHT_REL || x.Type == elf.SHT_RELA)), cause: Unknown},
 			{name: "layout", value: fmt.Sprintf("0x%x at %d", x.Addr, x.Offset), cause: Unknown, derived: true},
 			{name: "size", value: decimal(int64(x.Size)), cause: Unknown, derived: true},
 		}
@@ -139,7 +140,7 @@ func sectionMember(s *session, b Blob, f *elf.File, x *elf.Section) member {
 	if of, ok := strings.CutPrefix(m.name, ".rela."); ok && m.layout == "" && !strings.HasPrefix(of, "debug_") {
 		m.layout = "of " + of // it changes loaded content when the file is linked
 	}
-	raw := part(b, x.Offset, x.FileSize)
+	raw := clampedSection(b, x.Offset, x.FileSize)
 	m.open = func() (Blob, error) { return raw, nil }
 	if x.Flags&elf.SHF_COMPRESSED != 0 || strings.HasPrefix(x.Name, ".zdebug_") {
 		m.packed = raw
@@ -158,8 +159,8 @@ func sectionMember(s *session, b Blob, f *elf.File, x *elf.Section) member {
 	return m
 }
 
-// packing says how a section is stored. Compilers do not compress a section that would not get
-// shorter.
+// packing returns "compressed" or "plain", depending on how an ELF section is stored. Compilers leave a section
+// uncompressed if it would not get shorter.
 func packing(f elf.SectionFlag) string {
 	if f&elf.SHF_COMPRESSED != 0 {
 		return "compressed"
@@ -167,10 +168,11 @@ func packing(f elf.SectionFlag) string {
 	return "plain"
 }
 
-// linkerTable matches the sections that compilers and linkers fill with references to others.
+// linkerTable matches the names of sections that compilers and linkers fill with references to other sections.
 var linkerTable = lazy(`^\.(?:rela?(?:\..*)?|symtab.*|strtab|shstrtab|dynsym|dynstr|dynamic|(?:pre)?init_array.*|fini_array.*|gnu\.hash|hash|gnu\.version.*|got.*|eh_frame.*|z?debug_.*)$`)
 
-// sectionMeans returns cause and meaning of sections with a known purpose.
+// sectionMeans returns the cause and an explanation for a difference in an ELF section with a known purpose, such as a
+// build id. For other sections it returns empty strings.
 func sectionMeans(name string) (Cause, string) {
 	switch name {
 	case ".note.gnu.build-id":

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// placeOf describes an address by the loaded section that contains it. If the section moves, the
-// address changes, but this description does not.
+// placeOf describes an address relative to the loaded section that contains it. Unlike the address, this description
+// stays the same if the section moves.
 func placeOf(f *elf.File, address uint64) string {
 	if x := sectionAt(f, address); x != nil {
 		return fmt.Sprintf("0x%x in %s", address-x.Addr, clip(x.Name))
@@ -28,7 +28,8 @@ func sectionAt(f *elf.File, address uint64) *elf.Section {
 	return nil
 }
 
-// segmentPlace describes which part of a program the loader maps, and how, relative to sections.
+// segmentPlace describes a segment's position, size and flags. It gives positions relative to sections, so that the
+// description stays the same if the sections move.
 func segmentPlace(f *elf.File, p *elf.Prog) string {
 	from, to := placeOf(f, p.Vaddr), fmt.Sprintf("0x%x", p.Vaddr+p.Memsz)
 	if x := sectionAt(f, p.Vaddr+p.Memsz-1); x != nil && p.Memsz > 0 {
@@ -45,9 +46,9 @@ func segmentPlace(f *elf.File, p *elf.Prog) string {
 	return fmt.Sprintf("%v, %s to %s%s, file from %s, loaded %d bytes aside, aligned %d", p.Flags, from, to, zeros, file, int64(p.Paddr-p.Vaddr), p.Align)
 }
 
-// linked returns the name of a section that a header refers to by index, so that an additional
-// section does not look like a difference.
-func linked(f *elf.File, index uint32, section bool) string {
+// linkedSectionName returns the name of the section that a header refers to by index, or the index in decimal if it refers to no
+// section. Names are compared instead of indexes, because one added section changes all later indexes.
+func linkedSectionName(f *elf.File, index uint32, section bool) string {
 	if section && index > 0 && uint64(index) < uint64(len(f.Sections)) {
 		return clip(f.Sections[index].Name)
 	}
@@ -72,12 +73,12 @@ func restOfHeader(s *session, b Blob, f *elf.File) ([]byte, error) {
 	return h, nil
 }
 
-// showAddresses reports loaded sections at another address, if no section has another size that
-// would explain it.
-func (p *programPair) showAddresses(fs *findings) {
+// reportMovedSections adds a finding for each loaded section whose address differs. It adds none if a loaded section's size
+// differs, because that would explain the addresses.
+func (p *programPair) reportMovedSections(fs *findings) {
 	var apart findings
 	for _, x := range p.a.file.Sections {
-		if x.Flags&elf.SHF_ALLOC == 0 || p.has(x.Name) != nil {
+		if x.Flags&elf.SHF_ALLOC == 0 || p.checkSection(x.Name) != nil {
 			continue
 		}
 		y := p.b.file.Section(x.Name)

@@ -38,7 +38,7 @@ func (s *session) compareField(fs, derived *findings, of string, f *field, other
 	out := Finding{Cause: f.cause, Where: f.name, A: quoteValue(f.value), B: quoteValue(other)}
 	switch {
 	case f.mode:
-		out.Note = umask(f.value, other)
+		out.Note = umaskNote(f.value, other)
 	case f.cause == "":
 		var judged findings
 		if f.value != "" && other != "" {
@@ -74,8 +74,8 @@ func quoteValue(s string) string {
 	return Quote(s)
 }
 
-// umask says which difference of umasks would explain two modes; "" if none would.
-func umask(a, b string) string {
+// umaskNote returns a note if different umasks would explain the difference between two octal modes, and "" otherwise.
+func umaskNote(a, b string) string {
 	x, errA := strconv.ParseUint(a, 8, 32)
 	y, errB := strconv.ParseUint(b, 8, 32)
 	if errA != nil || errB != nil {

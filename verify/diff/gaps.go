@@ -9,8 +9,8 @@ import (
 	"gavel/internal/base/plural"
 )
 
-// meter limits the bytes read, so that a reader does not keep a huge directory in memory. If left
-// is negative, there is no limit.
+// meter is a Blob that limits the total number of bytes read, so that an archive reader cannot load a huge directory
+// into memory. If left is negative, there is no limit.
 type meter struct {
 	Blob
 	s    *session
@@ -49,20 +49,20 @@ func gapsBetween(size int64, parts []gap) (out []gap) {
 	return append(out, gap{at, size})
 }
 
-// hidden has the bytes in gaps that are not zero, and their places.
+// hidden contains the non-zero bytes in the gaps between a file's members, with their offsets in the file.
 type hidden struct {
 	*bytes.Reader
 	bytes []byte
 	runs  []hiddenRun
 	file  int64 // the file's size
-	// padded is the end of the last gap that has something after it.
+	// padded is the end offset of the last gap that is followed by other data.
 	padded int64
 }
 
-// hiddenRun is a run of n bytes at a place of the file.
+// hiddenRun is a run of n non-zero gap bytes at an offset in the file.
 type hiddenRun struct{ at, n int64 }
 
-// each calls do with every byte and its place in the file.
+// each calls do for every hidden byte, with the byte's offset in the file.
 func (h *hidden) each(do func(at int64, c byte)) {
 	next := 0
 	for _, r := range h.runs {
@@ -73,8 +73,8 @@ func (h *hidden) each(do func(at int64, c byte)) {
 	}
 }
 
-// gapsBlob returns the bytes in gaps that are not zero, at most maxGapBytes. The number of zeros
-// is not compared, because it follows from the members.
+// gapsBlob returns the non-zero bytes in the gaps, up to maxGapBytes. The number of zeros is not compared, because the
+// members' sizes determine it.
 func gapsBlob(s *session, b Blob, gaps []gap) (*hidden, error) {
 	out := &hidden{file: b.Size()}
 	for _, g := range gaps {
@@ -93,7 +93,7 @@ func gapsBlob(s *session, b Blob, gaps []gap) (*hidden, error) {
 	return out, nil
 }
 
-// add adds the bytes of raw that are not zero. raw begins at that place of the file.
+// add records the non-zero bytes of raw, which starts at the given offset in the file.
 func (h *hidden) add(at int64, raw []byte) {
 	for i, c := range raw {
 		if c == 0 {
@@ -108,8 +108,9 @@ func (h *hidden) add(at int64, raw []byte) {
 	}
 }
 
-// compareHidden reports where in the file the gaps of two files differ. It returns nil if a
-// general comparison is better: both sides have hidden bytes, and more than one differs.
+// compareHidden describes how the non-zero bytes in the gaps of two files differ, with their offset in the file. It
+// returns nil if the general comparison should be used instead, as when both sides have such bytes and more than one
+// byte differs.
 func compareHidden(m *member, kind string, x, y *hidden) *Difference {
 	var places []hiddenByte
 	switch {
@@ -143,7 +144,7 @@ func compareHidden(m *member, kind string, x, y *hidden) *Difference {
 		Range: &Range{Offset: first, LengthA: last - first + 1, LengthB: last - first + 1, Differing: int64(len(places))}}
 }
 
-// hiddenByte has the bytes of both sides at a place of the file.
+// hiddenByte is the byte that each file has at one offset in a gap.
 type hiddenByte struct {
 	at   int64
 	x, y byte

@@ -2,12 +2,12 @@ package diff
 
 import "bytes"
 
-// goTable is a Go program's table of functions and lines (runtime.pcHeader, Go 1.18 and later).
-// Both sides are the same except for file names.
+// goTable describes the function and line tables (runtime.pcHeader, Go 1.18 and later) of two Go programs whose tables
+// differ only in file names.
 type goTable struct {
 	// names are the lengths of the file names on each side.
 	names [2]uint64
-	// moved are the equal parts of the table.
+	// moved lists the parts of the table that are equal in both programs, with their addresses.
 	moved moves
 }
 
@@ -25,7 +25,7 @@ const (
 )
 
 // compareGoTable compares two tables that are loaded at these addresses.
-func (r *roots) compareGoTable(b *both, atA, atB uint64) (*goTable, error) {
+func (r *roots) compareGoTable(b *pairReader, atA, atB uint64) (*goTable, error) {
 	head := b.raw(8)
 	if b.err != nil {
 		return nil, b.err
@@ -36,12 +36,12 @@ func (r *roots) compareGoTable(b *both, atA, atB uint64) (*goTable, error) {
 	}
 	var p, q [goHeaderWords]uint64
 	for i := range p {
-		if p[i], q[i] = b.apart(word); i <= goFileNames && p[i] != q[i] {
+		if p[i], q[i] = b.numberPair(word); i <= goFileNames && p[i] != q[i] {
 			b.fail(false)
 		}
 	}
 	// Each part begins at its offset, and ends where the next one begins.
-	parts := make(map[int]*both)
+	parts := make(map[int]*pairReader)
 	for i := goFuncNames; i <= goEntries && b.err == nil; i++ {
 		endA, endB := uint64(len(b.x)), uint64(len(b.y))
 		if i < goEntries {
@@ -79,8 +79,8 @@ func (r *roots) compareGoTable(b *both, atA, atB uint64) (*goTable, error) {
 	return out, nil
 }
 
-// rawTo reads up to an offset on each side.
-func (b *both) rawTo(p, q uint64) {
+// rawTo reads both sides up to the offsets p and q. The offsets and the bytes before them must be equal.
+func (b *pairReader) rawTo(p, q uint64) {
 	if p != q || p < uint64(b.i) {
 		b.fail(p < uint64(b.i))
 		return
@@ -89,12 +89,12 @@ func (b *both) rawTo(p, q uint64) {
 }
 
 // compareGoUnits compares the offsets of each unit's files.
-func (r *roots) compareGoUnits(b, names *both) error {
+func (r *roots) compareGoUnits(b, names *pairReader) error {
 	const none = 0xffffffff
 	x, y := names.x[names.i:], names.y[names.j:]
 	last, left := [2]uint64{none, none}, (len(x)+len(b.x))*maxStringsPerByte
 	for !b.done() && len(b.x)-b.i >= 4 {
-		p, q := b.apart(4)
+		p, q := b.numberPair(4)
 		if p == q && p == none || [2]uint64{p, q} == last {
 			continue
 		}
@@ -102,7 +102,7 @@ func (r *roots) compareGoUnits(b, names *both) error {
 			b.fail(p >= uint64(len(x)))
 			break
 		}
-		text := &both{x: x, y: y, i: int(p), j: int(q)}
+		text := &pairReader{x: x, y: y, i: int(p), j: int(q)}
 		nameA, nameB := text.text()
 		left -= len(nameA)
 		if text.err != nil {
@@ -118,12 +118,12 @@ func (r *roots) compareGoUnits(b, names *both) error {
 	return b.err
 }
 
-// compareGoModule compares the runtime's record of a program (runtime.moduledata). Words may
-// differ only in places of moved content and the length of the file names.
-func (t *goTable) compareGoModule(b *both, word int, moved moves) error {
+// compareGoModule compares the runtime.moduledata of two Go programs. A word may differ only if it is the address of
+// data that moved, or the length of the file names.
+func (t *goTable) compareGoModule(b *pairReader, word int, moved moves) error {
 	for !b.done() && len(b.x)-b.i >= word {
-		p, q := b.apart(word)
-		if [2]uint64{p, q} != t.names && !moved.place(p, q) {
+		p, q := b.numberPair(word)
+		if [2]uint64{p, q} != t.names && !moved.equivalent(p, q) {
 			b.fail(false)
 		}
 	}

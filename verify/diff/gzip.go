@@ -12,8 +12,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// packed returns the archive of a format with only one content.
-func packed(name string, fields []field, open func() (Blob, error)) *archive {
+// singleMemberArchive returns the archive for a compression format, such as gzip, whose only member is the decompressed content.
+func singleMemberArchive(name string, fields []field, open func() (Blob, error)) *archive {
 	return &archive{
 		kind: "decompressed", unordered: true, fields: fields,
 		members:    []member{{name: name, open: open}},
@@ -21,8 +21,9 @@ func packed(name string, fields []field, open func() (Blob, error)) *archive {
 	}
 }
 
-// eager decompresses immediately, so that damaged data is noticed here.
-func (s *session) eager(r io.Reader) (func() (Blob, error), io.Closer, error) {
+// decompressNow reads all of the decompressed stream r immediately, so that corrupt data is detected at once. It returns a
+// function that opens the content, and a Closer that frees it.
+func (s *session) decompressNow(r io.Reader) (func() (Blob, error), io.Closer, error) {
 	content, err := s.spool(r)
 	if err != nil {
 		return nil, nil, err
@@ -50,11 +51,11 @@ func readGzip(s *session, b Blob) (*archive, error) {
 		{name: "level in the gzip header", value: gzipLevel(head[8]), cause: Compression},
 		{name: "system in the gzip header", value: gzipSystem(h.OS), cause: Toolchain},
 	}
-	open, closer, err := s.eager(r)
+	open, closer, err := s.decompressNow(r)
 	if err != nil {
 		return nil, err
 	}
-	out := packed("content", fields, open)
+	out := singleMemberArchive("content", fields, open)
 	out.closers = append(out.closers, closer)
 	return out, nil
 }
@@ -91,7 +92,7 @@ func gzipSystem(os byte) string {
 }
 
 func readBzip2(s *session, b Blob) (*archive, error) {
-	open, closer, err := s.eager(bzip2.NewReader(bufio.NewReader(s.reader(b))))
+	open, closer, err := s.decompressNow(bzip2.NewReader(bufio.NewReader(s.reader(b))))
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func readBzip2(s *session, b Blob) (*archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := packed("content", []field{{name: "level in the bzip2 header", value: string(head[3:]), cause: Compression}}, open)
+	out := singleMemberArchive("content", []field{{name: "level in the bzip2 header", value: string(head[3:]), cause: Compression}}, open)
 	out.closers = append(out.closers, closer)
 	return out, nil
 }
@@ -111,14 +112,14 @@ func readZstd(s *session, b Blob) (*archive, error) {
 		return nil, err
 	}
 	defer r.Close()
-	open, closer, err := s.eager(r)
+	open, closer, err := s.decompressNow(r)
 	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrUnknownDictionary) {
 		err = fmt.Errorf("%w: %w", errBound, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	out := packed("content", nil, open)
+	out := singleMemberArchive("content", nil, open)
 	out.closers = append(out.closers, closer)
 	return out, nil
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// judge finds out why two texts differ. It removes from both what looks like a time, then what
-// looks like a path, and so on, until the rest is equal. The removed parts that differ show the
-// causes. where is the text's place, whose name may show a meaning too ("user", "host").
+// judge adds findings that explain why two texts differ. It removes anything that looks like a time from both texts,
+// then anything that looks like a path, and so on, until the rest is equal. The removed parts that differ reveal the
+// causes. where names the texts' location, and may hint at the cause too, as "user" or "host" does.
 func (s *session) judge(fs *findings, where, a, b string) {
 	if len(a) > maxPairBytes || len(b) > maxPairBytes {
 		if s.judgeOrder(fs, where, a, b) {
@@ -16,7 +16,7 @@ func (s *session) judge(fs *findings, where, a, b string) {
 		}
 		a, b = clipPair(a, b)
 	}
-	if c, note, ok := s.meaning(a, b); ok {
+	if c, note, ok := s.causeByKnownName(a, b); ok {
 		fs.add(Finding{Cause: c, Where: where, A: quoteValue(a), B: quoteValue(b), Note: note})
 		return
 	}
@@ -39,7 +39,7 @@ func (s *session) judge(fs *findings, where, a, b string) {
 	}
 }
 
-// judgeOrder reports another order, if nothing else differs.
+// judgeOrder adds a finding and returns true if two texts differ only in the order of their parts.
 func (s *session) judgeOrder(fs *findings, where, a, b string) bool {
 	note := sameParts(a, b)
 	if note != "" {
@@ -51,22 +51,22 @@ func (s *session) judgeOrder(fs *findings, where, a, b string) bool {
 // compilerVersion matches the name that a compiler or linker writes into its output.
 var compilerVersion = lazy(`^(?:GCC: \(|clang version |rustc version |Linker: |(?:[A-Z]\w+ )?clang version )`)
 
-// linkTarget is the name of a field with a link's target. If the last name in the target differs,
-// the link points to something else.
+// linkTarget is the name of the header field that contains a link's target. If the target's last element differs, the
+// link points to a different file.
 const linkTarget = "target of the link"
 
 func isTarget(where string) bool { return strings.HasPrefix(where, linkTarget) }
 
-// unmask removes from two texts what the masks find, until they are equal. It returns the rests,
-// and findings for removed parts that differ.
+// unmask applies the masks to two texts, one after another, until the texts are equal. It returns the remaining texts,
+// and a finding for each mask whose removed parts differ.
 func (s *session) unmask(where, a, b string) (restA, restB string, found findings) {
 	s.judged += len(a) + len(b)
 	x, y := masked{text: a}, masked{text: b}
 	for i := range masks {
 		m := &masks[i]
 		beforeX, beforeY := x.text, y.text
-		x.take(m)
-		y.take(m)
+		x.remove(m)
+		y.remove(m)
 		f, ok := m.finding(where, x.taken, y.taken)
 		if !ok { // equal, or no evidence: leave it for other masks
 			x.text, y.text = beforeX, beforeY
@@ -80,12 +80,12 @@ func (s *session) unmask(where, a, b string) (restA, restB string, found finding
 	return x.text, y.text, found
 }
 
-// remainder explains what no mask has removed.
+// remainder returns the finding for a difference that remains after all masks were applied.
 func (s *session) remainder(where, a, b string) Finding {
 	f := Finding{Cause: Unknown, Where: where}
 	if note := sameParts(a, b); note != "" {
 		f.Cause, f.Note = Ordering, note
-	} else if c, note, ok := s.words(a, b); ok {
+	} else if c, note, ok := s.causeByKeyword(a, b); ok {
 		f.Cause, f.Note = c, note
 	}
 	f.A, f.B = quoteAround(a, b), quoteAround(b, a)
@@ -115,7 +115,8 @@ func clipPair(a, b string) (string, string) {
 	return cut(a), cut(b)
 }
 
-// nearPair removes the parts of two long texts that are far from a short difference.
+// nearPair trims two long texts to the surroundings of their difference. If the difference is long, it returns the
+// texts unchanged.
 func nearPair(a, b string) (string, string) {
 	const near = 2 * aroundBytes
 	n := 0
@@ -137,18 +138,19 @@ func nearPair(a, b string) (string, string) {
 	return a[from : len(a)-after], b[from : len(b)-after]
 }
 
-// masked is a text from which parts were removed.
+// masked is a text from which a mask has removed values such as dates or paths.
 type masked struct {
 	text  string
 	taken []string // removed by the last mask
 }
 
-// elided replaces removed parts. It occurs in no text that is judged as one, and no mask matches
+// elided is the placeholder for a removed value. It never occurs in input that is treated as text, and no mask matches
 // it.
 const elided = "\x00"
 
-// take removes every match, or the part that the pattern's group matches.
-func (m *masked) take(by *mask) {
+// remove replaces every match of the mask in m.text by a placeholder, and stores the matches in m.taken. If the pattern
+// has a group, only the group is replaced.
+func (m *masked) remove(by *mask) {
 	m.taken = nil
 	var out strings.Builder
 	last := 0
@@ -177,9 +179,9 @@ func (m *masked) take(by *mask) {
 	}
 }
 
-// finding reports the first pair of removed parts that differ and show the cause. If the sides
-// have different numbers of parts, it is unknown which belong together. If both have the same
-// parts, only their order differs.
+// finding returns a finding for the first pair of removed values that differ and are evidence of a cause. ok is false
+// if the sides have different numbers of values, because the values then cannot be paired. It is also false if both
+// sides have the same values, in any order.
 func (m *mask) finding(where string, x, y []string) (f Finding, ok bool) {
 	if len(x) != len(y) || slices.Equal(slices.Sorted(slices.Values(x)), slices.Sorted(slices.Values(y))) {
 		return f, false

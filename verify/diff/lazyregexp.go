@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// lazyRegexp returns a regular expression that is compiled at its first use. To compile all of this package's would delay
-// the start of every gavel command by some milliseconds.
+// lazyRegexp is a function that returns a regular expression, and compiles it on first use. Compiling all of this
+// package's expressions at start-up would delay every gavel command by a few milliseconds.
 type lazyRegexp func() *regexp.Regexp
 
 func lazy(expression string) lazyRegexp {

@@ -10,9 +10,9 @@ import (
 	"gavel/internal/base/plural"
 )
 
-// leaf explains two blobs by their bytes: by lines if both are text, otherwise by the strings and
-// numbers that differ.
-func (s *session) leaf(d *Difference, a, b Blob, spans *spans) error {
+// compareRaw explains the difference between two blobs without looking for members. Texts are compared by lines. Other data
+// is compared by the strings and numbers in it.
+func (s *session) compareRaw(d *Difference, a, b Blob, spans *spans) error {
 	d.Range = &spans.Range
 	text, err := s.bothText(a, b)
 	if err != nil {
@@ -23,12 +23,12 @@ func (s *session) leaf(d *Difference, a, b Blob, spans *spans) error {
 	switch {
 	case text:
 		d.setFormat("text")
-		if rawA, rawB, err = s.lines(d, &fs, a, b); err != nil {
+		if rawA, rawB, err = s.readAndCompareTexts(d, &fs, a, b); err != nil {
 			return err
 		}
 	default:
 		d.setFormat("bytes")
-		if err := s.binary(d, &fs, a, b, spans); err != nil {
+		if err := s.compareBinary(d, &fs, a, b, spans); err != nil {
 			return err
 		}
 	}
@@ -47,7 +47,7 @@ func (s *session) leaf(d *Difference, a, b Blob, spans *spans) error {
 	}
 	d.Findings = append(d.Findings, fs...)
 	if text {
-		s.refs.list(d, len(fs), rawA, rawB)
+		s.refs.saveListing(d, len(fs), rawA, rawB)
 	}
 	d.unread = !text && !fs.explained()
 	return nil
@@ -59,8 +59,8 @@ func (d *Difference) setFormat(name string) {
 	}
 }
 
-// oneByte reports a single different byte without a known cause. It may come from a changed input,
-// so it is not called forged.
+// oneByte returns the finding for two blobs that differ in a single byte without a known cause. The cause is Unknown
+// and not Forged, because a changed input may explain the byte.
 func (s *session) oneByte(a, b Blob, at int64) (Finding, error) {
 	start := max(0, at-contextBytes)
 	x, err := s.slice(a, start, 2*contextBytes)
@@ -97,9 +97,9 @@ func aroundByte(x []byte, at int, other byte) (out [2]string, ok bool) {
 	return out, true
 }
 
-// binary explains bytes that are not text: by the strings that only one side has and, if both
-// sides have the same length, by numbers outside of strings.
-func (s *session) binary(d *Difference, fs *findings, a, b Blob, spans *spans) error {
+// compareBinary explains the difference between two blobs that are not text. It examines the strings that only one side has.
+// If both sides have the same length, it also examines the numbers outside of strings.
+func (s *session) compareBinary(d *Difference, fs *findings, a, b Blob, spans *spans) error {
 	x, y, err := s.window(a, b, &spans.Range)
 	if err != nil {
 		return err
@@ -113,10 +113,10 @@ func (s *session) binary(d *Difference, fs *findings, a, b Blob, spans *spans) e
 		return nil
 	}
 	wordsA, wordsB := words(x), words(y)
-	if moved(fs, wordsA, wordsB) && sameBytes(x, y) {
+	if stringsReordered(fs, wordsA, wordsB) && sameBytes(x, y) {
 		return nil
 	}
-	lost, err := s.strings(fs, apartStrings(wordsA, wordsB), apartStrings(wordsB, wordsA))
+	lost, err := s.compareStrings(fs, apartStrings(wordsA, wordsB), apartStrings(wordsB, wordsA))
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (s *session) binary(d *Difference, fs *findings, a, b Blob, spans *spans) e
 		if at+int(r.length) > len(x) || at+int(r.length) > len(y) {
 			break // beyond the part that is searched
 		}
-		if inStrings(x, y, at, int(r.length)) && (lost == nil || s.place(fs, x, y, at, int(r.length), start)) || s.numberAt(fs, x, y, at, int(r.length), start) {
+		if inStrings(x, y, at, int(r.length)) && (lost == nil || s.explainByStrings(fs, x, y, at, int(r.length), start)) || s.explainAsTime(fs, x, y, at, int(r.length), start) {
 			continue
 		}
 		places++
@@ -190,9 +190,9 @@ func (s *session) unknownBytes(x, y []byte, spans *spans, start int64) Finding {
 	return Finding{Cause: Unknown, Where: spans.Range.String(), A: show(x), B: show(y)}
 }
 
-// place explains a run of n different bytes at x[at:], by the strings that contain it. The run is
-// at base+at in the whole blob.
-func (s *session) place(fs *findings, x, y []byte, at, n int, base int64) bool {
+// explainByStrings tries to explain the n differing bytes at x[at:] by comparing the strings that contain them. It reports whether
+// it found a cause. The bytes are at offset base+at in the whole blob.
+func (s *session) explainByStrings(fs *findings, x, y []byte, at, n int, base int64) bool {
 	var judged findings
 	s.judgeBinary(&judged, fmt.Sprintf("byte %d", base+int64(at)), stringAt(x, at, n), stringAt(y, at, n))
 	if !judged.known() {
@@ -202,9 +202,10 @@ func (s *session) place(fs *findings, x, y []byte, at, n int, base int64) bool {
 	return true
 }
 
-// numberAt explains the run as a number that is a time.
-func (s *session) numberAt(fs *findings, x, y []byte, at, n int, base int64) bool {
-	f, ok := s.number(x, y, at, n, base)
+// explainAsTime tries to explain the n differing bytes at x[at:] as a binary timestamp. It reports whether it added a
+// finding.
+func (s *session) explainAsTime(fs *findings, x, y []byte, at, n int, base int64) bool {
+	f, ok := s.findTimestamp(x, y, at, n, base)
 	if ok {
 		f.Where = fmt.Sprintf("byte %d", base+int64(at))
 		fs.add(f)
@@ -212,8 +213,9 @@ func (s *session) numberAt(fs *findings, x, y []byte, at, n int, base int64) boo
 	return ok
 }
 
-// judgeBinary explains two strings that were found among bytes. A few bytes before a string may
-// look like letters. The end of a string is known, so a path may contain spaces.
+// judgeBinary explains the difference between two strings that were found in binary data. It skips up to four bytes
+// before a path, because unrelated bytes may happen to be printable. A path may contain spaces here, because the end of
+// the string is known.
 func (s *session) judgeBinary(fs *findings, where, a, b string) {
 	const strayBytes = 4
 	i, j := strings.IndexByte(a, '/'), strings.IndexByte(b, '/')

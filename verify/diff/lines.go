@@ -29,21 +29,21 @@ func (s *session) bothText(a, b Blob) (bool, error) {
 	return true, nil
 }
 
-// lines explains two texts, and returns them.
-func (s *session) lines(d *Difference, fs *findings, a, b Blob) (rawA, rawB []byte, err error) {
+// readAndCompareTexts reads two texts, compares them by lines, and returns their contents.
+func (s *session) readAndCompareTexts(d *Difference, fs *findings, a, b Blob) (rawA, rawB []byte, err error) {
 	if rawA, err = s.readAll(a, maxTextBytes); err != nil {
 		return nil, nil, err
 	}
 	if rawB, err = s.readAll(b, maxTextBytes); err != nil {
 		return nil, nil, err
 	}
-	return rawA, rawB, s.texts(d, fs, rawA, rawB)
+	return rawA, rawB, s.compareLines(d, fs, rawA, rawB)
 }
 
-// texts explains two texts by the lines in which they differ.
-func (s *session) texts(d *Difference, fs *findings, rawA, rawB []byte) error {
-	n, rawA, rawB := middle(rawA, rawB)
-	x, y := split(rawA), split(rawB)
+// compareLines adds findings for the lines in which two texts differ.
+func (s *session) compareLines(d *Difference, fs *findings, rawA, rawB []byte) error {
+	n, rawA, rawB := trimCommonLines(rawA, rawB)
+	x, y := splitLines(rawA), splitLines(rawB)
 	if len(x) > maxLines || len(y) > maxLines {
 		x, y = x[:min(len(x), maxLines)], y[:min(len(y), maxLines)]
 		d.Notes = append(d.Notes, fmt.Sprintf("of the lines from the first difference on, only the first %d were looked at", maxLines))
@@ -72,9 +72,9 @@ func (s *session) texts(d *Difference, fs *findings, rawA, rawB []byte) error {
 	return s.ctx.Err()
 }
 
-// middle removes the whole lines at the beginning and the end that both texts share. n is their
-// number at the beginning.
-func middle(a, b []byte) (n int, restA, restB []byte) {
+// trimCommonLines removes the lines that two texts share at their start and at their end. n is the number of lines removed at
+// the start.
+func trimCommonLines(a, b []byte) (n int, restA, restB []byte) {
 	from := 0
 	for from < len(a) && from < len(b) && a[from] == b[from] {
 		from++
@@ -95,8 +95,9 @@ func middle(a, b []byte) (n int, restA, restB []byte) {
 	return n, a[:len(a)-end], b[:len(b)-end]
 }
 
-// split keeps the line endings, so that a missing one at the end is a difference.
-func split(raw []byte) []string {
+// splitLines splits a text into lines. The lines include their line endings, so that a missing final newline counts as a
+// difference.
+func splitLines(raw []byte) []string {
 	out := strings.SplitAfterN(string(raw), "\n", maxLines+2)
 	if out[len(out)-1] == "" {
 		out = out[:len(out)-1]
@@ -104,7 +105,7 @@ func split(raw []byte) []string {
 	return out
 }
 
-// hunk is a pair of lines that differ; nil if a side has none.
+// hunk is a pair of differing lines. A line is nil if that side has no counterpart.
 type hunk struct {
 	line int // of the first side, from 1
 	a, b *string
@@ -169,7 +170,7 @@ func align(n int, x, y []string) []hunk {
 	return out
 }
 
-// inOrder pairs the lines in their order.
+// inOrder pairs the lines of two texts by position: the first with the first, and so on.
 func inOrder(n int, x, y []string) []hunk {
 	var out []hunk
 	for k := 0; k < max(len(x), len(y)); k++ {
@@ -188,7 +189,8 @@ func inOrder(n int, x, y []string) []hunk {
 	return out
 }
 
-// reordered reports the same lines in another order, and the reason for it if the lines show one.
+// reordered reports whether two texts have the same lines in a different order. If so, it adds a finding, with the
+// reason for the order if the lines reveal one.
 func (s *session) reordered(fs *findings, n int, x, y []string) bool {
 	if len(x) < 2 || len(x) != len(y) {
 		return false
@@ -219,8 +221,8 @@ func (s *session) reordered(fs *findings, n int, x, y []string) bool {
 	return true
 }
 
-// job matches the name of the job that wrote a line: "[3] ", "make[2]: ", "worker 1: ", "2> ".
-var job = lazy(`^\s*(?:\[[^\]\s]{1,32}\]|[A-Za-z]+\[[0-9]+\]:|(?i:job|worker|thread|task|shard)[ #-]?[0-9]+\b|[0-9]+>)`)
+// jobPrefix matches the name of the job that wrote a line: "[3] ", "make[2]: ", "worker 1: ", "2> ".
+var jobPrefix = lazy(`^\s*(?:\[[^\]\s]{1,32}\]|[A-Za-z]+\[[0-9]+\]:|(?i:job|worker|thread|task|shard)[ #-]?[0-9]+\b|[0-9]+>)`)
 
 // interleaved reports whether two orders of the same lines come from jobs that ran at the same
 // time: each job's own lines have the same order on both sides.
@@ -228,7 +230,7 @@ func interleaved(a, b []string) bool {
 	lines := func(of []string) map[string][]string {
 		out := make(map[string][]string)
 		for _, l := range of {
-			j := job().FindString(l)
+			j := jobPrefix().FindString(l)
 			if j == "" {
 				return nil
 			}

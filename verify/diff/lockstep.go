@@ -6,24 +6,25 @@ import (
 	"errors"
 )
 
-// errUnread: the first side is not in a form that can be read here. errOther: the two sides have
-// different meanings.
+// errUnread means that the first side cannot be parsed, so nothing is known about the difference. errOther means that
+// the two sides really differ in their meaning.
 var (
 	errUnread = errors.New("the first side is in an unsupported form")
 	errOther  = errors.New("there are more differences")
 )
 
-// both reads two sides of one format in step. Both must be equal, except where a method returns
-// both values. The first error stays in err.
-type both struct {
+// pairReader reads two byte sequences of the same format in lockstep. The values read must be equal, except where a method
+// returns both values. err stores the first error.
+type pairReader struct {
 	x, y  []byte
 	i, j  int // next positions
 	order binary.ByteOrder
 	err   error
 }
 
-// fail records an error: the first side is wrong, or only the second differs.
-func (b *both) fail(first bool) {
+// fail records an error, unless one is recorded already. The error is errUnread if first is true (the first side is
+// malformed), and errOther otherwise (the second side differs).
+func (b *pairReader) fail(first bool) {
 	if b.err == nil {
 		b.err = errOther
 		if first {
@@ -33,7 +34,7 @@ func (b *both) fail(first bool) {
 }
 
 // fits reports whether both sides have that many bytes left.
-func (b *both) fits(n, m uint64) bool {
+func (b *pairReader) fits(n, m uint64) bool {
 	if b.err == nil && (n > uint64(len(b.x)-b.i) || m > uint64(len(b.y)-b.j)) {
 		b.fail(n > uint64(len(b.x)-b.i))
 	}
@@ -41,7 +42,7 @@ func (b *both) fits(n, m uint64) bool {
 }
 
 // raw reads n bytes that must be equal, and returns them; nil after an error.
-func (b *both) raw(n uint64) []byte {
+func (b *pairReader) raw(n uint64) []byte {
 	if !b.fits(n, n) {
 		return nil
 	}
@@ -54,8 +55,8 @@ func (b *both) raw(n uint64) []byte {
 	return p
 }
 
-// apart reads a number of n bytes that may differ between the sides.
-func (b *both) apart(n int) (p, q uint64) {
+// numberPair reads an n-byte number from each side. The two numbers may differ.
+func (b *pairReader) numberPair(n int) (p, q uint64) {
 	if !b.fits(uint64(n), uint64(n)) {
 		return 0, 0
 	}
@@ -65,15 +66,15 @@ func (b *both) apart(n int) (p, q uint64) {
 }
 
 // number reads a number of n bytes that must be equal.
-func (b *both) number(n int) uint64 {
-	p, q := b.apart(n)
+func (b *pairReader) number(n int) uint64 {
+	p, q := b.numberPair(n)
 	if p != q {
 		b.fail(false)
 	}
 	return p
 }
 
-func (b *both) decode(raw []byte) uint64 {
+func (b *pairReader) decode(raw []byte) uint64 {
 	switch len(raw) {
 	case 1:
 		return uint64(raw[0])
@@ -89,7 +90,7 @@ func (b *both) decode(raw []byte) uint64 {
 }
 
 // leb reads a LEB128 that must be equal. The value is correct only if it is unsigned.
-func (b *both) leb() (v uint64) {
+func (b *pairReader) leb() (v uint64) {
 	for shift := 0; ; shift += 7 {
 		raw := b.raw(1)
 		if raw == nil {
@@ -105,7 +106,7 @@ func (b *both) leb() (v uint64) {
 }
 
 // text reads a string that ends with NUL. It may differ between the sides.
-func (b *both) text() (p, q string) {
+func (b *pairReader) text() (p, q string) {
 	if b.err != nil {
 		return "", ""
 	}
@@ -119,19 +120,20 @@ func (b *both) text() (p, q string) {
 	return p, q
 }
 
-// part returns a both for the next n bytes of one side and m of the other, and skips them.
-func (b *both) part(n, m uint64) *both {
+// part returns a pairReader for the next n bytes of the first side and the next m bytes of the second, and advances b
+// past them.
+func (b *pairReader) part(n, m uint64) *pairReader {
 	if !b.fits(n, m) {
-		return &both{order: b.order, err: b.err}
+		return &pairReader{order: b.order, err: b.err}
 	}
-	out := &both{x: b.x[:b.i+int(n)], y: b.y[:b.j+int(m)], i: b.i, j: b.j, order: b.order}
+	out := &pairReader{x: b.x[:b.i+int(n)], y: b.y[:b.j+int(m)], i: b.i, j: b.j, order: b.order}
 	b.i, b.j = b.i+int(n), b.j+int(m)
 	return out
 }
 
-// done reports whether nothing is left, or an error has occurred. If only one side has ended, they
-// differ.
-func (b *both) done() bool {
+// done reports whether both sides are exhausted, or an error has occurred. If only one side has ended, the sides count
+// as different.
+func (b *pairReader) done() bool {
 	x, y := b.i == len(b.x), b.j == len(b.y)
 	if b.err == nil && x != y {
 		b.fail(false)
@@ -139,8 +141,8 @@ func (b *both) done() bool {
 	return b.err != nil || x
 }
 
-// rest reads what is left of both, which must be equal except for zeros at the end.
-func (b *both) rest() {
+// rest reads the remaining bytes of both sides. They must be equal, except for trailing zeros.
+func (b *pairReader) rest() {
 	if b.err != nil {
 		return
 	}

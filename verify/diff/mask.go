@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// mask finds one kind of value in a text whose difference shows a cause.
+// mask recognises one kind of value in a text, such as a date or a path. If such values differ between two texts, the
+// mask names the cause.
 type mask struct {
 	cause   Cause
 	note    string
@@ -21,16 +22,17 @@ type mask struct {
 	spelled bool                                   // the pattern has marks instead of names
 }
 
-// element matches a character in an element of a path: more than what needs no quotes in a shell.
+// element matches one character of a path element. It accepts more characters than a shell allows without quotes.
 const element = `[^\s/\\"'<>|;:,()\[\]{}=` + "`" + `\x00-\x1f\x7f]`
 
-// masks are tried in this order: for example, a date in a path is found as a date.
+// masks lists all masks in the order in which they are tried. The order matters: for example, a date inside a path is
+// recognised as a date.
 var masks = slices.Concat([]mask{
 	{cause: Random, note: "a UUID", pattern: lazy(`(?i)\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b`)},
 	{cause: BuildID, note: "a build id: a digest that depends on the other differences", pattern: lazy(`(?i)\bbuild[ -]?id[:=]? *"?[-_/=+0-9A-Za-z]{16,}"?`)},
 }, dateMasks, []mask{
 	{cause: Commit, note: "the id of a commit", fits: commitBefore, judge: commitOrCount, pattern: lazy(`(?i)(?:^|[^0-9a-z]|[^0-9a-z]g(?:it)?)([0-9a-f]{7,64})`)},
-	{cause: Random, note: "the name of a temporary file", fits: temporary, pattern: lazy(`\b(?:cc[A-Za-z0-9]{6}\.(?:[os]|ltrans[0-9]*\.[os]|res)\b|(?:tmp[._-]?|go-build|rustc|pip-[a-z-]+-)[A-Za-z0-9_]{6,12})`)},
+	{cause: Random, note: "the name of a temporary file", fits: isTemporaryName, pattern: lazy(`\b(?:cc[A-Za-z0-9]{6}\.(?:[os]|ltrans[0-9]*\.[os]|res)\b|(?:tmp[._-]?|go-build|rustc|pip-[a-z-]+-)[A-Za-z0-9_]{6,12})`)},
 	{cause: Random, note: "a memory address, which differs in each process", fits: inMemory, pattern: lazy(`\b0x[0-9a-f]{8,16}\b`)},
 	{cause: Unknown, note: "a URL", pattern: lazy(`\b(?:https?|ftp|ssh|git)://[^\s"'<>\x00]+`)},
 	{cause: BuildPath, note: "an absolute path", pattern: lazy(
@@ -38,12 +40,12 @@ var masks = slices.Concat([]mask{
 	{cause: HostName, note: "user and host", fits: noMail, pattern: lazy(`\b[A-Za-z_][-A-Za-z0-9_.]*@[A-Za-z0-9][-A-Za-z0-9.]*\b`), judge: otherHost},
 	{cause: Locale, note: "a locale", pattern: lazy(`\b(?:C|POSIX|[a-z]{2,3}_[A-Z]{2})(?:\.(?:UTF-?8|utf-?8|ISO-?8859-?[0-9]+|[A-Z0-9-]{3,}))?(?:@[a-z]+)?\b`), holds: isLocale},
 	{cause: Locale, note: "a decimal sign", fits: loneNumber, pattern: lazy(`\b[0-9]+[.,][0-9]+\b`), judge: otherSign},
-	{cause: Random, note: "a hexadecimal id that differs completely", fits: isID, pattern: lazy(`(?i)\b[0-9a-f]{16,128}\b`), holds: mixed, judge: apartThroughout},
-	{cause: Random, note: "a base64 id that differs completely", fits: isID, pattern: lazy(`[A-Za-z0-9+/_-]{16,88}={0,2}`), holds: mixedCase, judge: apartThroughout},
+	{cause: Random, note: "a hexadecimal id that differs completely", fits: isID, pattern: lazy(`(?i)\b[0-9a-f]{16,128}\b`), holds: mixed, judge: causeIfRandom},
+	{cause: Random, note: "a base64 id that differs completely", fits: isID, pattern: lazy(`[A-Za-z0-9+/_-]{16,88}={0,2}`), holds: mixedCase, judge: causeIfRandom},
 })
 
-// plausibleUnix accepts times from 2010 to 2033, the last ones that begin with 1. Few constants in
-// programs are in this range.
+// plausibleUnix reports whether a number is a Unix time between 2010 and 2033, the last year in which such times begin
+// with the digit 1. Few constants in programs are in this range.
 func plausibleUnix(s string) bool {
 	whole, _, _ := strings.Cut(s, ".")
 	n, err := strconv.ParseInt(whole[:10], 10, 64)
@@ -62,8 +64,8 @@ func unixRemark(a, b string) string {
 	return show(a) + " / " + show(b)
 }
 
-// zoneRemark reports two times that differ by whole quarters of hours, like the same moment in two
-// time zones.
+// zoneRemark returns a remark if two times differ by a multiple of 15 minutes, as the same moment does in two time
+// zones.
 func zoneRemark(a, b string) string {
 	for _, layout := range []string{"2006-01-02 15:04:05", "2006-01-02T15:04:05", "Jan _2 2006 15:04:05", "Mon Jan _2 15:04:05 2006"} {
 		x, errA := time.Parse(layout, a)
@@ -84,22 +86,23 @@ var mailWord = lazy(`(?i)\b(?:contact|e-?mail|mailto|maintainer|author|signed-of
 
 func noMail(before, _, _ string) bool { return !mailWord().MatchString(before) }
 
-// loneNumber distinguishes a number from two arguments and from a part of a version.
+// loneNumber reports whether a match is a number on its own. It rejects a part of a version, and a match inside
+// brackets, which may be two arguments.
 func loneNumber(before, _, after string) bool {
 	return (before == "" || strings.ContainsAny(before[len(before)-1:], " \t=:;\"'>")) &&
 		(after == "" || strings.ContainsAny(after[:1], " \t;\"'<%")) &&
 		strings.Count(before, "(") <= strings.Count(before, ")") && strings.Count(before, "[") <= strings.Count(before, "]")
 }
 
-// Directories in which people and machines build, and directories in which they do not.
+// These patterns match the directories in which builds usually run, and the system directories in which they do not.
 var (
 	buildRoot  = lazy(`^(?:[A-Za-z]:)?/(?:private/)?(?:builds?|tmp|var/tmp|var/folders|home|root|work|workspace|usr/src|Users|__w|github/workspace)/`)
 	systemRoot = lazy(`^/(?:bin|sbin|lib[0-9]*|etc|dev|proc|sys|boot|usr/(?:bin|sbin|lib[0-9]*|include|share|local))/`)
 )
 
-// otherPath returns BuildPath only if two paths look like build paths: both end with the same
-// name, or both are below directories in which people and machines build. Other paths may differ
-// for many reasons, for example one forged byte.
+// otherPath returns BuildPath if two different paths look like build paths, and "" otherwise. They do if both end in
+// the same name, or if both are in typical build directories. Other paths may differ for many reasons, such as one
+// forged byte.
 func otherPath(a, b string) Cause {
 	a, b = path.Clean(strings.ReplaceAll(a, `\`, "/")), path.Clean(strings.ReplaceAll(b, `\`, "/"))
 	switch {
@@ -122,7 +125,7 @@ func otherHost(a, b string) Cause {
 	return Owner
 }
 
-// isLocale refuses "C", which is usually just a letter.
+// isLocale reports whether a matched locale name is plausible. It rejects "C", which is usually just a letter.
 func isLocale(s string) bool { return s != "C" }
 
 // otherSign returns Locale if two numbers differ only in the decimal sign.

@@ -9,9 +9,9 @@ import (
 // pair has the indexes of two corresponding members.
 type pair struct{ a, b int }
 
-// match finds each member's counterpart: the member with the same name, and if a name repeats, the
-// one with the same count. order reports common members in another order.
-func match(x, y *archive) (pairs []pair, onlyA, onlyB []int, order *Finding) {
+// matchMembers pairs the members of two archives by name. If a name repeats, its nth occurrences are paired. order is a
+// finding if the common members are in a different order, and otherwise nil.
+func matchMembers(x, y *archive) (pairs []pair, onlyA, onlyB []int, order *Finding) {
 	type key struct {
 		name string
 		nth  int

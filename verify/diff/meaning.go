@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// keyed are words that say what the value after them is.
-var keyed = []struct {
+// keywords lists words, such as "host" or "user", that reveal the meaning of the value after them, with the cause to
+// report if that value differs.
+var keywords = []struct {
 	cause Cause
 	note  string
 	key   lazyRegexp
@@ -27,13 +28,13 @@ var keyed = []struct {
 // comparison matches the operators with which shells and programs compare.
 var comparison = lazy(`(?:^|\s)-(?:eq|ne|[lg][te])\b|[=!<>]=|[<>]`)
 
-// words explains two texts that differ in one word or a few, by the words before them: "host: a"
-// and "host: b" differ in a host name.
-func (s *session) words(a, b string) (Cause, string, bool) {
-	prefix, x, y := apart(a, b)
-	for _, k := range keyed {
+// causeByKeyword finds the cause of a difference of a few words from the keyword before them. For example, "host: a" and "host:
+// b" differ in a host name.
+func (s *session) causeByKeyword(a, b string) (Cause, string, bool) {
+	prefix, x, y := differingWords(a, b)
+	for _, k := range keywords {
 		at := k.key().FindAllStringIndex(prefix, -1)
-		if len(at) == 0 || k.cause == Parallelism && !number(x, y) {
+		if len(at) == 0 || k.cause == Parallelism && !areShortNumbers(x, y) {
 			continue
 		}
 		last := at[len(at)-1]
@@ -41,7 +42,7 @@ func (s *session) words(a, b string) (Cause, string, bool) {
 		if k.cause != Toolchain && k.cause != Timestamp && strings.ContainsAny(strings.TrimSpace(x)+strings.TrimSpace(y), " \t;|&") || comparison().MatchString(between) {
 			continue // the value of a key is one word, and a comparison is not a value
 		}
-		if k.note == "by the word before it" && k.cause == Random && (len(x) < 6 || apartThroughout(x, y) == "") {
+		if k.note == "by the word before it" && k.cause == Random && (len(x) < 6 || causeIfRandom(x, y) == "") {
 			continue // a seed such as 42 was chosen by a person
 		}
 		// The value belongs to the key if only signs, or an equal beginning of the value, are
@@ -56,8 +57,8 @@ func (s *session) words(a, b string) (Cause, string, bool) {
 	return "", "", false
 }
 
-// apart returns the common beginning of two texts, and the different part of each, in whole words.
-func apart(a, b string) (prefix, x, y string) {
+// differingWords returns the common prefix of two texts, and the part of each text that differs, extended to whole words.
+func differingWords(a, b string) (prefix, x, y string) {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++
@@ -81,8 +82,8 @@ func wordByte(c byte) bool {
 
 var jobsFlag = lazy(`^--?(?:j|jobs|threads|cpus|parallel)=?[0-9]+$`)
 
-// number reports whether both are short decimal numbers.
-func number(x, y string) bool {
+// areShortNumbers reports whether both x and y are decimal numbers of at most seven digits.
+func areShortNumbers(x, y string) bool {
 	digits := func(s string) bool {
 		s = strings.TrimSpace(s)
 		return s != "" && len(s) <= 7 && strings.Trim(s, "0123456789") == ""
@@ -90,13 +91,12 @@ func number(x, y string) bool {
 	return digits(x) && digits(y)
 }
 
-// meaning explains two texts by names that the caller knows: a different word that is the name of
-// a machine or a user.
-func (s *session) meaning(a, b string) (Cause, string, bool) {
+// causeByKnownName finds the cause of a difference if the differing word is one of Options.HostNames or Options.Users.
+func (s *session) causeByKnownName(a, b string) (Cause, string, bool) {
 	if len(s.opts.HostNames) == 0 && len(s.opts.Users) == 0 {
 		return "", "", false
 	}
-	_, x, y := apart(a, b)
+	_, x, y := differingWords(a, b)
 	if x == "" || y == "" {
 		return "", "", false
 	}
@@ -111,8 +111,8 @@ func (s *session) meaning(a, b string) (Cause, string, bool) {
 	return "", "", false
 }
 
-// collation reports whether two orders of the same names come from two locales: one sorted by
-// bytes, the other like a dictionary, without regard to case and signs.
+// collation returns a note if two orderings of the same names can be explained by different locales, and "" otherwise.
+// One side must be sorted by bytes, and the other like a dictionary, ignoring case and punctuation.
 func collation(a, b []string) string {
 	if len(a) < 3 {
 		return ""

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// another reports whether two members differ, without explaining it: in the stored content, or in
-// a header value that does not follow from others.
-func (s *session) another(x, y *member) (bool, error) {
+// membersDiffer reports whether two members differ, without looking for a cause. It compares their names, their stored
+// content, and the header values that are not derived from other values.
+func (s *session) membersDiffer(x, y *member) (bool, error) {
 	if x.name != y.name {
 		return true, nil
 	}
@@ -38,12 +38,12 @@ func (s *session) another(x, y *member) (bool, error) {
 			return (errA == nil) != (errB == nil), nil
 		}
 	}
-	spans, err := s.differ(a, b)
+	spans, err := s.compareBytes(a, b)
 	return spans != nil, err
 }
 
-// compareMembers compares a member's header and content. late has the different derived values of
-// the header.
+// compareMembers compares the headers and contents of two corresponding members. late contains the findings about
+// derived header values, which are reported only if nothing else differs.
 func (s *session) compareMembers(x, y *member, kind string, depth int) (d *Difference, late findings, err error) {
 	var fs findings
 	if x.fields != nil && y.fields != nil {
@@ -58,7 +58,7 @@ func (s *session) compareMembers(x, y *member, kind string, depth int) (d *Diffe
 			d = &Difference{Name: x.name, Kind: kind, SizeA: -1, SizeB: -1, MayFollow: len(fs) == 0}
 		}
 		d.Notes = append(d.Notes, calledOtherwise(y.name))
-		s.refs.rename(x.name, y.name)
+		s.refs.addRenamed(x.name, y.name)
 	} else if x.name != y.name {
 		f := Finding{Cause: Unknown, Where: "name", A: quoteValue(x.name), B: quoteValue(y.name)}
 		if d != nil && slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Cause == Compression }) {
@@ -81,7 +81,7 @@ func (s *session) compareContents(x, y *member, late *findings, kind string, dep
 		return nil, nil
 	}
 	if x.packed != nil && y.packed != nil {
-		packed, err := s.differ(x.packed, y.packed)
+		packed, err := s.compareBytes(x.packed, y.packed)
 		if err != nil || packed == nil {
 			return nil, err
 		}
@@ -113,17 +113,17 @@ func (s *session) compareContents(x, y *member, late *findings, kind string, dep
 		}
 	}
 	if x.means != "" && x.means == y.means {
-		spans, err := s.differ(a, b)
+		spans, err := s.compareBytes(a, b)
 		if err != nil || spans == nil {
 			return nil, err
 		}
-		return s.meant(x, kind, a, b, spans)
+		return s.differenceByFormat(x, kind, a, b, spans)
 	}
 	return s.compare(x.name, kind, a, b, depth+1)
 }
 
-// repacked adapts a finding for stored content that differs although the unpacked content is
-// equal. A single different byte cannot come from another level or tool.
+// repacked adjusts a finding about members whose stored bytes differ although their unpacked content is equal. If only
+// one byte differs, the cause becomes Forged, because a different compression level or tool would change more.
 func (d *spans) repacked(f Finding) Finding {
 	if d.Differing == 1 && d.LengthA == d.LengthB {
 		f.Cause, f.Note = Forged, "one stored byte differs, but the unpacked content is equal: forged or corrupted"
@@ -131,8 +131,8 @@ func (d *spans) repacked(f Finding) Finding {
 	return f
 }
 
-// meant reports contents whose format determines the cause.
-func (s *session) meant(x *member, kind string, a, b Blob, spans *spans) (*Difference, error) {
+// differenceByFormat returns the Difference for a member whose format already determines the cause, such as a build id.
+func (s *session) differenceByFormat(x *member, kind string, a, b Blob, spans *spans) (*Difference, error) {
 	d := &Difference{Name: x.name, Kind: kind, SizeA: a.Size(), SizeB: b.Size(), Format: "bytes", Range: &spans.Range}
 	show := func(of Blob) string {
 		raw, err := s.slice(of, max(0, of.Size()-20), 20) // the description is at the end of a note
@@ -145,9 +145,9 @@ func (s *session) meant(x *member, kind string, a, b Blob, spans *spans) (*Diffe
 	return d, nil
 }
 
-// content opens a member. A panic in a decoder becomes an error.
+// content opens a member's content. It returns a decoder's panic as an error.
 func (s *session) content(m *member) (b Blob, err error) {
-	defer recovered(&err)
+	defer recoverDecoder(&err)
 	return m.open()
 }
 
@@ -157,14 +157,14 @@ func closeBlob(b Blob) {
 	}
 }
 
-// unreadable reports a member whose content cannot be read on a side. If the packed bytes differ,
-// that itself is a difference.
+// unreadable handles a member whose content cannot be read on at least one side. The member still counts as different
+// if its stored bytes differ.
 func (s *session) unreadable(x, y *member, kind string, errA, errB error) (*Difference, error) {
 	d := &Difference{Name: x.name, Kind: kind, SizeA: -1, SizeB: -1}
 	var spans *spans
 	if x.packed != nil && y.packed != nil {
 		var err error
-		if spans, err = s.differ(x.packed, y.packed); err != nil {
+		if spans, err = s.compareBytes(x.packed, y.packed); err != nil {
 			return nil, err
 		}
 		d.SizeA, d.SizeB, d.Format, d.Range = x.packed.Size(), y.packed.Size(), "compressed bytes", &spans.Range

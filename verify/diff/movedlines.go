@@ -13,15 +13,15 @@ func (s *session) partlyMoved(fs *findings, n int, x, y []string) (rest []hunk, 
 	count := make(map[string][2]int, len(x))
 	for i, side := range [][]string{x, y} {
 		for _, l := range side {
-			c := count[listed(l)]
+			c := count[trimListItem(l)]
 			c[i]++
-			count[listed(l)] = c
+			count[trimListItem(l)] = c
 		}
 	}
 	// Lines such as "}" occur often. Only lines that occur once show an order.
 	alone := func(lines []string) (out []string) {
 		for _, l := range lines {
-			if l = listed(l); count[l] == [2]int{1, 1} && strings.ContainsFunc(l, letterOrDigit) {
+			if l = trimListItem(l); count[l] == [2]int{1, 1} && strings.ContainsFunc(l, letterOrDigit) {
 				out = append(out, l)
 			}
 		}
@@ -35,29 +35,29 @@ func (s *session) partlyMoved(fs *findings, n int, x, y []string) (rest []hunk, 
 	left := func(lines []string, other int) (out []int) {
 		seen := make(map[string]int)
 		for i, l := range lines {
-			l = listed(l)
+			l = trimListItem(l)
 			if seen[l]++; seen[l] > count[l][other] {
 				out = append(out, i)
 			}
 		}
 		return out
 	}
-	return s.likeLines(n, x, y, left(x, 1), left(y, 0)), true
+	return s.pairSimilarLines(n, x, y, left(x, 1), left(y, 0)), true
 }
 
-// listed returns a line without the parts that depend on its place in a list.
-func listed(l string) string { return strings.TrimSuffix(strings.TrimSpace(l), ",") }
+// trimListItem removes surrounding white space and a trailing comma from a line, because both depend on the line's position
+// in a list.
+func trimListItem(l string) string { return strings.TrimSuffix(strings.TrimSpace(l), ",") }
 
-// bare returns a line without its line ending and the comma before it, which the last line of a
-// list does not have.
-func bare(l string) string { return strings.TrimSuffix(strings.TrimRight(l, " \t\r\n"), ",") }
+// trimLineEnd removes trailing white space and a trailing comma from a line. The last line of a list has no comma.
+func trimLineEnd(l string) string { return strings.TrimSuffix(strings.TrimRight(l, " \t\r\n"), ",") }
 
 func letterOrDigit(r rune) bool {
 	return r >= 0x80 || wordByte(byte(r)) && !strings.ContainsRune("_-.", r)
 }
 
-// likeLines pairs lines that are equal except for dates, and the others in their order.
-func (s *session) likeLines(n int, x, y []string, i, j []int) (out []hunk) {
+// pairSimilarLines pairs the lines x[i] and y[j] that are equal except for dates. It pairs the remaining lines by position.
+func (s *session) pairSimilarLines(n int, x, y []string, i, j []int) (out []hunk) {
 	if len(i) <= maxPairs && len(j) <= maxPairs {
 		of := make(map[string]int, len(j))
 		for _, q := range j {
@@ -68,7 +68,7 @@ func (s *session) likeLines(n int, x, y []string, i, j []int) (out []hunk) {
 			q, ok := of[like]
 			if ok {
 				delete(of, like)
-				a, b := bare(x[p]), bare(y[q])
+				a, b := trimLineEnd(x[p]), trimLineEnd(y[q])
 				out = append(out, hunk{line: n + p + 1, a: &a, b: &b})
 				j = slices.DeleteFunc(j, func(other int) bool { return other == q })
 			}
@@ -90,18 +90,18 @@ func (s *session) likeLines(n int, x, y []string, i, j []int) (out []hunk) {
 
 func (s *session) withoutDates(l string) string {
 	if len(l) > maxPairBytes || s.judged > maxJudgedBytes || s.ctx.Err() != nil {
-		return listed(l)
+		return trimListItem(l)
 	}
 	s.judged += len(l)
 	m := masked{text: l}
 	for i := range dateMasks {
-		m.take(&dateMasks[i])
+		m.remove(&dateMasks[i])
 	}
-	return listed(m.text)
+	return trimListItem(m.text)
 }
 
-// orderOf reports that the lines a are the lines b in another order, and the reason if the lines
-// show one. They are some of x and y, which begin at line n+1.
+// orderOf returns the finding that the lines a are the lines b in a different order, with the reason if the lines
+// reveal one. a and b are subsets of the lines x and y, which begin at line n+1.
 func orderOf(n int, x, y, a, b []string) Finding {
 	first := 0
 	for a[first] == b[first] {

@@ -16,7 +16,7 @@ func TestPlaces(t *testing.T) {
 		{240, 256, true}, {240, 240, true}, // its end, or the beginning of what is behind it
 		{241, 257, false},
 	} {
-		if got := m.place(c.a, c.b); got != c.same {
+		if got := m.equivalent(c.a, c.b); got != c.same {
 			t.Errorf("%d and %d: %v", c.a, c.b, got)
 		}
 	}

@@ -7,17 +7,16 @@ import (
 	"time"
 )
 
-// How near to a known time a number must be to be taken for a time. Of four random bytes, one in
-// 550 is near enough.
+// These constants define how close to a known time a number must be to count as a timestamp. Four random bytes are that
+// close with a chance of 1 in 550.
 const (
 	beforeSeconds = 90 * 24 * 60 * 60
 	afterSeconds  = 24 * 60 * 60
 )
 
-// clocks are the ways in which files store times: since 1970, since 1904 as in fonts and films,
-// since 1601 as in Windows. In four bytes only the first is searched for, because such numbers
-// often match by chance.
-var clocks = []struct {
+// timeFormats lists the binary formats of timestamps: counted from 1970, from 1904 as in fonts and films, or from 1601 as in
+// Windows. Only the first format is tried for four-byte numbers, because such numbers often match by chance.
+var timeFormats = []struct {
 	perSecond, epoch int64 // epoch is in seconds before 1970
 	note             string
 }{
@@ -25,8 +24,9 @@ var clocks = []struct {
 	{1, 2_082_844_800, "seconds since 1904"}, {1e7, 11_644_473_600, "a time of Windows"},
 }
 
-// number reads the aligned words around different bytes as times, in both byte orders.
-func (s *session) number(x, y []byte, at, n int, base int64) (Finding, bool) {
+// findTimestamp tries to read the aligned words around the differing bytes as timestamps, in both byte orders. It returns a
+// finding if both sides have a plausible time.
+func (s *session) findTimestamp(x, y []byte, at, n int, base int64) (Finding, bool) {
 	aligned := func(to int64) int64 { return (base+int64(at))&^(to-1) - base }
 	for _, word := range []struct{ from, width int64 }{{aligned(8), 8}, {aligned(4), 8}, {aligned(4) - 4, 8}, {aligned(4), 4}} {
 		from, to := word.from, word.from+word.width
@@ -34,12 +34,12 @@ func (s *session) number(x, y []byte, at, n int, base int64) (Finding, bool) {
 			continue
 		}
 		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-			for i, c := range clocks {
+			for i, c := range timeFormats {
 				if word.width == 4 && i > 0 {
 					break
 				}
-				a, okA := s.clock(x[from:to], order, c.perSecond, c.epoch)
-				b, okB := s.clock(y[from:to], order, c.perSecond, c.epoch)
+				a, okA := s.decodeTime(x[from:to], order, c.perSecond, c.epoch)
+				b, okB := s.decodeTime(y[from:to], order, c.perSecond, c.epoch)
 				if okA && okB {
 					return Finding{Cause: Timestamp, A: showTime(a), B: showTime(b), Note: fmt.Sprintf("%s in %d bytes, %s", c.note, word.width, strings.ToLower(order.String()))}, true
 				}
@@ -49,8 +49,8 @@ func (s *session) number(x, y []byte, at, n int, base int64) (Finding, bool) {
 	return Finding{}, false
 }
 
-// clock reads a time, and reports whether it is near a known one.
-func (s *session) clock(raw []byte, order binary.ByteOrder, perSecond, epoch int64) (time.Time, bool) {
+// decodeTime decodes a binary timestamp, and reports whether it is near one of the times in Options.Around.
+func (s *session) decodeTime(raw []byte, order binary.ByteOrder, perSecond, epoch int64) (time.Time, bool) {
 	var v uint64
 	if len(raw) == 4 {
 		v = uint64(order.Uint32(raw))

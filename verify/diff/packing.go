@@ -2,10 +2,11 @@ package diff
 
 import "slices"
 
-// SteadyTar is the command that packs the same files into the same bytes, on every machine and day.
+// SteadyTar is a tar command that is reproducible: it packs the same files into the same bytes on any machine and at
+// any time.
 const SteadyTar = "tar --sort=name --mtime=@$SOURCE_DATE_EPOCH --owner=0 --group=0 --numeric-owner"
 
-// steadyZip is the same for a zip.
+// steadyZip is a command that creates a zip archive reproducibly.
 const steadyZip = "find DIR -exec touch -d @$SOURCE_DATE_EPOCH {} + && find DIR -type f | LC_ALL=C sort | TZ=UTC zip -X -@ FILE"
 
 // packingAdvice returns a note for each kind of archive that differs only in times, owners or order.

@@ -9,8 +9,8 @@ import (
 	"unicode"
 )
 
-// digestInName matches a digest in a name, or the first digits of one. Build ids are split over
-// two elements of a path.
+// digestInName matches a complete or abbreviated digest in a file name. It also matches a build id that is split over
+// two path elements.
 var digestInName = lazy(`\b[0-9a-f]{2}/[0-9a-f]{30,126}\b|\b[0-9a-f]{8,128}\b`)
 
 // withoutDigest returns a name without the digests in it. ok is false if it has none.
@@ -25,14 +25,14 @@ func withoutDigest(name string) (rest string, ok bool) {
 	return rest, ok
 }
 
-// hashNamed is something whose name may contain a digest.
+// hashNamed is a file or archive member whose name may contain a digest.
 type hashNamed struct {
 	name string
 	open func() (Blob, error)
 }
 
-// pairByContent pairs things with digests in their names by their content, most similar first.
-// Their names must be equal except for the digests.
+// pairByContent pairs files or members whose names are equal except for the digests in them. It pairs them by the
+// similarity of their content, the most similar first.
 func (s *session) pairByContent(a, b []hashNamed) (pairs []pair, err error) {
 	group := func(of []hashNamed) map[string][]int {
 		out := make(map[string][]int)
@@ -59,7 +59,8 @@ func (s *session) pairByContent(a, b []hashNamed) (pairs []pair, err error) {
 	return pairs, nil
 }
 
-// mostSimilar pairs two groups. If each side has only one, they are a pair whatever they contain.
+// mostSimilar pairs the items of two groups by the similarity of their content. If each group has only one item, these
+// two are paired regardless of content.
 func (s *session) mostSimilar(a, b []hashNamed, x, y []int) (out []pair, err error) {
 	if len(x) == 1 && len(y) == 1 {
 		return []pair{{x[0], y[0]}}, nil
@@ -108,7 +109,8 @@ func (s *session) mostSimilar(a, b []hashNamed, x, y []int) (out []pair, err err
 	return out, s.ctx.Err()
 }
 
-// traitsOf returns the traits of a content; none if it cannot be read.
+// traitsOf returns the hashes by which a content's similarity is measured (see traits). It returns none if the content
+// cannot be read.
 func (s *session) traitsOf(of *hashNamed) (map[uint64]bool, error) {
 	out := make(map[uint64]bool)
 	b, err := s.content(&member{open: of.open})
@@ -121,8 +123,8 @@ func (s *session) traitsOf(of *hashNamed) (map[uint64]bool, error) {
 
 var traitSeed = maphash.MakeSeed()
 
-// traits adds hashes of the content's parts: the names of an archive's members, the words of a
-// text, the strings of anything else.
+// traits adds to out a hash of each characteristic part of b. For an archive, these parts are the names of its members.
+// For other content, they are the words in its printable strings.
 func (s *session) traits(out map[uint64]bool, b Blob, depth int) {
 	add := func(text string) {
 		if len(out) < maxTraits {
@@ -163,7 +165,7 @@ func (s *session) traits(out map[uint64]bool, b Blob, depth int) {
 	}
 }
 
-// similarity returns the share of traits that both have, from 0 to 1.
+// similarity returns the fraction of hashes that two sets of traits have in common, from 0 to 1.
 func similarity(a, b map[uint64]bool) float64 {
 	common := 0
 	for t := range a {

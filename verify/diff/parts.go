@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// sameParts reports whether two texts have the same lists in another order, like a set or a
-// dictionary that is printed twice. Other moved parts, such as the operands of a command or a
-// value under another key, do not count.
+// sameParts returns a note if two texts differ only in the order of the items in their lists, and "" otherwise. That
+// happens when a set or a dictionary is printed twice. Other reorderings do not count, such as swapped operands of a
+// command or a value under another key.
 func sameParts(a, b string) string {
 	if len(a) > maxTokensBytes || len(b) > maxTokensBytes || len(a) != len(b) {
 		return ""
@@ -101,8 +101,8 @@ func (p *partsReader) bracket(open byte, depth int) (string, bool) {
 	return string(open) + strings.Join(parts, separator) + string(closing), true
 }
 
-// plainWords matches a list without commas, as Go prints it. A shell's test has spaces inside its
-// brackets.
+// plainWords matches a list without commas, as Go's fmt prints it. It does not match a shell's test command, which has
+// spaces directly inside its brackets.
 var plainWords = lazy(`^[\w./@+][^\s=;|&$<>(){}\[\]]*(?: [\w./@+][^\s=;|&$<>(){}\[\]]*)+$`)
 
 func (p *partsReader) sort(parts []string) {
@@ -123,8 +123,8 @@ func quoteEnd(text string, at int) int {
 	return -1
 }
 
-// sameLinesOfAList reports whether two runs of lines are the parts of one list in two orders. The
-// last part has no comma.
+// sameLinesOfAList reports whether two runs of lines are the items of the same list in different orders. It allows for
+// the last item having no comma.
 func sameLinesOfAList(a, b []string) bool {
 	parts := func(lines []string) (out []string, ok bool) {
 		for _, l := range lines {

@@ -7,23 +7,22 @@ import (
 	"strings"
 )
 
-// roots are pairs of directories in which two sides were built, as far as they are known. A path
-// below one of the first side corresponds to the same path below its counterpart. Only one
-// goroutine may use them.
+// roots lists the known pairs of directories in which the two sides were built. A path below the first directory of a
+// pair corresponds to the same relative path below the second. It is not safe for concurrent use.
 type roots []root
 
-// root is a pair of directories, without a slash at the end.
+// root is a pair of corresponding build directories, one for each side. Neither has a trailing slash.
 type root struct{ a, b string }
 
-// same reports whether two strings are equal, or are the same path below a pair of roots. Paths
-// that end with the same name give a new pair of roots; other paths only if they are build
-// directories themselves.
+// same reports whether two strings are equal, or are the same relative path below a pair of build directories. It may
+// learn a new pair from two build paths that end in the same name. If directories is true, the strings are build
+// directories themselves, and their last names may differ.
 func (r *roots) same(a, b string, directories bool) bool {
 	if a == b {
 		return true
 	}
 	for _, known := range *r {
-		if known.leads(a, b) {
+		if known.corresponds(a, b) {
 			return true
 		}
 	}
@@ -33,15 +32,15 @@ func (r *roots) same(a, b string, directories bool) bool {
 	return (directories || path.Base(a) == path.Base(b)) && r.add(rootOf(a, b))
 }
 
-// leads reports whether b corresponds to a below these roots.
-func (r *root) leads(a, b string) bool {
+// corresponds reports whether a is below r.a, and b is the same relative path below r.b.
+func (r *root) corresponds(a, b string) bool {
 	restA, okA := strings.CutPrefix(a, r.a)
 	restB, okB := strings.CutPrefix(b, r.b)
 	return okA && okB && restA == restB && (restA == "" || restA[0] == '/')
 }
 
-// add adds a pair of roots. It refuses a pair that contradicts a known one: a directory cannot
-// correspond to two others, nor contain another root.
+// add records a pair of build directories. It rejects a pair that contradicts a known pair: a directory cannot
+// correspond to two different directories, or contain another build directory.
 func (r *roots) add(p root) bool {
 	if len(*r) >= maxRoots {
 		return false
@@ -57,7 +56,8 @@ func (r *roots) add(p root) bool {
 
 func below(name, dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }
 
-// rootOf removes from two paths the common elements at the end, except the first.
+// rootOf returns the pair of build directories for two paths, by removing their common trailing elements. It never
+// removes a path's first element.
 func rootOf(a, b string) root {
 	for path.Base(a) == path.Base(b) {
 		i, j := strings.LastIndexByte(a, '/'), strings.LastIndexByte(b, '/')
@@ -72,7 +72,7 @@ func rootOf(a, b string) root {
 // sameStrings compares two tables of strings that end with NUL. They must have the same strings in
 // any order, except for paths below the roots.
 func (r *roots) sameStrings(x, y []byte) error {
-	p, q, err := tables(x, y)
+	p, q, err := splitStringTables(x, y)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (r *roots) sameStrings(x, y []byte) error {
 	}
 	for _, a := range onlyA {
 		i := slices.IndexFunc(onlyB, func(b string) bool {
-			return slices.ContainsFunc(*r, func(known root) bool { return known.leads(a, b) })
+			return slices.ContainsFunc(*r, func(known root) bool { return known.corresponds(a, b) })
 		})
 		if i < 0 {
 			return errOther
@@ -92,10 +92,10 @@ func (r *roots) sameStrings(x, y []byte) error {
 	return nil
 }
 
-// sameInOrder is sameStrings, but in the same order. It is for strings whose references cannot be
-// checked.
+// sameInOrder compares two tables of NUL-terminated strings, which must match in the same order, apart from their build
+// directories. It is used for strings whose references cannot be checked.
 func (r *roots) sameInOrder(x, y []byte) error {
-	p, q, err := tables(x, y)
+	p, q, err := splitStringTables(x, y)
 	if err != nil {
 		return err
 	}
@@ -110,8 +110,8 @@ func (r *roots) sameInOrder(x, y []byte) error {
 	return nil
 }
 
-// tables returns the strings of two tables.
-func tables(x, y []byte) (p, q []string, err error) {
+// splitStringTables returns the strings of two tables.
+func splitStringTables(x, y []byte) (p, q []string, err error) {
 	end := []byte{0}
 	switch {
 	case bytes.Count(x, end) > maxTableStrings:

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// OpenFileTrees opens two files as trees in which both have the name as. Close them. Each may be a
-// pipe, such as a shell's <(command), whose content is read once, to its end.
+// OpenFileTrees opens two files as single-file trees, in which each file is named `as`. The caller must close both
+// trees. A file may be a pipe, such as a shell's <(command), which is read once to its end.
 func OpenFileTrees(ctx context.Context, a, b, as string) (x, y *FileTree, err error) {
 	infoA, errA := os.Stat(a)
 	infoB, errB := os.Stat(b)
@@ -23,7 +23,7 @@ func OpenFileTrees(ctx context.Context, a, b, as string) (x, y *FileTree, err er
 		if x, err = openFileTree(ctx, a, as, infoA); err != nil {
 			return nil, nil, err
 		}
-		return x, &FileTree{kept{x.file}, as, x.info}, nil
+		return x, &FileTree{treeOwnedFile{x.file}, as, x.info}, nil
 	}
 	// One program may write to both pipes at the same time, so read them at the same time too.
 	first := make(chan struct{})
@@ -55,7 +55,7 @@ func openFileTree(ctx context.Context, path, as string, info os.FileInfo) (*File
 	return &FileTree{content, as, info}, nil
 }
 
-// streams reports whether a file can be read only once: a pipe, or a socket instead of one.
+// streams reports whether a file can be read only once, because it is a pipe or a socket.
 func streams(info os.FileInfo) bool { return info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0 }
 
 // readStream reads to the end, or until ctx ends, because opening a pipe waits for its writer.

@@ -24,7 +24,7 @@ func readPNG(s *session, b Blob) (*archive, error) {
 			out.broken = fmt.Sprintf("from byte %d on: a chunk is longer than the file", at)
 			break
 		}
-		if err := s.take(1); err != nil {
+		if err := s.chargeMembers(1); err != nil {
 			return nil, err
 		}
 		m, err := chunkMember(s, string(h[4:]), io.NewSectionReader(b, at+8, n))

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Range of the magic numbers of CPython 3.7 and later, by PEP 552: a number, CR, LF.
+// minPycMagic and maxPycMagic bound the magic numbers of .pyc files from CPython 3.7 and later (PEP 552). In the file,
+// CR and LF follow the number.
 const (
 	partKind    = "part"
 	minPycMagic = 3390

@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// Words that say what a hexadecimal or base64 number is. Without such a word it may be code, a key
-// or a digest, which are not random.
+// These patterns match words that reveal the meaning of a hexadecimal or base64 number after them. Without such a word,
+// the number may be code, a key or a digest, and is not reported as random.
 var (
 	idWord     = lazy(`(?i)(?:^|[^a-z])(?:id|uuid|guid|nonce|salt|seed|session|request|trace|span|random|rand|boundary|cookie|run|instance)s?[^0-9a-z]{0,4}$`)
 	digestWord = lazy(`(?i)(?:\b|_)(?:(?:pub|priv|api|public|private|secret)?_?-?key|secret|token|pass|passw(?:or)?d|sha-?[0-9]+|md5|digest|checksum|hash|sig|signature|fingerprint|cert|integrity|code|opcodes?|image|layer|blob)(?:\b|_)`)
@@ -13,7 +13,7 @@ var (
 	commitWord = lazy(`(?i)(?:(?:(?:\b|_)(?:commit|revision|rev|git|hg|svn|changeset|head|describe|tree|branch|vcs)|[a-z](?:commit|revision))(?:[ ._-]?(?:id|hash|sha|ref))?(?:\.full|\.abbrev)?[^0-9a-z]{1,4}(?:g(?:it)?)?|\d\.\d+[0-9a-z.~-]*[-+.~](?:g(?:it)?\.?)?|\x00[-.+](?:g(?:it)?\.?)?)$`)
 )
 
-// isID distinguishes an id from code, keys and digests.
+// isID reports whether the text before a number marks it as an id, and not as a commit or a digest.
 func isID(before, _, _ string) bool {
 	return idWord().MatchString(before) && !commitWord().MatchString(before) && !digestWord().MatchString(before)
 }
@@ -24,8 +24,8 @@ func commitBefore(before, found, after string) bool {
 	return commitWord().MatchString(before) && (after == "" || !wordByte(after[0]) || strings.ContainsAny(after[:1], "-._")) && (len(found) > 12 || mixed(found) || !versionBefore().MatchString(before))
 }
 
-// commitOrCount distinguishes ids from decimal numbers: of two commit ids, at least one has a
-// letter.
+// commitOrCount returns Commit if at least one of two values mixes digits and letters. Otherwise it returns "", because
+// the values may be plain decimal numbers.
 func commitOrCount(a, b string) Cause {
 	if mixed(a) || mixed(b) {
 		return Commit
@@ -41,19 +41,19 @@ func isCommit(s string) bool {
 	return (len(s) == 40 || len(s) == 64) && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-// inMemory recognises a memory address by a word before it. Otherwise the number may be a constant
-// of a program.
+// inMemory reports whether the text before a number marks it as a memory address. Without such a word, the number may
+// be a constant of a program.
 func inMemory(before, _, _ string) bool { return memoryWord().MatchString(before) }
 
-// temporary accepts names that only compilers use, and names below a directory for temporary
-// files.
-func temporary(before, found, _ string) bool {
+// isTemporaryName reports whether a matched name belongs to a temporary file. It accepts names that only compilers use, and
+// names below a temporary directory.
+func isTemporaryName(before, found, _ string) bool {
 	return strings.HasPrefix(found, "cc") || strings.Contains(before, "tmp/") || strings.Contains(before, "/T/")
 }
 
-// apartThroughout distinguishes random values from one value with a small change: two random
-// values agree in few places.
-func apartThroughout(a, b string) Cause {
+// causeIfRandom returns Random if two values of equal length agree in so few positions that they look independently
+// random. Otherwise it returns "", because one value may be a small edit of the other.
+func causeIfRandom(a, b string) Cause {
 	if len(a) != len(b) {
 		return ""
 	}
@@ -69,8 +69,7 @@ func apartThroughout(a, b string) Cause {
 	return Random
 }
 
-// mixed reports whether a text has digits and letters, because a long decimal number is not
-// random.
+// mixed reports whether a text contains both digits and letters. A long decimal number does not count as random.
 func mixed(s string) bool {
 	return strings.ContainsAny(s, "0123456789") && strings.ContainsAny(strings.ToLower(s), "abcdef")
 }

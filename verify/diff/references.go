@@ -16,9 +16,9 @@ import (
 	"strings"
 )
 
-// references has the digests and sizes of all contents that differ. Some texts list files with
-// them. If nothing else differs in such a text, its difference follows from the files. Only one
-// goroutine may use it.
+// references records the digests and sizes of all contents that differ. Some texts, such as checksum lists, mention
+// these digests and sizes. If nothing else differs in such a text, its difference is only a consequence of the other
+// differences. It is not safe for concurrent use.
 type references struct {
 	of       map[string]counterpart // by digest of the second side's content, as bytes
 	names    map[string]string      // short digests in names: the first side's, by the second's
@@ -30,18 +30,19 @@ type references struct {
 	several  bool  // more than one file is compared
 }
 
-// counterpart is the first side's digest of the same kind, and both contents' sizes.
+// counterpart is recorded for a digest of the second side. It contains the first side's digest with the same algorithm,
+// and the sizes of both contents.
 type counterpart struct {
 	digest       string
 	sizeA, sizeB int64
 }
 
-// growth is how much all members of one archive together grew. kib is the same with each size
-// rounded up to KiB, as dpkg computes the installed size.
+// growth is the increase in the total size of an archive's members. kib is the increase if each size is rounded up to
+// KiB, as dpkg does for the installed size.
 type growth struct{ bytes, kib int64 }
 
-// listing is a text that may name other contents. It is explained again when all contents are
-// known.
+// listing is a pair of texts that may contain the digests of other files. The pair is compared a second time once all
+// digests are known.
 type listing struct {
 	d        *Difference
 	findings int // number of findings about the text, at the end of d.Findings
@@ -52,8 +53,8 @@ func newReferences() *references {
 	return &references{of: make(map[string]counterpart), names: make(map[string]string), lone: make(map[string]bool), hashable: maxHashedBytes, room: maxListingsBytes}
 }
 
-// note adds the digests of two contents that differ.
-func (r *references) note(s *session, a, b Blob) error {
+// addPair records the digests of two corresponding contents that differ.
+func (r *references) addPair(s *session, a, b Blob) error {
 	n := a.Size() + b.Size()
 	if n > r.hashable || len(r.of) >= maxReferences {
 		return nil
@@ -77,8 +78,8 @@ func (r *references) add(a, b string, sizeA, sizeB int64) {
 	r.of[b] = counterpart{a, sizeA, sizeB}
 }
 
-// alone adds the digests of a content that only one side has.
-func (r *references) alone(s *session, b Blob) error {
+// addOneSided records the digests of a content that only one side has.
+func (r *references) addOneSided(s *session, b Blob) error {
 	if b.Size() > r.hashable || len(r.lone) >= maxReferences {
 		return nil
 	}
@@ -94,8 +95,8 @@ func (r *references) alone(s *session, b Blob) error {
 // and BSD's sha256, and as in Python's RECORD and in manifests of jars.
 var sumLine = lazy(`^\s*(?:[0-9a-fA-F]{32,128}[ \t]+\*?\S+|\w+ ?\(\S+\) ?= ?[0-9a-fA-F]{32,128}|[^,\s]+,\w+=[\w+/-]+=*,\d*|[\w-]+-Digest: [\w+/=]+)\s*$`)
 
-// withoutLone removes the lines about contents that only one side has. It keeps lines with more
-// text, because they could contain anything.
+// withoutLone removes the checksum lines of files that only one side has. It keeps a line that has more than a name and
+// a digest, because the extra text could hide a real difference.
 func (r *references) withoutLone(text []byte) []byte {
 	if len(r.lone) == 0 {
 		return text
@@ -113,7 +114,7 @@ func (r *references) withoutLone(text []byte) []byte {
 	return out
 }
 
-// isLone reports whether a run of characters ends with such a digest in base64.
+// isLone reports whether run ends with the base64 digest of a content that only one side has.
 func (r *references) isLone(run []byte) bool {
 	return slices.ContainsFunc(base64Lengths, func(n int) bool {
 		if n > len(run) {
@@ -129,8 +130,9 @@ func (r *references) isLone(run []byte) bool {
 // padding.
 var base64Lengths = []int{22, 27, 43, 64, 86}
 
-// rename adds the digests in the names of two corresponding members. Other texts use these names.
-func (r *references) rename(a, b string) {
+// addRenamed records the digests that occur in the names of two corresponding members, because other texts may mention
+// these names.
+func (r *references) addRenamed(a, b string) {
 	x, y := digestInName().FindAllString(a, -1), digestInName().FindAllString(b, -1)
 	if len(x) != len(y) {
 		return
@@ -178,8 +180,9 @@ func (s *session) digests(b Blob) (out []string, err error) {
 	return out, nil
 }
 
-// list keeps a text that may name other contents. The last n findings are about it.
-func (r *references) list(d *Difference, n int, a, b []byte) {
+// saveListing saves two differing texts for a second pass, if they may contain digests of other files. The last n findings of
+// d are about these texts.
+func (r *references) saveListing(d *Difference, n int, a, b []byte) {
 	size := int64(len(a) + len(b))
 	names := func(text []byte) bool {
 		return base64Digest().Match(text) || installedSize().Match(text) || digestInName().Match(text) // the last one also matches longer digests
@@ -217,8 +220,9 @@ var (
 	installedSize = lazy(`(?im)^(?:"?installed[-_ ]size"?|size) ?[:=] *([0-9]+)`)
 )
 
-// settle explains the kept texts again, now that all contents are known.
-func (s *session) settle() error {
+// recheckListings compares the saved texts again, once the digests of all differing contents are known. A text that differs only
+// in such digests and sizes is marked as a consequence of the other differences.
+func (s *session) recheckListings() error {
 	for _, l := range s.refs.listings {
 		if err := s.ctx.Err(); err != nil {
 			return err
@@ -241,7 +245,7 @@ func (s *session) settle() error {
 			continue
 		}
 		var fs findings
-		if err := s.texts(&Difference{}, &fs, l.a, b); err != nil {
+		if err := s.compareLines(&Difference{}, &fs, l.a, b); err != nil {
 			return err
 		}
 		if s.judged > maxJudgedBytes {
@@ -253,8 +257,8 @@ func (s *session) settle() error {
 	return nil
 }
 
-// translate replaces digests and sizes in the second side's text by their counterparts of the
-// first side, and reports whether there were any.
+// translate returns the second side's text b, with each known digest and size replaced by its counterpart from the
+// first side. It reports whether it found any.
 func (r *references) translate(a, b []byte) (out []byte, some bool) {
 	out = bytes.Clone(b)
 	var named []mention
@@ -289,11 +293,11 @@ func (r *references) translate(a, b []byte) (out []byte, some bool) {
 		out, some = renamed, !bytes.Equal(out, renamed)
 	}
 	slices.SortFunc(named, func(x, y mention) int { return x.at - y.at })
-	out, installed := r.installed(a, r.sizes(out, named))
+	out, installed := r.translateInstalledSize(a, r.translateSizes(out, named))
 	return out, some || len(named) > 0 || installed
 }
 
-// mention is a place in a text with the digest of a content.
+// mention is the offset at which a text contains the digest of a differing content.
 type mention struct {
 	at int
 	of counterpart
@@ -322,8 +326,8 @@ func (r *references) base64(a, run []byte) (from int, text string, c counterpart
 	return 0, "", c
 }
 
-// sizes replaces sizes near a digest.
-func (r *references) sizes(text []byte, named []mention) []byte {
+// translateSizes replaces each second-side size that appears near its content's digest with the first side's size.
+func (r *references) translateSizes(text []byte, named []mention) []byte {
 	const near = 300 // bytes, as in an index of images
 	var out bytes.Buffer
 	last, first := 0, 0
@@ -348,9 +352,9 @@ func (r *references) sizes(text []byte, named []mention) []byte {
 	return out.Bytes()
 }
 
-// installed replaces the installed size that a package states, if it grew as much as the members
-// of an archive did.
-func (r *references) installed(a, b []byte) ([]byte, bool) {
+// translateInstalledSize replaces the installed size that a package states in b with the size in a. It does so only if the increase
+// equals the growth of an archive's members, and reports whether it did.
+func (r *references) translateInstalledSize(a, b []byte) ([]byte, bool) {
 	x, y := installedSize().FindSubmatchIndex(a), installedSize().FindSubmatchIndex(b)
 	if x == nil || y == nil || x[3]-x[2] > 15 || y[3]-y[2] > 15 {
 		return b, false
@@ -366,8 +370,9 @@ func (r *references) installed(a, b []byte) ([]byte, bool) {
 	return slices.Concat(b[:y[2]], []byte(was), b[y[3]:]), true
 }
 
-// sameListing reports whether two texts are equal, or become equal after sorting their lines, if
-// both sides were sorted by the digests.
+// sameListing reports whether the text a equals b, which is the text `original` with translated digests. If a and
+// original both have sorted lines, the order of the lines is ignored, because translating the digests changes that
+// order.
 func sameListing(a, b, original []byte) bool {
 	if bytes.Equal(a, b) {
 		return true

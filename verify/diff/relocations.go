@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// relocations reads the relocations of the debugging information in two files that are not linked
-// yet. They must be equal, except for the places of strings, which are compared where something
-// refers to them.
+// relocations reads the relocations of the debugging information in two unlinked object files. The relocations must be
+// equal, except for offsets of strings. The strings themselves are compared where an entry refers to them.
 func (p *programPair) relocations() (map[string]map[int]relocation, error) {
 	if p.differs[".symtab"] != nil {
 		switch seen, ok := p.shown[".symtab"]; {
@@ -42,14 +41,14 @@ func (p *programPair) relocations() (map[string]map[int]relocation, error) {
 	return out, nil
 }
 
-// readRelocations reads one table of Elf64_Rela. Only in sections that are read field by field may
-// the target differ.
-func (p *programPair) readRelocations(b *both, symbols []byte, fields bool) (map[int]relocation, error) {
+// readRelocations reads one table of Elf64_Rela entries from both sides. A relocation's target may differ only in the
+// sections that are compared field by field.
+func (p *programPair) readRelocations(b *pairReader, symbols []byte, fields bool) (map[int]relocation, error) {
 	const symbolBytes = 24
 	out := make(map[int]relocation)
 	for !b.done() {
 		at, info := b.number(8), b.number(8)
-		x, y := b.apart(8)
+		x, y := b.numberPair(8)
 		if b.err != nil {
 			break
 		}

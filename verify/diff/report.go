@@ -17,13 +17,13 @@ type Report struct {
 	// Differences are sorted by path, bytewise. The list is empty if nothing that could be read
 	// differs.
 	Differences []*Difference `json:"differences"`
-	// Omitted is the number of paths that differ but are not explained here.
+	// Omitted is the number of differing paths that are left out of Differences.
 	Omitted int `json:"omitted,omitempty"`
-	// Unreadable are files that the user may not read on one side or both, and directories
-	// of which that holds, with a slash behind them: what lies there was not compared.
+	// Unreadable lists the files and directories that were not compared, because the user may not read them on at least one
+	// side. Directories have a trailing slash.
 	Unreadable []string `json:"unreadable,omitempty"`
-	// Causes are all causes found, in order of first appearance. A difference that only MayFollow
-	// from others does not count as unknown.
+	// Causes lists all causes found, in order of first appearance. A difference with MayFollow set does not add the cause
+	// "unknown".
 	Causes []Cause `json:"causes"`
 	// Diffoscope is the output of diffoscope, if it was run.
 	Diffoscope string `json:"diffoscope,omitempty"`
@@ -33,44 +33,44 @@ type Report struct {
 
 const schema = "gavel.diff/v1"
 
-// Difference is a file or part that differs, with the differences in it.
+// Difference describes a file or a part of a file that differs, including the differences nested in it.
 type Difference struct {
-	// Name is the path, the member's name in its archive or the section's in its file. It is
-	// unchanged: quote it before printing.
+	// Name is a file's path, a member's name in its archive, or a section's name. It comes unescaped from the input, so
+	// quote it before printing.
 	Name string `json:"name"`
-	// Kind says what Name names: "file", "tar member", "ELF section", …
+	// Kind is the type of the thing that differs, such as "file", "tar member" or "ELF section".
 	Kind string `json:"kind"`
-	// Format is the format in which it was read: "tar", "gzip", "text", "bytes", …
+	// Format is the format in which the content was compared, such as "tar", "gzip", "text" or "bytes".
 	Format string `json:"format,omitempty"`
-	// SizeA and SizeB are the sizes in bytes; -1 if a side does not have it.
+	// SizeA and SizeB are the sizes in bytes on each side. A size is -1 if that side lacks the content.
 	SizeA int64 `json:"size_a"`
 	SizeB int64 `json:"size_b"`
 	// Range is where the bytes differ, if it was compared as bytes or lines.
 	Range *Range `json:"range,omitempty"`
-	// Findings are the causes at this level. Members have their own.
+	// Findings are the causes found in this file or part itself. Each of its Members has its own findings.
 	Findings []Finding `json:"findings,omitempty"`
-	// MayFollow says that no cause was found here, but that this may differ only because other
-	// parts do, for example a table of their offsets.
+	// MayFollow is true if no cause was found here, but the difference may be only a consequence of other differences. An
+	// example is a table of the offsets of other parts.
 	MayFollow bool `json:"may_follow,omitempty"`
-	// Follows says that the difference was shown to follow completely from the causes here and
-	// beside it. A note says how.
+	// Follows is true if the difference was proven to be entirely a consequence of the causes found here and in
+	// neighbouring parts. An entry in Notes says how.
 	Follows bool `json:"follows,omitempty"`
 	// Notes say what was not examined, and why.
 	Notes   []string      `json:"notes,omitempty"`
 	Members []*Difference `json:"members,omitempty"`
-	// Omitted is the number of members that differ but are not explained here.
+	// Omitted is the number of differing members that are left out of Members.
 	Omitted int `json:"omitted,omitempty"`
-	// unread says that it was compared as bytes, and not all differences have a cause.
+	// unread is true if the content was compared as raw bytes, and some differences have no known cause.
 	unread bool
 }
 
-// Range is the part of both sides outside of which they are equal.
+// Range spans from the first to the last differing byte of two files.
 type Range struct {
 	Offset  int64 `json:"offset"`   // the first byte that differs
 	LengthA int64 `json:"length_a"` // length up to the last byte that differs
 	LengthB int64 `json:"length_b"`
-	// Differing is the number of bytes that differ if both sides have the same length, otherwise
-	// the longer side's length.
+	// Differing is the number of bytes that differ, if both sides have the same length. Otherwise it is the length of the
+	// longer side.
 	Differing int64 `json:"differing"`
 }
 
@@ -87,7 +87,7 @@ func (r *Range) String() string {
 // Same reports whether everything could be compared and nothing differs.
 func (r *Report) Same() bool { return len(r.Differences) == 0 && len(r.Unreadable) == 0 }
 
-// Leaf is a finding, with the chain of differences from the path to it.
+// Leaf is a finding, with the chain of nested differences that leads from the file down to the finding.
 type Leaf struct {
 	Chain   []*Difference // from the path to the innermost part
 	Finding *Finding      // nil if there is none
@@ -115,7 +115,7 @@ func (r *Report) Leaves() []Leaf {
 	return out
 }
 
-// Known reports whether a cause was found for anything.
+// Known reports whether a cause was found for at least one difference.
 func (r *Report) Known() bool {
 	for _, d := range r.Differences {
 		if d.known() {
@@ -125,8 +125,8 @@ func (r *Report) Known() bool {
 	return false
 }
 
-// Sentence returns the first known cause, or else what is known about the first path. It returns
-// "" if nothing differs.
+// Sentence summarises the report in one line: the location and cause of the first finding with a known cause. If no
+// cause is known, it describes the first difference. It returns "" if nothing differs.
 func (r *Report) Sentence() string {
 	leaves := r.Leaves()
 	if len(leaves) == 0 {
@@ -195,7 +195,7 @@ func (r *Report) finish() *Report {
 	return r
 }
 
-// CausesBelow is Causes for the differences whose names begin with a prefix.
+// CausesBelow returns the causes, as in Report.Causes, of only the differences whose names begin with the prefix.
 func (r *Report) CausesBelow(prefix string) []Cause {
 	causes := []Cause{}
 	seen := make(map[Cause]bool)
@@ -229,7 +229,7 @@ func Quote(s string) string {
 	return QuoteWhole(s) + cut
 }
 
-// QuoteWhole is Quote without shortening.
+// QuoteWhole makes text from a file safe for a terminal, as Quote does, but never shortens it.
 func QuoteWhole(s string) string {
 	if quoted := strconv.Quote(s); s == "" || quoted != `"`+s+`"` {
 		return quoted

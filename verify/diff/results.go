@@ -56,8 +56,8 @@ func (t *ManifestTree) Open(ctx context.Context, e *Entry) (OpenFile, error) {
 	return content, nil
 }
 
-// Results compares two results of a build: first how their commands ended, in differences without
-// a path, then their trees.
+// Results compares two results of a build. It first compares how their commands ended, which yields differences without
+// a path, and then compares their output trees.
 func Results(ctx context.Context, nameA, nameB string, a, b *build.Manifest, blobs Opener, o Options) (*Report, error) {
 	r, err := Trees(ctx, nameA, nameB, &ManifestTree{a, blobs}, &ManifestTree{b, blobs}, o)
 	if err != nil {
@@ -87,5 +87,5 @@ func Manifests(nameA, nameB string, a, b *build.Manifest) *Report {
 	return r.finish()
 }
 
-// maxListedPaths bounds a report of Manifests.
+// maxListedPaths limits the number of differences in a report from Manifests.
 const maxListedPaths = 100

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// programPair is two ELF files that differ, with the data needed to show that some of their tables
-// differ only because the build paths do.
+// programPair compares the tables of two ELF files, to prove that some tables differ only because the build paths
+// differ.
 type programPair struct {
 	s       *session
 	a, b    *program
@@ -18,36 +18,36 @@ type programPair struct {
 	moved   moves
 	goTable *goTable // nil unless both sides' tables are the same
 	left    int64    // remaining limit for bytes read
-	shown   map[string]shown
+	shown   map[string]sectionResult
 }
 
-// program is one of two ELF files.
+// program is one of the two ELF files in a programPair.
 type program struct {
 	file     *elf.File
 	sections map[string]*member
 }
 
-// shown is the result of reading a section on both sides. note says in what they differ apart from
-// their meaning. If note is empty, the meaning differs.
-type shown struct {
+// sectionResult is the result of parsing a differing section in both programs. If the two versions are equivalent, note
+// describes how their bytes differ. An empty note means that they are not equivalent.
+type sectionResult struct {
 	note  string
 	paths bool // some paths in it differ
 }
 
-// showFollowers reads the tables of two programs whose meaning is known. Sections that are missing
-// in the result could not be read.
-func (s *session) showFollowers(d *Difference, x, y *archive) (map[string]shown, error) {
+// compareProgramTables parses the known tables of two ELF programs, and returns for each differing section whether its two
+// versions are equivalent. Sections that could not be parsed are missing from the result.
+func (s *session) compareProgramTables(d *Difference, x, y *archive) (map[string]sectionResult, error) {
 	if x.program == nil || y.program == nil || d.Omitted > 0 || !d.known() || x.program.ByteOrder != y.program.ByteOrder || x.program.Class != y.program.Class {
 		return nil, nil
 	}
-	p := &programPair{s: s, differs: make(map[string]*Difference), left: maxTablesBytes, shown: make(map[string]shown)}
+	p := &programPair{s: s, differs: make(map[string]*Difference), left: maxTablesBytes, shown: make(map[string]sectionResult)}
 	p.a, p.b = newProgram(x), newProgram(y)
 	for _, m := range d.Members {
 		p.differs[m.Name] = m
 	}
-	p.showAddresses((*findings)(&d.Findings))
+	p.reportMovedSections((*findings)(&d.Findings))
 	p.equalSections()
-	for _, show := range []func() error{p.showGoTable, p.showGoModule, p.showSymbols, p.showSectionNames, p.showDebug, p.showStrings} {
+	for _, show := range []func() error{p.checkGoTable, p.checkGoModule, p.checkSymbols, p.checkSectionNames, p.checkDebug, p.checkStrings} {
 		if err := show(); err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func newProgram(of *archive) *program {
 // equalSections records the loaded sections that are equal, whatever their address.
 func (p *programPair) equalSections() {
 	for _, x := range p.a.file.Sections {
-		if x.Flags&elf.SHF_ALLOC == 0 || p.differs[x.Name] != nil || p.has(x.Name) != nil {
+		if x.Flags&elf.SHF_ALLOC == 0 || p.differs[x.Name] != nil || p.checkSection(x.Name) != nil {
 			continue
 		}
 		if y := p.b.file.Section(x.Name); y != nil && y.Size == x.Size {
@@ -79,9 +79,9 @@ func (p *programPair) equalSections() {
 	}
 }
 
-// judge records the result of reading sections. After errUnread they stay as they were. Errors
-// other than errUnread and errOther end the comparison.
-func (p *programPair) judge(err error, note string, names ...string) error {
+// recordResult records the result of comparing the named sections: equivalent if err is nil, and different if it is errOther.
+// It records nothing for errUnread. It returns any other error, which ends the comparison.
+func (p *programPair) recordResult(err error, note string, names ...string) error {
 	switch {
 	case err == nil:
 	case errors.Is(err, errOther):
@@ -93,14 +93,14 @@ func (p *programPair) judge(err error, note string, names ...string) error {
 	}
 	for _, name := range names {
 		if p.differs[name] != nil {
-			p.shown[name] = shown{note, len(p.roots) > 0}
+			p.shown[name] = sectionResult{note, len(p.roots) > 0}
 		}
 	}
 	return nil
 }
 
-// has returns nil if both sides have exactly one section of that name, with the same header.
-func (p *programPair) has(name string) error {
+// checkSection returns nil if both programs have exactly one section with this name, and its headers match.
+func (p *programPair) checkSection(name string) error {
 	x, y := p.a.sections[name], p.b.sections[name]
 	switch {
 	case x == nil && y == nil, x != nil && x.open == nil && x.name == "":
@@ -120,7 +120,7 @@ func (p *programPair) has(name string) error {
 
 // read returns both sides' content of a section; the same slice twice if it is equal.
 func (p *programPair) read(name string, limit int64) (out [2][]byte, err error) {
-	if err := p.has(name); err != nil {
+	if err := p.checkSection(name); err != nil {
 		return out, err
 	}
 	for i, m := range []*member{p.a.sections[name], p.b.sections[name]} {
@@ -154,12 +154,12 @@ func (p *programPair) content(m *member, limit int64) ([]byte, error) {
 	return p.s.readAll(b, limit)
 }
 
-func (p *programPair) both(pair [2][]byte) *both {
-	return &both{x: pair[0], y: pair[1], order: p.a.file.ByteOrder}
+func (p *programPair) both(pair [2][]byte) *pairReader {
+	return &pairReader{x: pair[0], y: pair[1], order: p.a.file.ByteOrder}
 }
 
-// showGoTable reads a Go program's table of functions.
-func (p *programPair) showGoTable() error {
+// checkGoTable checks whether the function tables (.gopclntab) of two Go programs differ only in file paths.
+func (p *programPair) checkGoTable() error {
 	const name = ".gopclntab"
 	if p.differs[name] == nil {
 		return nil
@@ -172,11 +172,11 @@ func (p *programPair) showGoTable() error {
 	if err == nil {
 		p.goTable, p.moved = table, append(p.moved, table.moved...)
 	}
-	return p.judge(err, "the same functions and lines, except for the paths of files", name)
+	return p.recordResult(err, "the same functions and lines, except for the paths of files", name)
 }
 
-// showGoModule reads the runtime's record, which says where that table is.
-func (p *programPair) showGoModule() error {
+// checkGoModule compares the runtime.moduledata of two Go programs, which contains the addresses of the function table.
+func (p *programPair) checkGoModule() error {
 	const name = ".go.module"
 	if p.differs[name] == nil || p.goTable == nil {
 		return nil
@@ -185,7 +185,7 @@ func (p *programPair) showGoModule() error {
 	if err == nil {
 		err = p.goTable.compareGoModule(p.both(pair), p.wordBytes(), p.moved)
 	}
-	return p.judge(err, "the same, except for places in .gopclntab that depend on the length of file names", name)
+	return p.recordResult(err, "the same, except for places in .gopclntab that depend on the length of file names", name)
 }
 
 func (p *programPair) wordBytes() int {
@@ -195,14 +195,14 @@ func (p *programPair) wordBytes() int {
 	return 4
 }
 
-// showSymbols reads the table of symbols, which is not loaded.
-func (p *programPair) showSymbols() error {
+// checkSymbols compares the symbol tables of two programs. This table is not loaded at run time.
+func (p *programPair) checkSymbols() error {
 	if p.differs[".symtab"] == nil && p.differs[".strtab"] == nil {
 		return nil
 	}
 	symbols, err := p.read(".symtab", maxTableBytes)
 	if err != nil {
-		return p.judge(err, "", ".symtab", ".strtab")
+		return p.recordResult(err, "", ".symtab", ".strtab")
 	}
 	names, err := p.read(".strtab", maxTableBytes)
 	if err == nil {
@@ -211,11 +211,11 @@ func (p *programPair) showSymbols() error {
 	if err == nil {
 		err = p.roots.sameStrings(names[0], names[1])
 	}
-	return p.judge(err, "the same symbols, at the same places in their sections", ".symtab", ".strtab")
+	return p.recordResult(err, "the same symbols, at the same places in their sections", ".symtab", ".strtab")
 }
 
-// showSectionNames reads the table of the sections' names.
-func (p *programPair) showSectionNames() error {
+// checkSectionNames compares the tables of section names of two programs.
+func (p *programPair) checkSectionNames() error {
 	const name = ".shstrtab"
 	if p.differs[name] == nil {
 		return nil
@@ -224,12 +224,12 @@ func (p *programPair) showSectionNames() error {
 	if err == nil {
 		err = p.roots.sameStrings(pair[0], pair[1])
 	}
-	return p.judge(err, "the same names", name)
+	return p.recordResult(err, "the same names", name)
 }
 
-// showStrings reads the tables of strings in a file that is not linked yet. Code refers to strings
-// by their place, so they must be in the same order.
-func (p *programPair) showStrings() error {
+// checkStrings compares the string tables of two unlinked object files. The strings must be in the same order, because
+// code refers to them by their offset.
+func (p *programPair) checkStrings() error {
 	for _, x := range p.a.file.Sections {
 		if x.Flags&elf.SHF_STRINGS == 0 || x.Flags&elf.SHF_ALLOC == 0 || x.Entsize > 1 || p.differs[x.Name] == nil {
 			continue
@@ -238,7 +238,7 @@ func (p *programPair) showStrings() error {
 		if err == nil {
 			err = p.roots.sameInOrder(pair[0], pair[1])
 		}
-		if err := p.judge(err, "the same strings in the same order, except for paths", x.Name); err != nil {
+		if err := p.recordResult(err, "the same strings in the same order, except for paths", x.Name); err != nil {
 			return err
 		}
 	}
@@ -255,17 +255,17 @@ func isDebug(name string) bool {
 	return strings.HasPrefix(name, ".debug_") || strings.HasPrefix(name, ".zdebug_") || name == ".gdb_index"
 }
 
-// debugTables are the sections whose strings and references are read one by one. The others must
-// be equal; plainDebug are those without references to strings or line tables.
+// debugTables are the debug sections whose strings and references are compared one by one. All other debug sections
+// must be identical. plainDebug are the sections that contain no references to strings or line tables.
 var (
 	debugTables = []string{".debug_info", ".debug_line", ".debug_str_offsets", ".debug_str", ".debug_line_str"}
 	plainDebug  = []string{".debug_abbrev", ".debug_aranges", ".debug_ranges", ".debug_rnglists", ".debug_loc", ".debug_loclists",
 		".debug_addr", ".debug_frame", ".debug_pubnames", ".debug_pubtypes", ".debug_gnu_pubnames", ".debug_gnu_pubtypes", ".debug_gdb_scripts"}
 )
 
-// showDebug reads the debugging information as a whole: either all of it is the same, or nothing
-// is shown to be.
-func (p *programPair) showDebug() error {
+// checkDebug compares the debugging information of two programs as a whole. Either all differing debug sections are
+// recorded as equivalent, or none is.
+func (p *programPair) checkDebug() error {
 	var differ []string
 	for name := range p.differs {
 		if isDebug(name) {
@@ -275,7 +275,7 @@ func (p *programPair) showDebug() error {
 	if len(differ) == 0 {
 		return nil
 	}
-	return p.judge(p.compareDebug(differ), "the same debugging information, except for paths and the places of strings", differ...)
+	return p.recordResult(p.compareDebug(differ), "the same debugging information, except for paths and the places of strings", differ...)
 }
 
 func (p *programPair) compareDebug(differ []string) error {
@@ -309,7 +309,7 @@ func (p *programPair) compareDebug(differ []string) error {
 	return p.compareDebugStrings(d)
 }
 
-// readable returns nil if all sections that differ can be read here.
+// readable returns nil if this package can parse and compare all the named debug sections.
 func (p *programPair) readable(differ []string) error {
 	if p.a.sections[".debug_info"] == nil {
 		return errUnread
@@ -321,7 +321,7 @@ func (p *programPair) readable(differ []string) error {
 		}
 	}
 	for _, name := range differ {
-		if err := p.has(name); err != nil {
+		if err := p.checkSection(name); err != nil {
 			return err
 		}
 		if !slices.Contains(debugTables, name) && !(unlinked && strings.HasPrefix(name, ".rela.")) {
@@ -331,8 +331,8 @@ func (p *programPair) readable(differ []string) error {
 	return nil
 }
 
-// compareDebugStrings compares the whole tables of strings, because nothing may refer to some
-// strings.
+// compareDebugStrings compares the complete string tables of the debugging information. That is needed because a table
+// may contain strings that no entry refers to.
 func (p *programPair) compareDebugStrings(d *debugPair) error {
 	moved := !slices.Equal(d.units[0], d.units[1])
 	for _, name := range []string{".debug_str", ".debug_line_str"} {

@@ -9,16 +9,16 @@ import (
 // span is a run of different bytes, at the same offset on both sides.
 type span struct{ offset, length int64 }
 
-// spans are all different bytes of two blobs.
+// spans describes all ranges of bytes in which two blobs differ.
 type spans struct {
 	Range
 	list []span // up to maxRanges, if both blobs have the same length
 	more int    // number of further ones
 }
 
-// differ compares two blobs byte by byte. It returns nil if they are equal. It needs constant
+// compareBytes compares two blobs byte by byte. It returns nil if they are equal. It needs constant
 // memory.
-func (s *session) differ(a, b Blob) (*spans, error) {
+func (s *session) compareBytes(a, b Blob) (*spans, error) {
 	if a.Size() != b.Size() {
 		return s.differUneven(a, b)
 	}
@@ -105,7 +105,8 @@ func (s *session) commonSuffix(a, b Blob, limit int64) (int64, error) {
 	return limit, nil
 }
 
-// blocks calls each with both sides' first n bytes, block by block, until it returns false.
+// blocks reads the first n bytes of both blobs block by block, and passes each pair of blocks to the callback `each`.
+// It stops early if the callback returns false.
 func (s *session) blocks(a, b Blob, n int64, each func(offset int64, x, y []byte) bool) error {
 	left, right := make([]byte, min(n, readBytes)), make([]byte, min(n, readBytes))
 	for offset := int64(0); offset < n; {

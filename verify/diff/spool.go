@@ -19,7 +19,7 @@ type Blob interface {
 // errBound is wrapped by errors about a limit that was reached.
 var errBound = errors.New("limit reached")
 
-// session is one comparison with its remaining limits. Only one goroutine may use it.
+// session is the state of one comparison, including how much of each limit remains. It is not safe for concurrent use.
 type session struct {
 	ctx     context.Context
 	opts    Options
@@ -28,7 +28,7 @@ type session struct {
 	around  []int64
 	refs    *references
 	judged  int // bytes of text that were searched for causes
-	// compared is how many traits were looked up to pair things with digests in their names.
+	// compared counts the lookups made to pair files by their content. maxCompared limits it.
 	compared int
 }
 
@@ -43,8 +43,9 @@ func newSession(ctx context.Context, o Options) *session {
 	return s
 }
 
-// take subtracts n members from the limit.
-func (s *session) take(n int) error {
+// chargeMembers subtracts n from the number of archive members that may still be read. It returns an error if the limit is
+// exceeded or the context has ended.
+func (s *session) chargeMembers(n int) error {
 	if s.members -= n; s.members < 0 {
 		return fmt.Errorf("%w: the archives have more than %d members", errBound, maxMembers)
 	}
@@ -68,7 +69,8 @@ func (c *contextReader) Read(p []byte) (int, error) {
 	return c.r.Read(p)
 }
 
-// spooled is content that was produced during the comparison. Close it.
+// spooled is content that the comparison has buffered in memory or in a temporary file, such as decompressed data. It
+// must be closed.
 type spooled struct {
 	Blob
 	file *os.File

@@ -2,21 +2,21 @@ package diff
 
 import "debug/elf"
 
-// compareSymbols compares two tables of symbols. They must have the same symbols in the same
-// order, each at the same place in its section or in something that moved.
-func (p *programPair) compareSymbols(b, names *both) error {
+// compareSymbols compares two symbol tables. They must have the same symbols in the same order. Each symbol must have
+// the same offset within its section, or within a region that moved.
+func (p *programPair) compareSymbols(b, names *pairReader) error {
 	long := p.a.file.Class == elf.ELFCLASS64
 	left := max(len(names.x), len(names.y), len(b.x)) * maxStringsPerByte
 	for !b.done() {
 		var nameA, nameB, valueA, valueB, section uint64
-		nameA, nameB = b.apart(4)
+		nameA, nameB = b.numberPair(4)
 		if long {
 			b.raw(2) // kind and visibility
 			section = b.number(2)
-			valueA, valueB = b.apart(8)
+			valueA, valueB = b.numberPair(8)
 			b.raw(8) // size
 		} else {
-			valueA, valueB = b.apart(4)
+			valueA, valueB = b.numberPair(4)
 			b.raw(6)
 			section = b.number(2)
 		}
@@ -30,7 +30,7 @@ func (p *programPair) compareSymbols(b, names *both) error {
 			b.fail(nameA >= uint64(len(names.x)))
 			break
 		}
-		text := &both{x: names.x, y: names.y, i: int(nameA), j: int(nameB)}
+		text := &pairReader{x: names.x, y: names.y, i: int(nameA), j: int(nameB)}
 		x, y := text.text()
 		switch left -= len(x); {
 		case text.err != nil:
@@ -44,7 +44,7 @@ func (p *programPair) compareSymbols(b, names *both) error {
 	return b.err
 }
 
-// samePlace reports whether two symbols are at the same place of the section with that index.
+// samePlace reports whether two symbols have the same position in the section with the given index.
 func (p *programPair) samePlace(section, a, b uint64) bool {
 	if p.moved.same(a, b) {
 		return true
@@ -60,5 +60,5 @@ func (p *programPair) samePlace(section, a, b uint64) bool {
 			}
 		}
 	}
-	return p.moved.place(a, b)
+	return p.moved.equivalent(a, b)
 }

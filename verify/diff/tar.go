@@ -71,10 +71,10 @@ func readTar(s *session, b Blob) (*archive, error) {
 			out.broken = fmt.Sprintf("after %s, at byte %d: %s", Quote(out.members[len(out.members)-1].name), place.at, Quote(err.Error()))
 			return out, nil
 		}
-		if err := s.take(1); err != nil {
+		if err := s.chargeMembers(1); err != nil {
 			return nil, err
 		}
-		records, kept := paxFields(h), lean(h)
+		records, kept := paxFields(h), withoutRecords(h)
 		m := member{name: kept.Name, fields: func() []field { return append(tarFields(kept), records...) }}
 		if h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse {
 			content, err := tarContent(s, b, tr, h, place.at)
@@ -92,18 +92,18 @@ func readTar(s *session, b Blob) (*archive, error) {
 	}
 }
 
-// lean returns a header without its records, which may be long.
-func lean(h *tar.Header) *tar.Header {
+// withoutRecords returns a copy of a tar header without its PAX records, which may be long. Long names are shortened.
+func withoutRecords(h *tar.Header) *tar.Header {
 	return &tar.Header{
 		Typeflag: h.Typeflag, Name: clip(h.Name), Linkname: clip(h.Linkname), Mode: h.Mode, Uid: h.Uid, Gid: h.Gid, Uname: clip(h.Uname), Gname: clip(h.Gname),
 		ModTime: h.ModTime, AccessTime: h.AccessTime, ChangeTime: h.ChangeTime, Devmajor: h.Devmajor, Devminor: h.Devminor, Format: h.Format,
 	}
 }
 
-// padding has the gaps of a tar, where it should have zeros.
+// padding lists the gaps of a tar archive, which should contain only zeros.
 type padding struct{ gaps []gap }
 
-// after adds the padding after a member whose content begins at that place.
+// after records the padding that follows the member whose content begins at the offset `at`.
 func (p *padding) after(at int64, h *tar.Header) {
 	// A size near the largest number would overflow. Such a member is incomplete anyway.
 	if rest := h.Size % tarBlock; h.Typeflag == tar.TypeReg && rest != 0 && h.Size < 1<<60 {
@@ -111,7 +111,8 @@ func (p *padding) after(at int64, h *tar.Header) {
 	}
 }
 
-// add adds a member with the hidden bytes in the padding and after the end.
+// add appends a synthetic member to out. The member contains the non-zero bytes in the tar's padding and after the
+// tar's end.
 func (p *padding) add(s *session, b Blob, end int64, out *archive) error {
 	content, err := gapsBlob(s, b, append(p.gaps, gap{end, b.Size()}))
 	if err != nil {
@@ -157,8 +158,8 @@ func tarFields(h *tar.Header) []field {
 	return out
 }
 
-// paxFields returns a header's further records. They are kept as long as the list of members, so
-// their number and length are limited.
+// paxFields returns a tar header's PAX records as fields. Their number and length are limited, because they stay in
+// memory with the list of members.
 func paxFields(h *tar.Header) (out []field) {
 	keys := make([]string, 0, len(h.PAXRecords))
 	for k := range h.PAXRecords {

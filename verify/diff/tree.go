@@ -50,13 +50,13 @@ type Entry struct {
 	// equal digests are not read.
 	Digest string
 	Mtime  time.Time // zero if unknown; never compared
-	// Unlisted says of a directory that the user may not read it: what lies below is unknown.
+	// Unlisted is true for a directory that the user may not read, so that its contents are unknown.
 	Unlisted bool
-	// Streamed says that the content came from a pipe, whose mode means nothing.
+	// Streamed is true if the content came from a pipe, whose mode is meaningless.
 	Streamed bool
 }
 
-// OpenFile is a file's content, to be closed.
+// OpenFile is the content of an opened file. The caller must close it.
 type OpenFile interface {
 	Blob
 	io.Closer
@@ -92,7 +92,7 @@ func (d *DirTree) Entries(ctx context.Context) ([]Entry, error) {
 	var out []Entry
 	err := fs.WalkDir(d.root.FS(), ".", func(name string, x fs.DirEntry, err error) error {
 		switch {
-		case errors.Is(err, fs.ErrPermission) && unlisted(out, name):
+		case errors.Is(err, fs.ErrPermission) && markUnlisted(out, name):
 			return fs.SkipDir
 		case err != nil:
 			return err
@@ -104,7 +104,7 @@ func (d *DirTree) Entries(ctx context.Context) ([]Entry, error) {
 			return fmt.Errorf("%w: the directory has more than %d paths", errBound, maxEntries)
 		}
 		info, err := x.Info()
-		if errors.Is(err, fs.ErrPermission) && unlisted(out, path.Dir(name)) {
+		if errors.Is(err, fs.ErrPermission) && markUnlisted(out, path.Dir(name)) {
 			return nil
 		}
 		if err != nil {
@@ -134,9 +134,9 @@ func (d *DirTree) Entries(ctx context.Context) ([]Entry, error) {
 	return out, nil
 }
 
-// unlisted notes of a directory among all that it may not be read; false where it is none
-// of them.
-func unlisted(all []Entry, dir string) bool {
+// markUnlisted marks the directory dir in the list of entries as unreadable. It returns false if the list has no such
+// entry.
+func markUnlisted(all []Entry, dir string) bool {
 	for i := len(all) - 1; i >= 0; i-- { // it is the last, or not far from it
 		if all[i].Path == dir {
 			all[i].Unlisted = true
@@ -174,15 +174,15 @@ func chmodBits(m fs.FileMode) int {
 	return bits
 }
 
-// FileTree is a tree with one file, of which content and mode are compared.
+// FileTree is a Tree that consists of a single file. The file's content and mode are compared.
 type FileTree struct {
 	file OpenFile
 	as   string
 	info os.FileInfo
 }
 
-// OpenFileTree opens a file as a tree in which it has the name as. Close it. Unlike entries in a
-// directory, path may be a link.
+// OpenFileTree opens a file as a single-file tree, in which the file is named `as`. The caller must close the tree.
+// Unlike the entries of a directory, path is followed if it is a link.
 func OpenFileTree(path, as string) (*FileTree, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -213,12 +213,12 @@ func (t *FileTree) Entries(context.Context) ([]Entry, error) {
 }
 
 // Open implements Tree.
-func (t *FileTree) Open(context.Context, *Entry) (OpenFile, error) { return kept{t.file}, nil }
+func (t *FileTree) Open(context.Context, *Entry) (OpenFile, error) { return treeOwnedFile{t.file}, nil }
 
-// kept is a file that is closed with its tree, not by its user.
-type kept struct{ Blob }
+// treeOwnedFile is an open file that its tree closes. Closing it directly does nothing.
+type treeOwnedFile struct{ Blob }
 
-func (kept) Close() error { return nil }
+func (treeOwnedFile) Close() error { return nil }
 
 func regular(f *os.File) (OpenFile, error) {
 	info, err := f.Stat()

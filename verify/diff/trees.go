@@ -26,7 +26,7 @@ func Trees(ctx context.Context, nameA, nameB string, a, b Tree, o Options) (*Rep
 		o.Around = []time.Time{time.Now()}
 	}
 	r := &Report{A: nameA, B: nameB}
-	x, y = r.comparable(x, y)
+	x, y = r.dropUnlisted(x, y)
 	w := &treeWalk{report: r, a: a, b: b, o: o, refs: newReferences()}
 	w.refs.several = len(x) > 1 || len(y) > 1
 	if err := w.pairRenamed(ctx, x, y); err != nil {
@@ -37,7 +37,7 @@ func Trees(ctx context.Context, nameA, nameB string, a, b Tree, o Options) (*Rep
 		case j == len(y) || i < len(x) && x[i].Path < y[j].Path:
 			if other := w.renamed[x[i].Path]; other == nil {
 				w.add(oneSided(&x[i], "only the first side has it", true))
-				if err := w.alone(ctx, w.a, &x[i]); err != nil {
+				if err := w.recordOneSided(ctx, w.a, &x[i]); err != nil {
 					return nil, err
 				}
 			} else if err := w.entry(ctx, &x[i], other); err != nil {
@@ -47,7 +47,7 @@ func Trees(ctx context.Context, nameA, nameB string, a, b Tree, o Options) (*Rep
 		case i == len(x) || y[j].Path < x[i].Path:
 			if !w.taken[y[j].Path] {
 				w.add(oneSided(&y[j], "only the second side has it", false))
-				if err := w.alone(ctx, w.b, &y[j]); err != nil {
+				if err := w.recordOneSided(ctx, w.b, &y[j]); err != nil {
 					return nil, err
 				}
 			}
@@ -60,7 +60,7 @@ func Trees(ctx context.Context, nameA, nameB string, a, b Tree, o Options) (*Rep
 			j++
 		}
 	}
-	if err := w.session(ctx).settle(); err != nil {
+	if err := w.session(ctx).recheckListings(); err != nil {
 		return nil, err
 	}
 	r.finish()
@@ -68,9 +68,9 @@ func Trees(ctx context.Context, nameA, nameB string, a, b Tree, o Options) (*Rep
 	return r, w.askDiffoscope(ctx)
 }
 
-// comparable leaves out what lies below a directory that cannot be listed on one side: it
-// would seem to be missing there.
-func (r *Report) comparable(x, y []Entry) ([]Entry, []Entry) {
+// dropUnlisted removes from both lists the entries below any directory that one side cannot list, because they would
+// appear to be missing on that side. It adds such directories to r.Unreadable.
+func (r *Report) dropUnlisted(x, y []Entry) ([]Entry, []Entry) {
 	closed := map[string]bool{}
 	for _, e := range slices.Concat(x, y) {
 		if e.Unlisted && !closed[e.Path] {
@@ -92,7 +92,8 @@ func (r *Report) comparable(x, y []Entry) ([]Entry, []Entry) {
 	return slices.DeleteFunc(slices.Clone(x), below), slices.DeleteFunc(slices.Clone(y), below)
 }
 
-// unreadable is what is known of two files of which one may not be read: their sizes.
+// unreadable handles two files of which at least one may not be read. It adds the path to Report.Unreadable, and
+// returns a Difference only if the sizes differ.
 func (w *treeWalk) unreadable(x, y *Entry) *Difference {
 	w.report.Unreadable = append(w.report.Unreadable, x.Path)
 	if x.Size == y.Size {
@@ -101,9 +102,8 @@ func (w *treeWalk) unreadable(x, y *Entry) *Difference {
 	return &Difference{Name: x.Path, Kind: "file", SizeA: x.Size, SizeB: y.Size, Findings: []Finding{{Cause: Unknown, Note: "you may not read it on both sides"}}}
 }
 
-// alone records the digests of a file that only one tree has. It does not fetch files from a store
-// for that.
-func (w *treeWalk) alone(ctx context.Context, of Tree, e *Entry) error {
+// recordOneSided records the digests of a file that only one tree has. It never fetches a file from a store for this purpose.
+func (w *treeWalk) recordOneSided(ctx context.Context, of Tree, e *Entry) error {
 	if e.Kind != File || e.Digest != "" {
 		sum, err := hex.DecodeString(e.Digest)
 		if err == nil && len(w.refs.lone) < maxReferences {
@@ -115,7 +115,7 @@ func (w *treeWalk) alone(ctx context.Context, of Tree, e *Entry) error {
 	if err != nil {
 		return ctx.Err() // the digest is optional
 	}
-	return errors.Join(w.refs.alone(w.session(ctx), b), b.Close())
+	return errors.Join(w.refs.addOneSided(w.session(ctx), b), b.Close())
 }
 
 // treeWalk is the state of a comparison of two trees.
@@ -125,13 +125,13 @@ type treeWalk struct {
 	o      Options
 	files  []otherFile // files with different content
 	refs   *references
-	// renamed has files of the second side by the path of their counterpart, if their names
-	// contain digests. taken has their own paths.
+	// renamed maps a path in the first tree to the corresponding file of the second tree, for files whose names contain
+	// digests. taken is the set of these files' paths in the second tree.
 	renamed map[string]*Entry
 	taken   map[string]bool
 }
 
-// otherFile is a file whose content differs.
+// otherFile is a pair of files whose contents differ.
 type otherFile struct {
 	sides [2]*Entry
 	d     *Difference
@@ -174,7 +174,7 @@ func (w *treeWalk) entry(ctx context.Context, x, y *Entry) error {
 	switch {
 	case x.Mode >= 0 && y.Mode >= 0 && !w.o.ResultModes:
 		if x.Mode != y.Mode {
-			fs.add(modes(x.Mode, y.Mode))
+			fs.add(modeFinding(x.Mode, y.Mode))
 		}
 	case x.Executable != y.Executable && !x.Streamed && !y.Streamed:
 		fs.add(Finding{Cause: Permission, Where: "mode", A: executable(x.Executable), B: executable(y.Executable)})
@@ -193,7 +193,7 @@ func (w *treeWalk) entry(ctx context.Context, x, y *Entry) error {
 	if d != nil {
 		if x.Path != y.Path && !w.full() {
 			d.Notes = append(d.Notes, calledOtherwise(y.Path))
-			w.refs.rename(x.Path, y.Path)
+			w.refs.addRenamed(x.Path, y.Path)
 		}
 		d.Findings = append(fs, d.Findings...)
 		w.add(d)
@@ -226,7 +226,7 @@ func (w *treeWalk) content(ctx context.Context, s *session, x, y *Entry) (d *Dif
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	if w.full() { // counted, not explained
-		spans, err := s.differ(a, b)
+		spans, err := s.compareBytes(a, b)
 		if spans == nil || err != nil {
 			return nil, err
 		}
@@ -243,10 +243,10 @@ func (w *treeWalk) content(ctx context.Context, s *session, x, y *Entry) (d *Dif
 	return d, err
 }
 
-// modes reports two different modes, and whether a umask explains them.
-func modes(x, y int) Finding {
+// modeFinding returns the finding for two different file modes, with a note on whether different umasks explain them.
+func modeFinding(x, y int) Finding {
 	f := Finding{Cause: Permission, Where: "mode", A: fmt.Sprintf("%04o", x), B: fmt.Sprintf("%04o", y)}
-	f.Note = umask(f.A, f.B)
+	f.Note = umaskNote(f.A, f.B)
 	if (x^y)&^0o777 != 0 {
 		f.Note = "setuid, setgid or sticky differ, which no umask explains"
 	}

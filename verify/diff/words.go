@@ -29,8 +29,8 @@ func words(b []byte) []string {
 	return out
 }
 
-// dense reports whether bytes are distributed as evenly as in compressed or random data, where
-// apparent strings are coincidences. Programs and their tables have some six bits a byte.
+// dense reports whether b has the high entropy of compressed or random data, in which apparent strings are
+// coincidences. Programs and their tables have only about six bits of entropy per byte.
 func dense(b []byte) bool {
 	if len(b) < minDenseBytes {
 		return false
@@ -49,7 +49,7 @@ func dense(b []byte) bool {
 	return bits > denseBits
 }
 
-// withoutWords returns the bytes that words skips.
+// withoutWords returns the bytes that are not part of any printable string.
 func withoutWords(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 	run := 0
@@ -69,8 +69,8 @@ func withoutWords(b []byte) []byte {
 	return out
 }
 
-// moved reports the same strings in another order.
-func moved(fs *findings, x, y []string) bool {
+// stringsReordered reports whether x and y contain the same strings in a different order. If so, it adds a finding.
+func stringsReordered(fs *findings, x, y []string) bool {
 	if len(x) < 2 || len(x) != len(y) || slices.Equal(x, y) {
 		return false
 	}
@@ -89,9 +89,9 @@ func moved(fs *findings, x, y []string) bool {
 	return true
 }
 
-// strings explains a difference by the strings that only one side has. lost reports those without
-// a cause; nil if all have one.
-func (s *session) strings(fs *findings, onlyA, onlyB []string) (lost *Finding, err error) {
+// compareStrings pairs the strings that only one side has, and adds a finding for each pair with a known cause. lost is a
+// finding about the strings without a cause, or nil if there are none.
+func (s *session) compareStrings(fs *findings, onlyA, onlyB []string) (lost *Finding, err error) {
 	if len(onlyA) != len(onlyB) || len(onlyA) > maxPairs {
 		f := Finding{Cause: Unknown, Where: "strings", Note: fmt.Sprintf("%s on the first side only, %d on the second", plural.Of(len(onlyA), "string is", "strings are"), len(onlyB))}
 		if len(onlyA) > 0 {

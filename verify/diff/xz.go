@@ -9,16 +9,16 @@ import (
 
 func readXZ(s *session, b Blob) (*archive, error) {
 	x := xz.NewInspector(s.reader(b))
-	open, closer, err := s.eager(x)
+	open, closer, err := s.decompressNow(x)
 	if err != nil {
 		return nil, xzError(err)
 	}
-	out := packed("content", []field{{name: "kind of check in the xz header", value: fmt.Sprintf("%d", x.FirstCheck()), cause: Toolchain}}, open)
+	out := singleMemberArchive("content", []field{{name: "kind of check in the xz header", value: fmt.Sprintf("%d", x.FirstCheck()), cause: Toolchain}}, open)
 	out.closers = append(out.closers, closer)
 	return out, nil
 }
 
-// xzWords are a report's words for damage.
+// xzWords maps each kind of xz corruption to its wording in a report.
 var xzWords = map[xz.Fault]xz.Fault{
 	xz.Short:        "it ends at byte %d",
 	xz.StreamHeader: "the stream's header at byte %d is wrong",
@@ -28,7 +28,8 @@ var xzWords = map[xz.Fault]xz.Fault{
 	xz.Footer:       "the footer at byte %d is wrong",
 }
 
-// xzError tells a limit from damage, which makes a file count as forged.
+// xzError converts an error of the xz decoder. An unsupported filter or an oversized dictionary becomes errBound. The
+// distinction matters, because any other error means corruption and makes the file count as forged.
 func xzError(err error) error {
 	var e *xz.Error
 	switch {

@@ -20,7 +20,7 @@ func readZip(s *session, b Blob) (*archive, error) {
 		return nil, err
 	}
 	metered.left = -1
-	if err := s.take(len(r.File)); err != nil {
+	if err := s.chargeMembers(len(r.File)); err != nil {
 		return nil, err
 	}
 	out := &archive{kind: "zip member", fields: []field{commitField("comment of the zip", clip(r.Comment))}}

@@ -15,8 +15,8 @@ import (
 
 // These constants describe a folder's names file, which maps file names to bundles. The file has shards+1 offsets (4
 // bytes each, big-endian), which delimit the shards. The first byte of a name's SHA-256 selects its shard. A shard
-// consists of sorted records, followed by a CRC-32 over the shard's number and the records. So a search reads and
-// checks only a few kilobytes, however many files the folder has.
+// consists of sorted records and their CRC-32, which is seeded with the shard's number. So a search reads and checks
+// only a few kilobytes, however many files the folder has.
 const (
 	namesFile = "names"
 	shards    = 256

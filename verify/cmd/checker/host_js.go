@@ -11,7 +11,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// host is all that the checker uses of the browser.
+// host is the JavaScript object through which the checker makes all its calls to the browser.
 var host = js.Global().Get("host")
 
 // await calls a method of host that returns a promise, and waits for it.
@@ -34,8 +34,8 @@ func await(method string, args ...any) (value js.Value, err error) {
 	return value, err
 }
 
-// farm is a tlog.Source for the job's address. Package net/http is too large for the page, so the
-// files of verify/ that import it are not built for browsers.
+// farm is a tlog.Source that reads from the farm address in the page's job. It does not use net/http, which is too
+// large for the page. For that reason, the files of verify/ that import net/http are excluded from browser builds.
 type farm struct{}
 
 func (farm) Read(_ context.Context, path string, limit int64) ([]byte, error) {
@@ -54,10 +54,10 @@ func (farm) Read(_ context.Context, path string, limit int64) ([]byte, error) {
 	return nil, fmt.Errorf("reading %s: %w", path, err)
 }
 
-// chosen is a file that the reader gave to the page.
-type chosen struct{ file js.Value }
+// browserFile is a file that the user selected on the page.
+type browserFile struct{ file js.Value }
 
-func (c chosen) ReadAt(into []byte, offset int64) (int, error) {
+func (c browserFile) ReadAt(into []byte, offset int64) (int, error) {
 	got, err := await("slice", c.file, offset, len(into))
 	if err != nil {
 		return 0, fmt.Errorf("%q is a directory, or has changed since it was chosen: %w", c.file.Get("name").String(), err)

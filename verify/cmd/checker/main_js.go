@@ -26,9 +26,9 @@ import (
 )
 
 const (
-	// maxDossierBytes allows for all parts that a dossier may have, in base64.
+	// maxDossierBytes limits a downloaded dossier. It is enough for all parts that a dossier may have, in base64.
 	maxDossierBytes = 12 * attest.MaxBundleBytes
-	// The collector runs seldom while memory is ample. WebAssembly has 4 GiB at most.
+	// collectPercent makes the garbage collector run rarely while there is enough memory. WebAssembly has at most 4 GiB.
 	collectPercent = 400
 	ampleBytes     = 2 << 30
 )
@@ -99,7 +99,7 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 	}
 	for i := range job.Get("files").Length() {
 		pair := job.Get("files").Index(i)
-		drop.Files[pair.Index(0).String()] = chosen{pair.Index(1)}
+		drop.Files[pair.Index(0).String()] = browserFile{pair.Index(1)}
 	}
 	if job.Get("farm").Truthy() {
 		drop.LookUp = lookUp
@@ -108,10 +108,10 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 }
 
 func open(file js.Value) io.Reader {
-	return bufio.NewReaderSize(io.NewSectionReader(chosen{file}, 0, math.MaxInt64), origin.PieceBytes)
+	return bufio.NewReaderSize(io.NewSectionReader(browserFile{file}, 0, math.MaxInt64), origin.PieceBytes)
 }
 
-// lookUp sends the farm a file's SHA-256, and checks the proof or the dossier that comes back.
+// lookUp sends a file's SHA-256 to the farm, and checks the proof or dossier that the farm returns.
 func lookUp(given *dossier.Given, sum lineage.Sum) (*origin.Answer, error) {
 	raw, err := farm{}.Read(context.Background(), fmt.Sprintf("check/file/%x", sum), lineage.MaxProofBytes)
 	switch {

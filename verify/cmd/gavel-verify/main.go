@@ -63,7 +63,8 @@ Before you use a file, check it with --strict --cluster ID.
 1 it is not, 2 there is nothing that could be checked.
 `
 
-// run is main without the process around it; it returns the exit status.
+// run executes the command line, and returns the exit status. It is separate from main so that it can be called without
+// starting a process.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool) int {
 	command := ""
 	if len(args) > 0 {
@@ -85,7 +86,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 			_, _ = io.WriteString(stderr, manual)
 			return exitUnusable
 		}
-		result, good, asJSON, err = proof(ctx, args, stderr)
+		result, good, asJSON, err = checkProof(ctx, args, stderr)
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -108,23 +109,23 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 	return exitGood
 }
 
-// list is a flag that may be repeated.
-type list []string
+// listFlag is a flag that may be repeated.
+type listFlag []string
 
-func (l *list) String() string     { return strings.Join(*l, " ") }
-func (l *list) Set(s string) error { *l = append(*l, s); return nil }
+func (l *listFlag) String() string     { return strings.Join(*l, " ") }
+func (l *listFlag) Set(s string) error { *l = append(*l, s); return nil }
 
-// count is a flag for a number that is not negative.
-type count struct{ n *int }
+// countFlag is a flag whose value is a non-negative integer.
+type countFlag struct{ n *int }
 
-func (c count) String() string {
+func (c countFlag) String() string {
 	if c.n == nil {
 		return "0"
 	}
 	return strconv.Itoa(*c.n)
 }
 
-func (c count) Set(s string) error {
+func (c countFlag) Set(s string) error {
 	n, err := strconv.ParseUint(s, 10, 16)
 	if err != nil {
 		return errors.New("want a number, such as 2")
@@ -143,9 +144,9 @@ func flags(name, usage string, stderr io.Writer) *flag.FlagSet {
 	return f
 }
 
-// parse reads flags. One that is given empty is refused: most likely it is a shell's
-// variable that is not set, and would demand nothing.
-func parse(f *flag.FlagSet, args []string) (err error) {
+// parseFlags parses the flags, and rejects a flag with an empty value. An empty value most likely comes from an unset shell
+// variable, and would silently disable a check.
+func parseFlags(f *flag.FlagSet, args []string) (err error) {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -157,11 +158,12 @@ func parse(f *flag.FlagSet, args []string) (err error) {
 	return err
 }
 
-// demands defines the flags that say what the reader trusts and demands. where is the place of the farm's own files.
-func demands(f *flag.FlagSet, r *dossier.Request, where string) {
+// defineTrustFlags defines the flags that set whom the reader trusts and what the reader requires. where is a phrase for the
+// help text, which says where the default genesis and status list are found.
+func defineTrustFlags(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveryids.Accepted()
 	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
-	f.Var(count{&r.Validators}, "validators", "pass only if `N` machines besides the builder vouch for each step")
+	f.Var(countFlag{&r.Validators}, "validators", "pass only if `N` machines besides the builder vouch for each step")
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
@@ -169,19 +171,19 @@ func demands(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.Var(repeated.Flag{First: &r.Policy, More: &r.MorePolicies}, "policy", "a `FILE` of demands that must all be kept; repeat it")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
 	f.Var(recoveryids.Flag{IDs: &r.Recoveries}, "recovery", recoveryids.FlagUsage)
-	f.Var((*list)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
+	f.Var((*listFlag)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)")
 }
 
 func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
 	var r dossier.Request
 	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
-	demands(f, &r, "beside BUNDLE")
+	defineTrustFlags(f, &r, "beside BUNDLE")
 	f.StringVar(&r.Key, "key", "", "the signer's public `KEY` in PEM")
 	f.StringVar(&r.With, "with", "", "the `DIR` where the rest lies (default: that of BUNDLE)")
 	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
 	asJSON := f.Bool("json", false, "print JSON")
-	if err := parse(f, args); err != nil {
+	if err := parseFlags(f, args); err != nil {
 		return nil, false, false, err
 	}
 	if f.NArg() != 2 {
@@ -195,20 +197,22 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	if err != nil {
 		return nil, false, false, err
 	}
-	return headed{report, r.File}, report.Verified(), *asJSON, nil
+	return bundleReport{report, r.File}, report.Verified(), *asJSON, nil
 }
 
-// headed is a report with its first line. Its JSON is the report's.
-type headed struct {
+// bundleReport is a dossier's report that prints with a headline for the file. Its JSON is that of the embedded report.
+type bundleReport struct {
 	*dossier.Report
 	file string
 }
 
-func (h headed) String() string { return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report) }
+func (h bundleReport) String() string {
+	return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report)
+}
 
 func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bool, bool, error) {
 	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
-	var since, receipts list
+	var since, receipts listFlag
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
 	f.StringVar(&r.Dir, "dir", "", "a copy of a log in `DIR`, in which every file must be accounted for")
 	f.StringVar(&r.URL, "url", "", "the `URL` of a served log")
@@ -221,7 +225,7 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	f.BoolVar(&r.Fresh, "fresh", false, "begin anew, and keep no state")
 	out := f.String("export", "", "copy all that an audit needs into the new directory `OUT`")
 	asJSON := f.Bool("json", false, "print JSON")
-	if err := parse(f, args); err != nil {
+	if err := parseFlags(f, args); err != nil {
 		return nil, false, false, err
 	}
 	if f.NArg() != 0 {

@@ -12,18 +12,18 @@ import (
 	"gavel/verify/page"
 )
 
-// written is a file with its digest. It prints as sha256sum does.
-type written struct {
+// writtenFile is the path and digest of a file. It prints in the format of sha256sum.
+type writtenFile struct {
 	path   string
 	digest [32]byte
 }
 
-func (w written) String() string { return fmt.Sprintf("%x  %s\n", w.digest, w.path) }
+func (w writtenFile) String() string { return fmt.Sprintf("%x  %s\n", w.digest, w.path) }
 
-// writePage saves the page that checks in a browser. It overwrites nothing.
+// writePage saves the HTML page that checks files in a browser. It never overwrites an existing file.
 func writePage(args []string, stderr io.Writer, content func() ([]byte, error)) (fmt.Stringer, error) {
 	f := flags("page", "[FILE]\n  writes the page that checks in a browser to the new FILE (default: "+page.FileName+"), and prints its SHA-256", stderr)
-	if err := parse(f, args); err != nil {
+	if err := parseFlags(f, args); err != nil {
 		return nil, err
 	}
 	if f.NArg() > 1 {
@@ -45,5 +45,5 @@ func writePage(args []string, stderr io.Writer, content func() ([]byte, error)) 
 	if err := errors.Join(err, out.Close()); err != nil {
 		return nil, fmt.Errorf("writing the page: %w", errors.Join(err, os.Remove(path)))
 	}
-	return written{path, sha256.Sum256(raw)}, nil
+	return writtenFile{path, sha256.Sum256(raw)}, nil
 }

@@ -15,11 +15,11 @@ func namesProof(arg string) bool {
 	return name == "--proof" || name == "-proof"
 }
 
-// proof checks a file with its proof. Flags may stand before and after the file.
-func proof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
+// checkProof checks a file against its proof. Flags may come before or after the file's name.
+func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
 	var r check.Request
 	f := flags("FILE", "--proof PROOF [flags]", stderr)
-	demands(f, &r.Request, "in the proof")
+	defineTrustFlags(f, &r.Request, "in the proof")
 	f.StringVar(&r.Proof, "proof", "", "the `FILE` that gavel prove wrote")
 	f.StringVar(&r.Source, "source", "", "a `CLONE` that has the proof's commit checked out: every source must be a file of it")
 	verbose := f.Bool("v", false, "also list the steps and the inputs")
@@ -29,7 +29,7 @@ func proof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, 
 	}
 	var files []string
 	for {
-		if err := parse(f, args); err != nil {
+		if err := parseFlags(f, args); err != nil {
 			return nil, false, false, err
 		}
 		if f.NArg() == 0 {
@@ -45,17 +45,17 @@ func proof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, 
 	if err != nil {
 		return nil, false, false, fmt.Errorf("nothing was checked: %w", err)
 	}
-	return proven{report, r.File, *verbose}, report.Verified(), *asJSON, nil
+	return proofReport{report, r.File, *verbose}, report.Verified(), *asJSON, nil
 }
 
-// proven is a report as text. Its JSON is the report's.
-type proven struct {
+// proofReport is a proof's report that can be printed as text. Its JSON is that of the embedded report.
+type proofReport struct {
 	*check.Report
 	file    string
 	verbose bool
 }
 
-func (p proven) String() string {
+func (p proofReport) String() string {
 	if p.verbose {
 		return p.Brief(p.file) + p.Report.String()
 	}
