@@ -12,8 +12,8 @@ type memory interface {
 	// start sets a.leaves to a reader that begins at the first leaf to check. marks lists the tree sizes for which a.rootAt must
 	// later return the log's root hash.
 	start(ctx context.Context, a *auditor, marks []uint64) error
-	// keep may save the audit's progress. It is called after each segment, and with a nil segment when the replay ends.
-	keep(ctx context.Context, a *auditor, s *segment) error
+	// saveProgress may save the audit's progress. It is called after each segment, and with a nil segment when the replay ends.
+	saveProgress(ctx context.Context, a *auditor, s *segment) error
 	// compare checks the log against the earlier audit's checkpoint. It is called after all leaves are read.
 	compare(a *auditor)
 	// save stores the audit's state, and is called last. ended is true if the audit has made all its checks.
@@ -28,18 +28,18 @@ func (noMemory) start(_ context.Context, a *auditor, marks []uint64) error {
 	return nil
 }
 
-func (noMemory) keep(context.Context, *auditor, *segment) error { return nil }
-func (noMemory) compare(*auditor)                               {}
-func (noMemory) save(*auditor, bool) error                      { return nil }
+func (noMemory) saveProgress(context.Context, *auditor, *segment) error { return nil }
+func (noMemory) compare(*auditor)                                       {}
+func (noMemory) save(*auditor, bool) error                              { return nil }
 
 func (a *auditor) startAtZero(marks []uint64) {
 	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}
 }
 
-// keep calls a.memory.keep, which may save the audit's progress. If ctx has ended, saveProgress returns ctx's error.
-func (a *auditor) keep(ctx context.Context, s *segment) error {
-	interrupted := ctx.Err() // read first, so that keep reports an interruption only after memory.keep had a chance to save
-	return cmp.Or(a.memory.keep(ctx, a, s), interrupted)
+// saveProgress calls a.memory.saveProgress, which may save the audit's progress. If ctx has ended, saveProgress returns ctx's error.
+func (a *auditor) saveProgress(ctx context.Context, s *segment) error {
+	interrupted := ctx.Err() // read first, so that an interruption is reported only after memory.saveProgress had a chance to save
+	return cmp.Or(a.memory.saveProgress(ctx, a, s), interrupted)
 }
 
 // rootAt returns the log's root at the given size, if that size was in the marks passed to memory.start.

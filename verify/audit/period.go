@@ -158,8 +158,8 @@ func replayFromSnapshot(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) 
 	return r, nil
 }
 
-// keep saves nothing. After the period's last segment it loads the later key and roster changes, which say who must sign the checkpoint.
-func (m periodMemory) keep(_ context.Context, a *auditor, s *segment) error {
+// saveProgress saves nothing. After the period's last segment it loads the later key and roster changes, which say who must sign the checkpoint.
+func (m periodMemory) saveProgress(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
 		a.loadEventsFromStatus(a.checkpoint.Size)
 	}

@@ -137,10 +137,10 @@ func (a *auditor) leavesAreDamaged() bool {
 	return !a.report.Clean() && (!ok || root != a.checkpoint.Root)
 }
 
-// keep saves the state every saveEvery, and when ctx ends. s is the segment just checked, or nil at the end of the replay. With
-// a nil s, keep only captures the state, and m.save writes it at the end of the audit. No state is captured after a violation,
+// saveProgress saves the state every saveEvery, and when ctx ends. s is the segment just checked, or nil at the end of the replay. With
+// a nil s, saveProgress only captures the state, and m.save writes it at the end of the audit. No state is captured after a violation,
 // so the next audit starts before the violation and finds it again.
-func (m *resumingMemory) keep(ctx context.Context, a *auditor, s *segment) error {
+func (m *resumingMemory) saveProgress(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
 		p, ok := a.leaves.positionOf(s.end())
 		if m.stoppable = ok && s.last > 0 && !a.halted && a.report.Clean(); m.stoppable {

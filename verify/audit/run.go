@@ -298,7 +298,7 @@ func (a *auditor) walk(ctx context.Context) error {
 		s, err := a.leaves.next(ctx, max(a.epochs, a.lastEpoch))
 		if errors.Is(err, io.EOF) {
 			a.verifyBeaconSignatures(true)
-			return a.keep(ctx, nil)
+			return a.saveProgress(ctx, nil)
 		}
 		if err != nil {
 			return err
@@ -306,9 +306,9 @@ func (a *auditor) walk(ctx context.Context) error {
 		if err := a.checkSegment(ctx, s); err != nil {
 			return err
 		}
-		a.count(s) // must follow a.segment, which may add cluster keys that a.count needs
+		a.count(s) // must follow a.checkSegment, which may add cluster keys that a.count needs
 		a.reportProgress()
-		if err := a.keep(ctx, s); err != nil {
+		if err := a.saveProgress(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -380,7 +380,7 @@ func (a *auditor) checkSegment(ctx context.Context, s *segment) error {
 
 // endReplay stops the replay after the last published epoch, and checks the given leaves, which follow that epoch.
 func (a *auditor) endReplay(ctx context.Context, leaves []leaf) error {
-	if err := a.keep(ctx, nil); err != nil {
+	if err := a.saveProgress(ctx, nil); err != nil {
 		return err
 	}
 	a.untold, a.halted = true, true

@@ -24,7 +24,8 @@ type Assurance struct {
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
 	Warm      bool `json:"warm,omitempty"` // every machine that built the file used directories from earlier builds
-	// Lacks says why the file does not pass --strict. It is empty if the file passes, or if only Report.FarmNamed is missing.
+	// Lacks says why the file does not pass --strict. It is empty if the file passes. It is also empty if the only problem
+	// is that the user has not named the farm (see Report.FarmNamed).
 	Lacks string `json:"lacks,omitempty"`
 
 	brief string // a short form of Lacks for the headline; empty if the only fault is a missing part of the dossier
@@ -59,22 +60,23 @@ func (r *Report) Weaken(brief, lacks string) {
 	}
 }
 
-// demandComplete applies --strict to the dossier itself.
+// demandComplete implements --strict for the dossier itself. It turns Assurance.Lacks into a failure.
 func (r *Report) demandComplete() {
 	if r.Verified() && r.Assurance.Lacks != "" {
 		r.fail("--strict: %s", r.Assurance.Lacks)
 	}
 }
 
-// demandNamedFarm applies --strict to the farm. Call it after Hold, because a policy can name the farm.
+// demandNamedFarm implements --strict for the farm. It adds a failure if the user has not said which farm to trust.
+// Call it after Hold, because a policy can name the farm.
 func (r *Report) demandNamedFarm(t *Trust) {
 	if r.Verified() && !r.FarmNamed {
 		r.fail("--strict: %v", t.NotNamed())
 	}
 }
 
-// assure works out how well the file was checked, and whether it passes --strict.
-func (q *inquiry) assure() {
+// computeAssurance works out how well the file was checked, and whether it passes --strict.
+func (q *inquiry) computeAssurance() {
 	recipe := q.recipe
 	var a assurance.Assurance
 	var files []attest.Subject
@@ -103,7 +105,7 @@ func (q *inquiry) assure() {
 	row := q.rowFault(files, names)
 	a.Failed = a.Failed || row != nil
 	out := &Assurance{
-		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.machines(), Pool: a.Pool, Image: a.Image,
+		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.countMachines(), Pool: a.Pool, Image: a.Image,
 		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
 	}
 	if a.Draw.Parties > 0 && a.Verdict == assurance.Reproduced && !a.Narrowed() {
@@ -111,7 +113,7 @@ func (q *inquiry) assure() {
 	}
 	q.report.missingPart = q.missingPart()
 	if err := a.Meets(assurance.Strict()); err != nil {
-		out.brief, out.Lacks = q.lacking(err, row, a.Failed)
+		out.brief, out.Lacks = q.explainStrictFailure(err, row, a.Failed)
 		q.report.notProven("that the file is right: %s", out.Lacks)
 	} else {
 		out.Lacks = q.report.missingPart
@@ -144,8 +146,9 @@ func (q *inquiry) missingPart() string {
 	return ""
 }
 
-// lacking explains why the file fails --strict, briefly for the headline and in a full sentence. err comes from Meets, row from rowFault.
-func (q *inquiry) lacking(err, row error, failed bool) (brief, sentence string) {
+// explainStrictFailure explains why the file fails --strict, both briefly for the headline and in a full sentence. err is the error
+// from Assurance.Meets, and row is the error from rowFault.
+func (q *inquiry) explainStrictFailure(err, row error, failed bool) (brief, sentence string) {
 	switch {
 	case errors.Is(row, errEndsMissing):
 		return "perhaps left by a failed command", row.Error()

@@ -86,7 +86,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 		return nil, err
 	}
 	if q.bundle == nil { // without a valid bundle the other parts say nothing about this file
-		q.remarks()
+		q.listNotProven()
 		q.report.evidence = q.evidence()
 		return q.report, nil
 	}
@@ -103,14 +103,14 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	if t.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
 		q.report.fail("the witnesses' signatures cannot be checked: that needs the farm's genesis and a bundle with its log entry")
 	}
-	q.judge()
-	q.ordered()
+	q.checkTranscript()
+	q.noteRequester()
 	q.statements()
-	q.standing()
-	q.guessed()
-	q.assure()
-	q.tests()
-	q.remarks()
+	q.checkStatusList()
+	q.warnIfGuessable()
+	q.computeAssurance()
+	q.warnAboutTests()
+	q.listNotProven()
 	q.report.evidence = q.evidence()
 	q.report.list(q.report.evidence.Dependencies)
 	return q.report, nil
@@ -171,10 +171,10 @@ func clusterKeys(g *raftfsm.Genesis, s *evidence.Status) [][]byte {
 func (q *inquiry) openBundle() error {
 	candidates := [][]byte{q.trust.Key}
 	if len(q.trust.Key) == 0 {
-		candidates = slices.Concat(q.cluster, q.party())
+		candidates = slices.Concat(q.cluster, q.candidateKeys())
 	}
 	var err error
-	for _, pkix := range likely(candidates, q.files.Bundle) {
+	for _, pkix := range keysToTry(candidates, q.files.Bundle) {
 		pub, parseErr := keys.ParsePKIX(pkix)
 		if parseErr != nil {
 			return fmt.Errorf("%w: the signer's key: %w", ErrUnusable, parseErr)
@@ -209,7 +209,7 @@ func (q *inquiry) openBundle() error {
 	q.report.Subjects, q.report.Simulated = b.Subjects, b.Simulated
 	q.report.Proven = append(q.report.Proven, b.Proven...)
 	q.report.Claimed = append(q.report.Claimed, b.Claimed...)
-	q.stoodBy(b)
+	q.checkSummaryResult(b)
 	return nil
 }
 
@@ -239,7 +239,7 @@ func (q *inquiry) openSummary() {
 		case q.summary != nil:
 			q.report.Claimed = append(q.report.Claimed, q.summary.Claimed...)
 			q.report.proven("the cluster's key signed a summary about the same file")
-			q.stoodBy(q.summary)
+			q.checkSummaryResult(q.summary)
 		}
 	}
 	if q.summary == nil || q.summary.Summary == nil {
@@ -354,8 +354,8 @@ func latest(o *tlog.Opened) (unix int64) {
 
 func date(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
 
-// judge recomputes the build's draw and verdict from its transcript, and compares the summary with the transcript.
-func (q *inquiry) judge() {
+// checkTranscript recomputes the build's draw and verdict from its transcript, and compares the summary with the transcript.
+func (q *inquiry) checkTranscript() {
 	if q.summary == nil {
 		q.report.notProven("that anyone else ran the build and got the same file: the cluster's summary is missing")
 		return
@@ -393,8 +393,8 @@ func (q *inquiry) judge() {
 	q.compareSummary(record.Transcript)
 }
 
-// ordered adds the requester's account and the build's command to the report.
-func (q *inquiry) ordered() {
+// noteRequester adds the requester's account and the build's command to the report.
+func (q *inquiry) noteRequester() {
 	if q.recomputed {
 		t := q.record.Transcript
 		if p, ok := t.Party(t.Build.Requester); ok {
@@ -481,8 +481,8 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 	}
 }
 
-// remarks adds to the report the general limits of the check, such as that the file may still be harmful.
-func (q *inquiry) remarks() {
+// listNotProven adds the general limits of the check to the report, such as that the file may still be harmful.
+func (q *inquiry) listNotProven() {
 	if q.trust.Genesis != nil && !q.trust.Pinned {
 		q.report.notProven("that the genesis belongs to the farm you mean: compare its cluster id %x with the id that you know", q.trust.Genesis.Digest())
 	}

@@ -12,8 +12,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// Count says how many machines, and of how many operators, vouch for a result. The result is right if one of them really ran the
-// command with sound tools. Warm runs and revoked keys do not count.
+// Count is the number of machines that vouch for a result, and the number of their operators. The result is correct if
+// at least one of these machines really ran the command with sound tools. Runs with a cache from earlier builds and
+// runs with revoked keys are not counted.
 type Count = assurance.Count
 
 // revokedKeys maps the id of each revoked key to its revocation. It ignores revocations after asOf. All predecessors of a revoked key
@@ -59,10 +60,11 @@ func voucherOf(t *build.Transcript, a *build.Attempt, revoked map[ID]*evidence.K
 	return v
 }
 
-// simulatedHost stands for the one computer of a simulated farm. Workers report their own only since version 9 of the farm's rules.
+// simulatedHost is the host id that is used for all workers of a simulated farm, which run on one computer. Workers
+// report their own host id only since version 9 of the farm's rules.
 const simulatedHost = 1
 
-// wholeBuild stands for all rows where a row is expected.
+// wholeBuild is passed in place of a row number to mean all rows of a build.
 const wholeBuild = -1
 
 // countOf counts the workers that got the delivered result, or one row of it. It leaves out rechecks, and workers that copied a digest.
@@ -83,7 +85,8 @@ func countOf(t *build.Transcript, row int, revoked map[ID]*evidence.Key) Count {
 	return assurance.CountOf(vouchers)
 }
 
-// count returns who vouches for the checked file. row is the file's row if only that row of a shift was reproduced.
+// count returns the number of machines that vouch for the checked file. row is the file's row if only that row of a
+// shift was reproduced, and wholeBuild otherwise.
 func (q *inquiry) count(row int) Count {
 	if q.summary == nil {
 		return assurance.CountOf([]assurance.Voucher{{
@@ -104,7 +107,7 @@ func (q *inquiry) count(row int) Count {
 	return assurance.CountOf(vouchers)
 }
 
-// demandCount applies --validators to the dossier's own build.
+// demandCount adds a failure if the dossier's own build has fewer validators than --validators demands.
 func (r *Report) demandCount(validators int) {
 	r.countDemanded = validators > 0
 	if !r.Verified() || r.Count == nil {
@@ -115,8 +118,9 @@ func (r *Report) demandCount(validators int) {
 	}
 }
 
-// demandTrustedCount refuses a count that the file's sender could have chosen: by starting a farm, or by leaving out the list of
-// revoked keys. Call it after Hold, because a policy can name the farm.
+// demandTrustedCount adds a failure if the file's sender could have faked the count of validators. The sender could do
+// so by starting a farm of their own, or by omitting the list of revoked keys. Call it after Hold, because a policy can
+// name the farm.
 func (r *Report) demandTrustedCount(t *Trust) {
 	switch {
 	case !r.Verified():
@@ -127,7 +131,8 @@ func (r *Report) demandTrustedCount(t *Trust) {
 	}
 }
 
-// CountSteps lowers the report's count to that of the steps which made the build's inputs.
+// CountSteps combines the report's Count with steps, the count of the steps that made the build's inputs. The weaker
+// count prevails.
 func (r *Report) CountSteps(steps Count) {
 	r.Count = assurance.Weakest(r.Count, &steps)
 	r.stepsCounted = true

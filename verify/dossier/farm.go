@@ -95,10 +95,10 @@ func (f *Farm) Check(id ID, files *Files) *Build {
 	q.openSummary()
 	q.summaryAt = q.inLog("the summary", q.summary)
 	q.bundleAt, q.report.Log = q.summaryAt, q.summaryAt
-	q.judge()
+	q.checkTranscript()
 	q.statements()
-	q.standing()
-	q.machines()
+	q.checkStatusList()
+	q.countMachines()
 	switch {
 	case !q.report.Verified():
 	case q.summaryAt == nil:

@@ -24,7 +24,7 @@ type Given struct {
 	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []ID
 	Build      *ID // the build that the dossier must describe, or nil
-	// Validators has the same meaning as in Request.
+	// Validators is the number of parties besides the first that must vouch for each step. See Request.Validators.
 	Validators int
 }
 

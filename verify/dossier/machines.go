@@ -6,9 +6,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// machines notes in the report whether the workers that agreed on the result share a machine. It returns the number of distinct
+// countMachines notes in the report whether the workers that agreed on the result share a machine. It returns the number of distinct
 // machines, or 0 if any of these workers did not report its machine.
-func (q *inquiry) machines() int {
+func (q *inquiry) countMachines() int {
 	if q.summary == nil {
 		return 0
 	}

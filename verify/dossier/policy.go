@@ -48,7 +48,7 @@ func (q *inquiry) evidence() policy.Evidence {
 			e.Agreed = []policy.Party{{Operator: statement.Builder.Operator, Key: keys.ID(q.bundle.PKIX)}}
 			e.Warm[e.Agreed[0]] = statement.Warm
 			e.Platform = statement.Platform
-			state(&e, statement)
+			addSourceAndDependencies(&e, statement)
 		}
 		return e
 	}
@@ -71,12 +71,12 @@ func (q *inquiry) evidence() policy.Evidence {
 			e.Matched++
 		}
 	}
-	state(&e, statement)
+	addSourceAndDependencies(&e, statement)
 	return e
 }
 
-// state copies the source and dependencies from the provenance r into e, because a summary has neither. r may be nil.
-func state(e *policy.Evidence, r *attest.Recipe) {
+// addSourceAndDependencies copies the source and dependencies from the provenance r into e, because a summary has neither. r may be nil.
+func addSourceAndDependencies(e *policy.Evidence, r *attest.Recipe) {
 	if r == nil {
 		return
 	}

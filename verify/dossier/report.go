@@ -35,7 +35,8 @@ type Report struct {
 	Guessable bool `json:"guessable,omitempty"`
 	// Assurance says how well the file was checked; nil if the bundle is invalid.
 	Assurance *Assurance `json:"assurance,omitempty"`
-	// Count says who vouches for the weakest step that was checked; nil if the bundle is invalid.
+	// Count is the number of machines and operators that vouch for the least verified step that was checked. It is nil if
+	// the bundle is invalid.
 	Count *Count `json:"count,omitempty"`
 	// Dependencies are the packages from the build's lock files, according to the workers.
 	Dependencies []Dependency `json:"dependencies,omitempty"`

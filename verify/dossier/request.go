@@ -61,12 +61,12 @@ type Request struct {
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
 	Recoveries   []ID     // ids of the farm's disaster recoveries that the user accepts
 	Strict       bool     // fail unless the report is Confirmed
-	// Validators is how many parties besides the first must be in the Count of each step. The user must then name the farm.
-	// With 0 the check demands no count.
+	// Validators is the number of parties besides the first that must vouch for each step. If it is set, the user must also
+	// name the farm. The value 0 sets no minimum.
 	Validators int
 	// MoreStatus and MorePolicies are paths of further status lists and policies. The newest list is used, and every policy must be met.
 	MoreStatus, MorePolicies []string
-	// Known has the same meaning as in Trust.
+	// Known lists the ids of the farms that the user works with. See Trust.Known.
 	Known []ID
 
 	read *sync.Map // caches each file's content by path, as a func() ([]byte, error); see ReadOnce
@@ -166,7 +166,7 @@ func (r *Request) check() (*Report, error) {
 	}
 	report.demandCount(r.Validators)
 	if rules != nil {
-		r.hold(report, rules, files, t.AsOf)
+		r.applyPolicy(report, rules, files, t.AsOf)
 	}
 	if r.Strict {
 		report.demandNamedFarm(t)
@@ -182,7 +182,7 @@ func (r *Request) check() (*Report, error) {
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
-	// Validators is the request's field.
+	// Validators is copied from Request.Validators.
 	Validators int
 	// The following fields are nil unless the request sets the matching option.
 	Cluster     *ID
@@ -281,7 +281,7 @@ func digestOfFile(path string) ([32]byte, error) {
 // trust reads the inputs that the user trusts, and the policy if there is one.
 func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
 	counted := false
-	if t, err = r.named(); err == nil {
+	if t, err = r.readTrustOptions(); err == nil {
 		rules, counted, err = r.policy()
 	}
 	if err == nil && r.Quorum == 0 && !counted {
@@ -290,8 +290,8 @@ func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
 	return t, rules, err
 }
 
-// named reads the genesis, keys, witnesses and date that the request names.
-func (r *Request) named() (*Trust, error) {
+// readTrustOptions reads the genesis, keys, witnesses and date that the request names.
+func (r *Request) readTrustOptions() (*Trust, error) {
 	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries, Known: r.Known}
 	var err error
 	if r.Key != "" {
@@ -364,20 +364,20 @@ func parsePublicKey(path string, pem []byte) ([]byte, error) {
 	return keys.PKIX(public)
 }
 
-// hold checks the report against a policy as of the time asOf. A zero asOf means now.
-func (r *Request) hold(report *Report, rules *policy.Policy, files *Files, asOf time.Time) {
+// applyPolicy checks the report against a policy as of the time asOf. A zero asOf means now.
+func (r *Request) applyPolicy(report *Report, rules *policy.Policy, files *Files, asOf time.Time) {
 	if asOf.IsZero() {
 		asOf = time.Now()
 	}
 	report.Hold(rules, asOf)
-	if give := r.lacking(report, files); len(give) > 0 {
+	if give := r.missingOptions(report, files); len(give) > 0 {
 		report.fail("the policy needs the farm's record of the build: give %s", strings.Join(give, ", and "))
 	}
 }
 
-// lacking returns the options that the user must add, if policy rules failed because the summary, the transcript or a
+// missingOptions returns the options that the user must add, if policy rules failed because the summary, the transcript or a
 // trusted genesis is missing.
-func (r *Request) lacking(report *Report, files *Files) (give []string) {
+func (r *Request) missingOptions(report *Report, files *Files) (give []string) {
 	broken := func(rules ...string) bool {
 		return slices.ContainsFunc(report.Violations, func(v policy.Violation) bool { return slices.Contains(rules, v.Rule) })
 	}

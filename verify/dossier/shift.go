@@ -94,8 +94,8 @@ func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	return false
 }
 
-// guessed adds a warning if the command left no output bytes, because a validator could then guess the result without building.
-func (q *inquiry) guessed() {
+// warnIfGuessable adds a warning if the command left no output bytes, because a validator could then guess the result without building.
+func (q *inquiry) warnIfGuessable() {
 	if q.summary == nil {
 		return
 	}
@@ -105,8 +105,8 @@ func (q *inquiry) guessed() {
 	}
 }
 
-// tests adds a warning that test reports were not compared. It does so only if the build is a test, or a shift with a test.
-func (q *inquiry) tests() {
+// warnAboutTests adds a warning that test reports were not compared. It does so only if the build is a test, or a shift with a test.
+func (q *inquiry) warnAboutTests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
 		q.report.notProven("that the reports of a test in this build are right: only its exit status was compared")
 	}

@@ -13,9 +13,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// party returns the public keys that may have signed the bundle: those of the workers that agreed on the result. The keys come
+// candidateKeys returns the public keys that may have signed the bundle: those of the workers that agreed on the result. The keys come
 // from the transcript, which is not verified yet.
-func (q *inquiry) party() (out [][]byte) {
+func (q *inquiry) candidateKeys() (out [][]byte) {
 	var t build.Transcript
 	if q.whole || wire.Decode(q.files.Transcript, &t) != nil {
 		return nil
@@ -32,8 +32,8 @@ func (q *inquiry) party() (out [][]byte) {
 // thousands of keys. Gavel's own bundles always name their key.
 const maxTried = 64
 
-// likely returns the keys to try on a bundle: the key that the bundle names, or else the first maxTried candidates.
-func likely(candidates [][]byte, bundle []byte) [][]byte {
+// keysToTry returns the keys to try on a bundle: the key that the bundle names, or else the first maxTried candidates.
+func keysToTry(candidates [][]byte, bundle []byte) [][]byte {
 	if len(candidates) == 1 {
 		return candidates
 	}

@@ -20,8 +20,8 @@ type Trust struct {
 	// confirmed the genesis, for example by its digest.
 	Genesis *raftfsm.Genesis
 	Pinned  bool
-	// Known lists the ids of the farms that the user works with. A strict check accepts them, but a policy does not. Known
-	// rejects no other farm.
+	// Known lists the ids of the farms that the user works with. Such a farm counts as named for a strict check, but not
+	// for a policy. A farm is never rejected just because it is missing from Known.
 	Known []ID
 	// Key is the public key of the bundle's signer, as PKIX DER. If it is empty, a summary is checked with the key in the
 	// genesis, and a provenance with the keys in the transcript. With a genesis, only that cluster's keys may sign a
@@ -41,8 +41,9 @@ type Trust struct {
 var ErrFarmNotNamed = errors.New("nothing that you named confirms which farm this is from, and anybody can start a farm. " +
 	"Name the farm that you trust with --cluster ID or --genesis FILE, and get that value from the farm's admin")
 
-// Names reports whether the user has named the farm that some evidence is from. cluster is that farm's id, which the caller has
-// compared with Genesis. Every strict check demands a named farm, because a stranger's farm signs anything.
+// Names reports whether the user has said that they trust the farm from which some evidence comes. cluster is that
+// farm's id, which the caller has compared with Genesis. Every strict check requires a named farm, because anybody can
+// start a farm that signs anything.
 func (t *Trust) Names(cluster ID) bool {
 	return t.Pinned || slices.Contains(t.Known, cluster)
 }

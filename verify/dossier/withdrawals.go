@@ -13,9 +13,10 @@ import (
 	"gavel/verify/evidence"
 )
 
-// stoodBy adds a failure if the summary was made after Trust.AsOf, or says FAILED. FAILED is judged later for a whole build, and for a
-// shift that did not reproduce and has no expected digests. A single row may then still pass.
-func (q *inquiry) stoodBy(r *attest.Report) {
+// checkSummaryResult adds a failure if the summary was made after Trust.AsOf, or says FAILED. In two cases the decision on FAILED
+// is postponed, because a single row may still pass: when a whole build is checked, and for a non-reproducible shift
+// without expected digests.
+func (q *inquiry) checkSummaryResult(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("the summary did not exist yet on %s: its own date is %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
 	}
@@ -39,8 +40,8 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 	}
 }
 
-// standing adds to the report whether the result was withdrawn or a signer's key was revoked.
-func (q *inquiry) standing() {
+// checkStatusList adds to the report whether the result was withdrawn or a signer's key was revoked.
+func (q *inquiry) checkStatusList() {
 	if q.status == nil {
 		q.report.notProven("that the result was not withdrawn and no signing key was revoked: no status list was given")
 		return
@@ -72,7 +73,7 @@ func (q *inquiry) standing() {
 			q.report.proven("no withdrawal is known as of %s: %s signed the status list of %d leaves", date(until), plural.Count(len(when.Cosigners), "coordinator"), q.status.Size)
 		}
 	}
-	q.revocations(stands)
+	q.checkRevocations(stands)
 }
 
 // statusTime returns the date of the status list: the latest time T such that a majority of coordinators signed at T or later. A minority
@@ -92,9 +93,9 @@ func (q *inquiry) statusTime() (unix int64, dated bool) {
 	return times[len(times)-quorum], true
 }
 
-// revocations reports a failure if a statement's key was revoked before the statement was logged, because somebody else may
+// checkRevocations reports a failure if a statement's key was revoked before the statement was logged, because somebody else may
 // have signed the statement. A replaced cluster key counts as revoked. A replaced worker key does not.
-func (q *inquiry) revocations(stands func(wallMillis int64) bool) {
+func (q *inquiry) checkRevocations(stands func(wallMillis int64) bool) {
 	for _, e := range q.status.Events {
 		leaf, err := evidence.Read(e.Entry)
 		if err != nil || leaf.Key == nil || !leaf.Key.Revoked && leaf.Key.Role != raftfsm.RoleCluster {

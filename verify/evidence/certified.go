@@ -14,8 +14,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// Certified is a settled build that delivers a result, with all that its leaves
-// follow from but the statements of those who built.
+// Certified is a settled build that delivers a result. It contains all data from which the build's log leaves are
+// derived, except the workers' provenance statements.
 type Certified struct {
 	Item       *raftfsm.CertifiedItem
 	Transcript *build.Transcript // whose digest is Item.Transcript
@@ -24,10 +24,11 @@ type Certified struct {
 	Ends attest.Ends
 }
 
-// ErrManifest says that a manifest is not of the result that was delivered.
+// ErrManifest means that a manifest does not describe the build's delivered result.
 var ErrManifest = errors.New("the manifest does not match the delivered result")
 
-// NewCertified puts a build together; the manifest must be of its result.
+// NewCertified combines a certified item, its transcript and its manifest. It returns an error unless the manifest
+// describes the build's delivered result.
 func NewCertified(item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Manifest) (*Certified, error) {
 	if t.Build.ID != item.Build || !t.Build.Delivers {
 		return nil, fmt.Errorf("deriving leaves: the transcript is for build %x (has a result: %t), want build %x with a result", t.Build.ID, t.Build.Delivers, item.Build)
@@ -38,7 +39,8 @@ func NewCertified(item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Man
 	return &Certified{Item: item, Transcript: t, Manifest: m}, nil
 }
 
-// DeliveredManifest names the manifest of the delivered result: SHA-256 and bytes.
+// DeliveredManifest returns the SHA-256 and the size in bytes of the manifest of a build's delivered result. ok is
+// false if no worker agreed on a result.
 func DeliveredManifest(b *build.Build) (content ID, manifestBytes uint64, ok bool) {
 	for _, i := range b.Agreeing() {
 		s := &b.Attempts[i].Opening.Summary
@@ -47,7 +49,7 @@ func DeliveredManifest(b *build.Build) (content ID, manifestBytes uint64, ok boo
 	return ID{}, 0, false
 }
 
-// Provenance is a statement of one of a build's authors as it is logged.
+// Provenance is one worker's signed provenance statement about a build, with its envelope and log leaf.
 type Provenance struct {
 	Attempt              int // index in Build.Attempts
 	Statement, Signature []byte
@@ -55,8 +57,8 @@ type Provenance struct {
 	Envelope, Leaf       []byte
 }
 
-// Summary is the verification summary with the statements given as its inputs:
-// the SHA-256 of each envelope, in order.
+// Summary returns the build's verification summary. inputs are the SHA-256 digests of the logged provenance envelopes,
+// in order. leftOut lists the workers whose provenance is not logged.
 func (c *Certified) Summary(inputs [][32]byte, leftOut []attest.LeftOut) *attest.Summary {
 	t, b := c.Transcript, &c.Transcript.Build
 	result := c.Manifest.Summarise()
@@ -98,13 +100,14 @@ func (c *Certified) Summary(inputs [][32]byte, leftOut []attest.LeftOut) *attest
 	return s
 }
 
-// Policy is the SHA-256 of the rules that applied: the canonical pool, then the
-// canonical parameters.
+// Policy returns the SHA-256 of the rules that applied to a build. It hashes the canonical encoding of the pool,
+// followed by that of the parameters.
 func Policy(t *build.Transcript) ID {
 	return sha256.Sum256(append(wire.Encode(&t.Pool), wire.Encode(&t.Params)...))
 }
 
-// Expected compares what the terms expect of outputs with the delivered result.
+// Expected returns the output digests that the build's terms expect, and says for each whether the manifest m matches
+// it.
 func Expected(b *build.Build, m *build.Manifest) []attest.Expectation {
 	var out []attest.Expectation
 	for _, e := range b.Terms.Expect {
@@ -116,7 +119,7 @@ func Expected(b *build.Build, m *build.Manifest) []attest.Expectation {
 	return out
 }
 
-// Leaves are a certified build's leaves and what they are about.
+// Leaves contains the log leaves of a certified build, and the signed statements that they record.
 type Leaves struct {
 	Provenances  []Provenance
 	Summary      []byte // the VSA's statement
@@ -127,7 +130,7 @@ type Leaves struct {
 	SummaryInput [][32]byte
 }
 
-// All are the leaves in the order of the log.
+// All returns all of the build's leaves, in the order in which they are logged.
 func (l *Leaves) All() [][]byte {
 	out := make([][]byte, 0, len(l.Provenances)+1)
 	for i := range l.Provenances {
@@ -136,13 +139,14 @@ func (l *Leaves) All() [][]byte {
 	return append(out, l.SummaryLeaf)
 }
 
-// Statement returns what the author of an attempt states, or why nothing can be.
+// Statement is a callback that returns the provenance statement of the worker of a build's attempt, or an error if no
+// statement can be made.
 type Statement func(attempt int) (statement []byte, err error)
 
-// Leaves derives a build's leaves from what its authors state and the cluster
-// signs. An author whose signature is missing or does not hold is left out and
-// named. A statement's error that wraps attest.ErrProvenance leaves its author out
-// too; any other ends the derivation, to be tried again.
+// Leaves derives a build's log leaves from its workers' provenance statements and from the summary, which it signs with
+// sign. A worker whose signature is missing or invalid is left out, and is named in the summary. So is a worker for
+// which `of` returns an error that wraps attest.ErrProvenance. Any other error aborts the derivation, which the caller
+// should retry.
 func (c *Certified) Leaves(of Statement, sign func(statement []byte) ([]byte, error), clusterKey []byte) (*Leaves, error) {
 	out := &Leaves{}
 	for _, i := range c.Transcript.Build.Agreeing() {
@@ -172,7 +176,7 @@ func (c *Certified) Leaves(of Statement, sign func(statement []byte) ([]byte, er
 	return out, err
 }
 
-// Why an author's statement is left out.
+// These are the reasons why a worker's provenance statement is left out of the log.
 const (
 	WhyUnsigned  = "it signed no statement"
 	WhyUnstated  = "its result cannot be stated"
@@ -207,9 +211,8 @@ func (c *Certified) provenance(attempt int, of Statement) (p *Provenance, why st
 	return p, "", err
 }
 
-// CompareSummary names the fields in which a summary says otherwise than the
-// transcript and, where it is at hand, the manifest of the delivered result. What
-// only the manifest shows is not compared without it.
+// CompareSummary returns the fields in which a summary disagrees with the transcript and with m, the manifest of the
+// delivered result. m may be nil. The fields that only the manifest determines are then not compared.
 func CompareSummary(s *attest.Summary, item *raftfsm.CertifiedItem, t *build.Transcript, m *build.Manifest) ([]string, error) {
 	c := &Certified{Item: item, Transcript: t, Manifest: m}
 	if m != nil {

@@ -11,29 +11,29 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Membership says who the coordinators were at each size of a log. All its rosters follow from the
-// genesis by their signatures, or from a recovery that the reader accepts. A value never changes.
+// Membership is the history of a farm's coordinators, by size of the log. Each roster (list of coordinators) is linked
+// to the genesis by a chain of signatures, or comes from a recovery that the reader accepts. A Membership is immutable.
 type Membership struct {
 	genesis *raftfsm.Genesis
 	cluster ID
 	rosters build.Rosters
 	leaves  []uint64 // of rosters[i]
-	// recoveries are the ids that the reader was given.
+	// recoveries are the ids of the disaster recoveries that the reader accepts.
 	recoveries []ID
 }
 
-// Founders returns the membership of a log without a change of members.
+// Founders returns the initial Membership, which has only the coordinators of the genesis.
 func Founders(g *raftfsm.Genesis) Membership { return Membership{genesis: g, cluster: g.Digest()} }
 
-// Accepting returns the membership of a reader that was given the ids of recoveries.
+// Accepting returns a copy of m that also accepts the disaster recoveries with the given ids.
 func (m Membership) Accepting(recoveries ...ID) Membership {
 	m.recoveries = slices.Concat(m.recoveries, recoveries)
 	return m
 }
 
-// After returns the membership after more events of the log. If a roster among them is not signed by a
-// majority of the one before, it returns an error, and the membership up to there. If the newest
-// recovery among them is not accepted, it returns a *build.UnacceptedError and the membership before.
+// After returns m extended by the roster changes among the given log events. If a roster is not signed by a majority of
+// the previous roster, After returns an error and the membership up to that point. If the newest recovery among the
+// events is not accepted, it returns a *build.UnacceptedError and the earlier membership.
 func (m Membership) After(events []Event) (Membership, error) { return m.after(slices.Values(events)) }
 
 func (m Membership) after(events iter.Seq[Event]) (Membership, error) {
@@ -66,10 +66,11 @@ func (m Membership) signed(events iter.Seq[Event]) (Membership, error) {
 	return m, nil
 }
 
-// Rosters returns all changes of members.
+// Rosters returns the rosters (lists of coordinators) that followed the genesis.
 func (m Membership) Rosters() build.Rosters { return m.rosters }
 
-// GroupKeys is Status.GroupKeys, with the keys that the accepted recoveries put in the place of trusted ones.
+// GroupKeys returns the trusted group keys and their successors, like Status.GroupKeys. It also includes the keys with
+// which accepted recoveries replaced a trusted key.
 func (m Membership) GroupKeys(s *Status, trusted ...[96]byte) [][96]byte {
 	keys := s.GroupKeys(m.cluster, trusted...)
 	for _, r := range m.rosters {
@@ -80,27 +81,28 @@ func (m Membership) GroupKeys(s *Status, trusted ...[96]byte) [][96]byte {
 	return keys
 }
 
-// Leaf returns where a roster stands in the log. Versions begin with 1.
+// Leaf returns the log index of the leaf of the roster with this version. Versions begin at 1.
 func (m Membership) Leaf(version uint64) uint64 { return m.leaves[version-1] }
 
-// Version returns which roster is in force in a log of size leaves: the last one among them.
+// Version returns the version of the roster that is in force when the log has `size` leaves. That is the last roster
+// among these leaves, or 0 for the coordinators of the genesis.
 func (m Membership) Version(size uint64) uint64 {
 	n, _ := slices.BinarySearch(m.leaves, size)
 	return uint64(n)
 }
 
-// At returns the members of that roster.
+// At returns the coordinators that are in office when the log has `size` leaves.
 func (m Membership) At(size uint64) []build.Coordinator {
 	return m.rosters.At(m.Version(size), m.genesis.Coordinators)
 }
 
-// Trust returns who must sign a checkpoint of size leaves: the cluster's key, here its first one, and
-// a majority of the roster in force.
+// Trust returns the required signers for a checkpoint of `size` leaves: the cluster's key, and a majority of the
+// coordinators at that size. It uses the cluster's original key from the genesis.
 func (m Membership) Trust(size uint64) tlog.Trust {
 	return TrustIn(tlog.Origin(m.cluster), m.genesis.ClusterKey, m.At(size))
 }
 
-// TrustIn returns the trust in a log's key together with a majority of members.
+// TrustIn returns a tlog.Trust that requires the signatures of the log's key and of a majority of members.
 func TrustIn(origin string, logKey []byte, members []build.Coordinator) tlog.Trust {
 	t := tlog.Trust{Origin: origin, LogKey: logKey, Quorum: tlog.Majority(len(members))}
 	for _, c := range members {
@@ -109,14 +111,14 @@ func TrustIn(origin string, logKey []byte, members []build.Coordinator) tlog.Tru
 	return t
 }
 
-// StatusMembership returns the membership that a served status list shows, and who must therefore have
-// signed the list. Pass that to OpenStatus: only the list's signatures prove at which leaves the
-// rosters stand.
+// StatusMembership returns the membership that a served status list claims, and the signers that the list therefore
+// needs. Pass the returned Trust to OpenStatus, because only the list's signatures prove the rosters' positions in the
+// log.
 func StatusMembership(raw []byte, g *raftfsm.Genesis) (Membership, tlog.Trust, error) {
 	return Founders(g).OfStatus(raw)
 }
 
-// OfStatus is StatusMembership for a reader that may accept recoveries. m must have no rosters yet.
+// OfStatus is like StatusMembership, but honours the recoveries that m accepts. m must have no rosters yet.
 func (m Membership) OfStatus(raw []byte) (Membership, tlog.Trust, error) {
 	f, err := statusfile.Split(raw)
 	if err != nil {

@@ -8,14 +8,14 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Paths of files beside the log.
+// These are the paths of the files that accompany the log in its directory.
 const (
 	GenesisPath     = "genesis"
 	TrustedRootPath = "trusted_root.json"
 	StatusPath      = "status.json"
 )
 
-// TranscriptPath returns the path of a transcript beside the log.
+// TranscriptPath returns the path of a transcript in the log's directory.
 func TranscriptPath(digest ID) string { return "transcript/" + hex.EncodeToString(digest[:]) }
 
 // ManifestPath returns the path of a delivered result's manifest.
@@ -24,8 +24,8 @@ func ManifestPath(content ID) string { return "manifest/" + hex.EncodeToString(c
 // SummaryPath returns the path of a build's verification summary, in its DSSE envelope.
 func SummaryPath(id ID) string { return "vsa/" + hex.EncodeToString(id[:]) + ".dsse.json" }
 
-// MaxEpochBytes limits the file of an epoch's entries, for whoever reads one: an epoch ends at
-// 4 MiB, and its last entry may be as large as an entry may.
+// MaxEpochBytes limits the size of an epoch's file of entries for readers. An epoch ends once it reaches 4 MiB, but its
+// last entry may have the maximum size of an entry.
 const MaxEpochBytes = 96 << 20
 
 // EpochPath returns the path of an epoch's entries.
@@ -40,8 +40,8 @@ type EpochEntries []raftfsm.Entry
 // Code is the canonical encoding.
 func (e *EpochEntries) Code(c *wire.Coder) { wire.Records(c, (*[]raftfsm.Entry)(e), maxEpochEntries) }
 
-// CheckEntries compares the entries of an epoch with its item or leaf: indexes, number and chain.
-// The error says what differs.
+// CheckEntries checks that an epoch's entries match the epoch's item or leaf in their indexes, epoch number and hash
+// chain. The error says what differs.
 func CheckEntries(entries EpochEntries, first, last, count uint64, before, chain ID) error {
 	if uint64(len(entries)) != count {
 		return fmt.Errorf("the epoch has %d entries, but the log says %d", len(entries), count)

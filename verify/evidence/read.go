@@ -19,11 +19,11 @@ type Leaf struct {
 	Epoch *Epoch
 	Build *Build
 	Key   *Key
-	// Withdrawal makes an earlier summary void.
+	// Withdrawal is set if the leaf withdraws a result, which invalidates that result's earlier summary.
 	Withdrawal *Withdrawal
 	Handover   *Handover
 	Roster     *Roster
-	// Record is about a provenance or a summary.
+	// Record is set if the leaf records a signed provenance or summary.
 	Record *attest.Record
 }
 
@@ -53,31 +53,31 @@ func read(entry []byte) (*Leaf, error) {
 		return l, err
 	case TypeEpoch:
 		l.Epoch = new(Epoch)
-		return l, exactly(entry, l.Epoch)
+		return l, decodeCanonical(entry, l.Epoch)
 	case TypeBuild:
 		l.Build = new(Build)
-		return l, exactly(entry, l.Build)
+		return l, decodeCanonical(entry, l.Build)
 	case TypeKey:
 		l.Key = new(Key)
-		return l, exactly(entry, l.Key)
+		return l, decodeCanonical(entry, l.Key)
 	case TypeWithdrawal:
 		l.Withdrawal = new(Withdrawal)
-		return l, exactly(entry, l.Withdrawal)
+		return l, decodeCanonical(entry, l.Withdrawal)
 	case TypeRoster:
 		l.Roster = new(Roster)
 		if bytes.Count(entry, []byte(",")) > maxRosterCommas {
 			return nil, errors.New("the roster has too many members or signatures")
 		}
-		return l, exactly(entry, l.Roster)
+		return l, decodeCanonical(entry, l.Roster)
 	case TypeHandover:
 		l.Handover = new(Handover)
-		return l, exactly(entry, l.Handover)
+		return l, decodeCanonical(entry, l.Handover)
 	}
 	return nil, fmt.Errorf("it has the unknown type %q", head.Type)
 }
 
-// exactly decodes an entry and refuses it unless it is in canonical form.
-func exactly(entry []byte, v any) error {
+// decodeCanonical decodes an entry and refuses it unless it is in canonical form.
+func decodeCanonical(entry []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(entry))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
@@ -93,14 +93,14 @@ func exactly(entry []byte, v any) error {
 	return nil
 }
 
-// Ends reports whether the leaf is the last of an item. After a provenance more leaves of the same
-// build follow, up to the summary, which the cluster's key signs.
+// Ends reports whether the leaf is the last leaf of an item, such as a build or an epoch. Only a worker's provenance is
+// never the last: more leaves of the same build follow it, ending with the summary that clusterKey signs.
 func (l *Leaf) Ends(clusterKey []byte) bool {
 	return l.Record == nil || bytes.Equal(l.Record.PKIX, clusterKey)
 }
 
-// ClusterKeyAfter returns the cluster's key, PKIX DER, for the leaves after this one, which may
-// replace it.
+// ClusterKeyAfter returns the cluster's key, in PKIX DER, that applies after this leaf. That is the new key if the leaf
+// replaces the cluster's key, and clusterKey otherwise.
 func (l *Leaf) ClusterKeyAfter(clusterKey []byte) ([]byte, error) {
 	if l.Key == nil || l.Key.Role != raftfsm.RoleCluster || l.Key.NewKey == "" {
 		return clusterKey, nil

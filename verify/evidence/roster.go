@@ -9,17 +9,18 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// TypeRoster is the type of the leaf of a change of members.
+// TypeRoster is the type of the leaf that records a change of the coordinators.
 const TypeRoster = "gavel.roster/v1"
 
 // maxKeyBytes is the longest key that build.Coordinator encodes.
 const maxKeyBytes = 512
 
-// maxRosterCommas bounds the lists of a roster before it is parsed. Its names and addresses may have commas too.
+// maxRosterCommas limits the number of commas in a roster's JSON, which bounds the length of its lists before it is
+// parsed. Commas in names and addresses count too.
 const maxRosterCommas = 1024 + build.MaxRosterMembers*(2*build.MaxNameBytes+3*build.MaxAddressBytes)
 
-// Roster is the leaf of a change of members: a build.Roster, and when it came into force. Its members
-// cosign the checkpoints that cover this leaf and no later roster's.
+// Roster is the log leaf that records a change of the coordinators. It contains a build.Roster and the time at which
+// the roster took effect. The roster's members cosign each checkpoint in which this is the latest roster leaf.
 type Roster struct {
 	Type         string        `json:"type"`
 	Version      uint64        `json:"version,string"`
@@ -33,7 +34,8 @@ type Roster struct {
 	WallMillis   int64         `json:"wall_millis,string"`
 }
 
-// Recovery is a build.Recovery: the admin has signed the roster, and what came after Entry may be lost.
+// Recovery is the JSON form of build.Recovery. It marks a roster that the admin signed after a disaster. The farm's
+// history after the Raft index Entry may be lost.
 type Recovery struct {
 	Entry      uint64    `json:"entry,string"`
 	State      Hex       `json:"state"`
@@ -56,13 +58,13 @@ type Member struct {
 	Log      string    `json:"log"`
 }
 
-// Endorsement is the signature under a roster by a member of the roster before it.
+// Endorsement is a signature on a roster by a member of the previous roster.
 type Endorsement struct {
 	Coordinator Hex       `json:"coordinator"`
 	Signature   HexString `json:"signature"`
 }
 
-// RosterLeaf returns the leaf of a change of members.
+// RosterLeaf returns the leaf that records a change of the coordinators.
 func RosterLeaf(i *raftfsm.RosterItem) ([]byte, error) {
 	text := func(b []byte) HexString { return HexString(hex.EncodeToString(b)) }
 	r := &i.Roster
@@ -83,7 +85,7 @@ func RosterLeaf(i *raftfsm.RosterItem) ([]byte, error) {
 	return canonical(out)
 }
 
-// record returns the roster as it was signed, unchecked.
+// record converts r to the build.Roster that was signed. It verifies nothing.
 func (r *Roster) record() (out build.Roster, err error) {
 	raw := func(h HexString) []byte {
 		b, bad := hex.DecodeString(string(h))

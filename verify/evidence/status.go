@@ -14,10 +14,10 @@ import (
 // TypeStatus is the type of a status list.
 const TypeStatus = "gavel.status/v1"
 
-// Status lists the leaves of a log, up to a size, that withdraw results or revoke or replace keys,
-// including the group's, or change the members.
-// With it a reader of one bundle need not read the log. Coordinators sign
-// it as they sign checkpoints; the times of their signatures say for when it is true.
+// Status is a farm's status list. It lists the leaves of the log, up to a given size, that withdraw a result, revoke or
+// replace a key (including the group key), or change the coordinators. With this list, a reader can check one bundle
+// without reading the log. Coordinators sign the list as they sign checkpoints, and the times of their signatures date
+// the list.
 type Status struct {
 	Type   string  `json:"type"`
 	Origin string  `json:"origin"`
@@ -26,7 +26,7 @@ type Status struct {
 	Events []Event `json:"events"` // in the order of the log
 }
 
-// Event is a leaf that withdraws a result, or changes a key or the members.
+// Event is an entry of a status list: a leaf that withdraws a result, changes a key, or changes the coordinators.
 type Event struct {
 	Leaf  uint64          `json:"leaf,string"`
 	Entry json.RawMessage `json:"entry"`
@@ -37,7 +37,7 @@ func (l *Leaf) IsEvent() bool {
 	return l.Key != nil || l.Withdrawal != nil || l.Handover != nil || l.Roster != nil
 }
 
-// Bytes returns the list as RFC 8785 JSON, which is signed.
+// Bytes returns the list as RFC 8785 JSON. These are the bytes that are signed.
 func (s *Status) Bytes() ([]byte, error) { return canonical(s) }
 
 // signedStatus is a status list as it is served.
@@ -55,7 +55,7 @@ func StatusCheckpoint(origin string, size uint64, list []byte) tlog.Checkpoint {
 	return tlog.Checkpoint{Origin: StatusOrigin(origin), Size: size, Root: sha256.Sum256(list)}
 }
 
-// StatusTrust returns who must sign a log's status lists, if t says who must sign its checkpoints.
+// StatusTrust returns the required signers for a log's status lists, given t, the required signers for its checkpoints.
 func StatusTrust(t tlog.Trust) tlog.Trust {
 	out := tlog.Trust{Origin: StatusOrigin(t.Origin), LogKey: t.LogKey, Quorum: t.Quorum}
 	for _, c := range t.Cosigners {
@@ -64,7 +64,7 @@ func StatusTrust(t tlog.Trust) tlog.Trust {
 	return out
 }
 
-// SignedStatus returns a list with its signed note, as it is served.
+// SignedStatus combines a status list and its signed note into the file that is served.
 func SignedStatus(list, note []byte) ([]byte, error) {
 	return canonical(&signedStatus{string(note), list})
 }
@@ -72,9 +72,9 @@ func SignedStatus(list, note []byte) ([]byte, error) {
 // MaxStatusBytes limits a status list. A roster has a few kilobytes, other events less than one.
 const MaxStatusBytes = 64 << 20
 
-// OpenStatus reads a served status list and checks its signatures. The log's key may be t's or one
-// of others, which may be many, because an unchecked list may have named them. The result's Times
-// has the times of the signatures.
+// OpenStatus reads a served status list and checks its signatures. The list may be signed with t's log key or with any
+// key in others. others may be long, because its keys may come from an unverified list. The result's Times contains the
+// times of the signatures.
 func OpenStatus(raw []byte, t tlog.Trust, others ...[]byte) (*Status, *tlog.Opened, error) {
 	s, opened, err := openStatus(raw, t, others)
 	if err != nil {
@@ -89,7 +89,7 @@ func openStatus(raw []byte, t tlog.Trust, others [][]byte) (*Status, *tlog.Opene
 	}
 	f, err := statusfile.Split(raw)
 	if err == nil {
-		err = exactly(f.Frame, new(signedStatus))
+		err = decodeCanonical(f.Frame, new(signedStatus))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -119,7 +119,8 @@ func openStatus(raw []byte, t tlog.Trust, others [][]byte) (*Status, *tlog.Opene
 	return s, opened, err
 }
 
-// readList reads the events one by one before it parses the whole, because anybody can start a farm that signs a list.
+// readList parses the list in a status file. It validates the events one at a time before it parses the whole list,
+// because anybody can start a farm and sign a malicious list.
 func readList(f *statusfile.File) (*Status, error) {
 	const frameBytes, eventFrameBytes = 512, 48 // at most, around all events and around an entry
 	n, last, explained := 0, uint64(0), frameBytes
@@ -137,7 +138,7 @@ func readList(f *statusfile.File) (*Status, error) {
 		return nil, statusfile.ErrForm
 	}
 	s := new(Status)
-	return s, exactly(f.List, s)
+	return s, decodeCanonical(f.List, s)
 }
 
 // Withdrawn returns the withdrawal of a build's result and the index of its leaf.
@@ -150,9 +151,9 @@ func (s *Status) Withdrawn(id ID) (w *Withdrawal, leaf uint64, ok bool) {
 	return nil, 0, false
 }
 
-// GroupKeys returns the trusted group keys of a cluster and those to which they were handed over.
-// Each key has signed the next one, so it does not matter who signed the list. The former key of a
-// trusted one does not become trusted.
+// GroupKeys returns the trusted group keys of a cluster, and all keys that succeeded them through handovers. Each key
+// has signed its successor, so it does not matter who signed the status list. A trusted key's predecessor does not
+// become trusted.
 func (s *Status) GroupKeys(cluster ID, trusted ...[96]byte) [][96]byte {
 	out := slices.Clone(trusted)
 	for i := range s.Events {
@@ -185,11 +186,11 @@ func ReadUnverifiedStatus(raw []byte) (*Status, error) {
 	if len(raw) > MaxStatusBytes {
 		return nil, fmt.Errorf("reading status list: the list has %d bytes, but the limit is %d", len(raw), MaxStatusBytes)
 	}
-	if err := exactly(raw, &signed); err != nil {
+	if err := decodeCanonical(raw, &signed); err != nil {
 		return nil, fmt.Errorf("reading status list: %w", err)
 	}
 	s := new(Status)
-	if err := exactly(signed.Status, s); err != nil {
+	if err := decodeCanonical(signed.Status, s); err != nil {
 		return nil, fmt.Errorf("reading status list: %w", err)
 	}
 	return s, nil

@@ -11,8 +11,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// Unrevoked returns t without the cosigners whose keys were revoked before leaf size, because
-// anybody may sign with a revoked key. The required number of signatures stays the same.
+// Unrevoked returns t without the cosigners whose keys were revoked in the log's first `size` leaves, because anybody
+// may sign with a revoked key. The required number of signatures stays the same.
 func Unrevoked(t tlog.Trust, size uint64, events []Event) tlog.Trust {
 	out := t
 	for i := range events {
@@ -30,14 +30,14 @@ func Unrevoked(t tlog.Trust, size uint64, events []Event) tlog.Trust {
 	return out
 }
 
-// Trust returns who must sign a checkpoint of a genesis' cluster: the cluster's key and a majority
-// of the coordinators. Keys and members that were replaced later are in the log: see Membership.
+// Trust returns the required signers for a checkpoint according to the genesis: the cluster's key and a majority of the
+// coordinators. It ignores later changes of keys and coordinators, which Membership tracks.
 func Trust(g *raftfsm.Genesis) tlog.Trust {
 	return Founders(g).Trust(0)
 }
 
-// TrustedRoot returns the trusted_root.json of a log with these events: every key that the cluster
-// has had, from when it came into use until it was revoked or replaced.
+// TrustedRoot returns the trusted_root.json for a log with these events. The file lists every key that the cluster has
+// had, each valid from its first use until it was revoked or replaced.
 func TrustedRoot(g *raftfsm.Genesis, events []Event) ([]byte, error) {
 	list := []attest.LogKey{{PKIX: g.ClusterKey, FromMillis: g.CreatedWallMillis}}
 	for i := range events {

@@ -50,7 +50,7 @@ func Encrypted(content []byte) bool {
 	return err == nil && (block.Type == blockEncrypted || block.Type == blockEncryptedOnce)
 }
 
-// anotherKey is what to do where a private key's file is of no use.
+// anotherKey is the advice that error messages give if a private key's file is unusable.
 const anotherKey = "put back a copy of the file, or make another key with `gavel keys new`"
 
 // parsePrivate reads a private key in PEM, asking for a passphrase if it is

@@ -17,9 +17,9 @@ import (
 	"gavel/verify/typed"
 )
 
-// The environment variables for a passphrase, in the order in which they are tried: the passphrase
-// itself, a file that others cannot read, or an open file descriptor, which is read once for all
-// keys of the process. If none is set, the user is asked on the terminal.
+// These environment variables supply a passphrase, and are tried in this order: the passphrase itself, a file that
+// other users cannot read, or an open file descriptor. The descriptor is read once for all keys of the process. If none
+// is set, the user is asked on the terminal.
 const (
 	PasswordVariable     = "GAVEL_PASSWORD"
 	PasswordFileVariable = "GAVEL_PASSWORD_FILE"
@@ -51,8 +51,8 @@ func Passphrase(path string, newKey bool) ([]byte, error) {
 	return pass, nil
 }
 
-// withoutMark removes the byte-order mark that some editors put at the beginning of a file, in
-// UTF-8 or UTF-16, so that the same passphrase can be typed elsewhere.
+// withoutMark removes the UTF-8 or UTF-16 byte-order mark that some editors put at the start of a file. Otherwise the
+// passphrase in the file could not be typed elsewhere.
 func withoutMark(pass []byte) []byte {
 	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
 		if !bytes.HasPrefix(pass, []byte(mark)) {
@@ -118,8 +118,8 @@ func firstLine(from io.Reader) ([]byte, error) {
 	return line, nil
 }
 
-// descriptorReader remembers what it read from file descriptors: a pipe can be read only once, but
-// a process may have several keys.
+// descriptorReader caches the passphrases that it has read from file descriptors. A pipe can be read only once, but a
+// process may need the passphrase for several keys.
 type descriptorReader struct {
 	mu  sync.Mutex
 	was map[int][]byte

@@ -35,7 +35,7 @@ const (
 	ECDSAP256 Algorithm = "ecdsa-p256"
 )
 
-// PublicSuffix is what Create adds to a private key's path for its public half.
+// PublicSuffix is the suffix that Create appends to a private key's path to name the public key's file.
 const PublicSuffix = ".pub"
 
 // ErrExists says that a key's file exists already, and was not overwritten: name another file.

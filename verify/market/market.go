@@ -1,8 +1,9 @@
-// Package market recomputes the last decision of a pool's market from the record that the farm
-// shows: the order of equal prices and the payments of a batch epoch, the closing time and the
-// winners of a candle auction, or the owners of lottery slots. It checks every draw with the
-// coordinators' group key, and every opened ask with its sealed commitment. It cannot check who
-// asked, bid or bought, when, and under which rules; there it relies on the record. It applies the
+// Package market recomputes the last decision of a pool's market from the record that the farm publishes. For a batch
+// epoch, that is the order of equal prices and the payments. For a candle auction, it is the closing time and the
+// winners. For a lottery, it is the owners of the slots.
+//
+// The package checks every draw against the coordinators' group key, and every opened ask against its sealed
+// commitment. It must trust the record on who asked, bid or bought, at what time, and under which rules. It applies the
 // farm's own rules, from raftfsm's pure packages.
 package market
 
@@ -18,14 +19,14 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Check is the result of one recomputed item.
+// Check is the result of recomputing one part of a market's decision.
 type Check struct {
 	What   string // such as "epoch 3, lot 0: prices by vcg"
 	Detail string // the result, or the difference
 	OK     bool
 }
 
-// checker collects checks of one pool's market.
+// checker collects the results of the checks for one pool's market.
 type checker struct {
 	cluster build.ID
 	groups  []beacon.GroupKey
@@ -34,25 +35,25 @@ type checker struct {
 	checks  []Check
 }
 
-// Verify recomputes a market with a pool's rules. groups are the cluster's group keys: the present
-// one and former ones. A market that has decided nothing yet has no checks.
+// Verify recomputes a market's last decision under a pool's rules. groups are the cluster's current and former group
+// keys. Verify returns no checks for a market that has not decided anything yet.
 func Verify(cluster build.ID, groups []beacon.GroupKey, pool *build.Pool, m *build.Market) []Check {
 	c := &checker{cluster: cluster, groups: groups, pool: pool, market: m}
 	if err := pool.Validate(); err != nil {
 		c.add("the pool's rules", err.Error(), "")
 		return c.checks
 	}
-	c.identity()
+	c.checkID()
 	if l := m.Epoch.Last; l != nil && pool.Lane == build.LaneRate {
-		c.rates(l)
+		c.checkRates(l)
 	} else if l != nil {
-		c.epoch(l)
+		c.checkEpoch(l)
 	}
 	if l := m.Candle.Last; l != nil {
-		c.candle(l)
+		c.checkCandle(l)
 	}
 	for i := range m.Lottery.Drawn {
-		c.lottery(&m.Lottery.Drawn[i])
+		c.checkLottery(&m.Lottery.Drawn[i])
 	}
 	return c.checks
 }
@@ -65,16 +66,16 @@ func (c *checker) add(what, difference, detail string) {
 	c.checks = append(c.checks, Check{What: what, Detail: detail, OK: true})
 }
 
-// identity checks that the market's id belongs to the pool's name, because draws and transfers use
+// checkID checks that the market's id belongs to the pool's name, because draws and transfers use
 // the id.
-func (c *checker) identity() {
+func (c *checker) checkID() {
 	if want := build.MarketID(c.cluster, c.pool.Name); c.market.ID != want {
 		c.add("the market's id", fmt.Sprintf("it is %x, of pool %q in this cluster it would be %x", c.market.ID[:8], c.pool.Name, want[:8]), "")
 	}
 }
 
-// draw checks the group's signature on a draw.
-func (c *checker) draw(what, purpose string, round uint64, sigma [48]byte) bool {
+// checkDraw checks the group's signature on a draw.
+func (c *checker) checkDraw(what, purpose string, round uint64, sigma [48]byte) bool {
 	msg := beacon.Message(c.cluster, purpose, c.market.ID, round)
 	err := errors.New("no group key is known")
 	for _, key := range c.groups {
@@ -90,14 +91,14 @@ func (c *checker) draw(what, purpose string, round uint64, sigma [48]byte) bool 
 	return true
 }
 
-// epoch recomputes a cleared epoch: the order of equal prices, and each lot's allocation and
+// checkEpoch recomputes a cleared epoch: the order of equal prices, and each lot's allocation and
 // payments.
-func (c *checker) epoch(l *build.Clearing) {
+func (c *checker) checkEpoch(l *build.Clearing) {
 	what := fmt.Sprintf("epoch %d", l.Number)
-	if !c.draw(what, build.PurposeAsks, l.Number, l.Sigma) {
+	if !c.checkDraw(what, build.PurposeAsks, l.Number, l.Sigma) {
 		return
 	}
-	if !c.sealed(what, l) {
+	if !c.checkAsks(what, l) {
 		return
 	}
 	for i := range l.Asks {
@@ -108,17 +109,17 @@ func (c *checker) epoch(l *build.Clearing) {
 		}
 	}
 	c.add(what+": the order of equal prices", "", fmt.Sprintf("follows from the draw for %s", plural.Of(len(l.Asks), "ask", "asks")))
-	if !c.units(what, l) {
+	if !c.checkUnits(what, l) {
 		return
 	}
 	for i := range l.Lots {
-		c.lot(fmt.Sprintf("%s, lot %d: prices by %v", what, i, c.pool.Batch.Pricing), l, i)
+		c.checkLot(fmt.Sprintf("%s, lot %d: prices by %v", what, i, c.pool.Batch.Pricing), l, i)
 	}
 }
 
-// sealed compares each ask with the commitment that was made before others' asks were known, and
-// the epoch's reserve with the pool's.
-func (c *checker) sealed(what string, l *build.Clearing) bool {
+// checkAsks checks that each opened ask matches the commitment that its worker made before the other asks were known. It
+// also checks that the epoch's reserve price is the pool's.
+func (c *checker) checkAsks(what string, l *build.Clearing) bool {
 	what += ": the asks"
 	for i := range l.Asks {
 		a := &l.Asks[i]
@@ -135,8 +136,8 @@ func (c *checker) sealed(what string, l *build.Clearing) bool {
 	return true
 }
 
-// lot recomputes the prices of one lot.
-func (c *checker) lot(what string, l *build.Clearing, i int) {
+// checkLot recomputes the prices of one lot.
+func (c *checker) checkLot(what string, l *build.Clearing, i int) {
 	lot, ok := l.Lot(i)
 	if !ok {
 		c.add(what, "there is no such lot", "")
@@ -170,8 +171,8 @@ func (c *checker) lot(what string, l *build.Clearing, i int) {
 	c.add(what, "", fmt.Sprintf("%v %s for %d as recorded", total, of, lot.Units))
 }
 
-// units compares the numbers of units in asks and lots with the list of builds.
-func (c *checker) units(what string, l *build.Clearing) bool {
+// checkUnits compares the numbers of units in asks and lots with the list of builds.
+func (c *checker) checkUnits(what string, l *build.Clearing) bool {
 	what += ": what was given"
 	if !l.Coherent() {
 		c.add(what, "the units of asks and lots differ from the list of builds, or the list names unknown asks", "")
@@ -181,11 +182,11 @@ func (c *checker) units(what string, l *build.Clearing) bool {
 	return true
 }
 
-// candle recomputes a candle auction: the drawn closing time, the bids in time, the best
+// checkCandle recomputes a candle auction: the drawn closing time, the bids that arrived before that time, the best
 // partition, and the worker.
-func (c *checker) candle(l *build.CandleClose) {
+func (c *checker) checkCandle(l *build.CandleClose) {
 	what := fmt.Sprintf("auction %d", l.Number)
-	if !c.draw(what, build.PurposeCandle, l.Number, l.Sigma) {
+	if !c.checkDraw(what, build.PurposeCandle, l.Number, l.Sigma) {
 		return
 	}
 	seed := beacon.Randomness(beacon.Signature(l.Sigma))
@@ -220,10 +221,10 @@ func (c *checker) candle(l *build.CandleClose) {
 	c.add(what+": its worker", "", fmt.Sprintf("drawn from the %d that were free", len(l.Free)))
 }
 
-// lottery recomputes a draw of tickets.
-func (c *checker) lottery(d *build.TicketDraw) {
+// checkLottery recomputes a draw of tickets.
+func (c *checker) checkLottery(d *build.TicketDraw) {
 	what := fmt.Sprintf("lottery draw %d", d.Number)
-	if !c.draw(what, build.PurposeLottery, d.Number, d.Sigma) {
+	if !c.checkDraw(what, build.PurposeLottery, d.Number, d.Sigma) {
 		return
 	}
 	places, err := auction.DrawTickets(beacon.Randomness(beacon.Signature(d.Sigma)), d.Holdings, int(d.Wanted))

@@ -7,11 +7,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxRateTries bounds the search for the epochs in which the rates were sealed, which their records do not say.
+// maxRateTries limits the number of hashes spent on finding the epoch in which each rate was sealed. That search is
+// needed because a rate's record does not name its epoch.
 const maxRateTries = 1 << 18
 
-// rates checks that each rate that stands in a rate pool is the one that its worker sealed.
-func (c *checker) rates(l *build.Clearing) {
+// checkRates checks that each current rate in a rate pool matches the commitment that its worker sealed.
+func (c *checker) checkRates(l *build.Clearing) {
 	const what = "the standing rates"
 	back, older := min(l.Number, max(1, maxRateTries/uint64(max(1, len(l.Asks))))), 0
 	for i := range l.Asks {

@@ -19,7 +19,7 @@ import (
 // checker, Handler answers 501 with a page that says what to do.
 func Handler() http.Handler { return handler(parts) }
 
-// served is the page, ready to be sent.
+// served is the page, prepared for an HTTP response.
 type served struct {
 	plain, packed []byte
 	digest        [32]byte

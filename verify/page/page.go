@@ -11,8 +11,8 @@ import (
 	"gavel/internal/base/style"
 )
 
-// parts are the page's sources. make build adds the directory made, with the compiled checker and
-// the script of Go's that starts it.
+// parts contains the page's source files. `make build` adds the directory "made", which has the compiled checker and
+// Go's script for starting it.
 //
 //go:embed parts
 var parts embed.FS
@@ -20,7 +20,7 @@ var parts embed.FS
 // FileName is the name under which the page is saved.
 const FileName = "gavel-check.html"
 
-// ErrNoChecker says that this program has no page, because make did not build it.
+// ErrNoChecker means that this program does not contain the page, because the program was built without make.
 var ErrNoChecker = errors.New("this program was built without the browser checker: rebuild the program with make build or make gavel-verify, or use a release")
 
 // Bytes returns the page, or ErrNoChecker.
@@ -38,7 +38,7 @@ func assemble(from fs.FS) ([]byte, error) {
 		part[name] = string(raw)
 	}
 	script, sheet := part["picture.js"]+part["page.js"], style.Base+part["page.css"]
-	policy := "default-src 'none'; script-src " + allowed(script) + " 'wasm-unsafe-eval'; style-src " + allowed(sheet) +
+	policy := "default-src 'none'; script-src " + cspHash(script) + " 'wasm-unsafe-eval'; style-src " + cspHash(sheet) +
 		"; worker-src blob:; connect-src http: https:; img-src data:; base-uri 'none'; form-action 'none'"
 	return []byte(strings.NewReplacer(
 		"{{policy}}", policy,
@@ -51,8 +51,8 @@ func assemble(from fs.FS) ([]byte, error) {
 	).Replace(part["page.html"])), nil
 }
 
-// allowed names a script or a style in a content security policy.
-func allowed(text string) string {
+// cspHash returns the hash expression that allows an inline script or style in a content security policy.
+func cspHash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }

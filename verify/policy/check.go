@@ -73,8 +73,8 @@ type checker struct {
 // Check returns the rules that the evidence breaks.
 func (p *Policy) Check(e *Evidence) []Violation {
 	c := &checker{policy: p, evidence: e}
-	c.count()
-	c.cold()
+	c.selectParties()
+	c.requireCold()
 	c.agreement()
 	c.verdict()
 	c.origin()
@@ -97,8 +97,8 @@ func (c *checker) violated(rule, format string, args ...any) {
 	c.found = append(c.found, Violation{rule, fmt.Sprintf(format, args...)})
 }
 
-// count sets c.parties to the agreeing parties. If the policy lists builders, it keeps only those that signed with a listed key.
-func (c *checker) count() {
+// selectParties sets c.parties to the agreeing parties. If the policy lists builders, it keeps only those that signed with a listed key.
+func (c *checker) selectParties() {
 	if c.policy.Builders == nil {
 		c.parties = c.evidence.Agreed
 		return
@@ -113,8 +113,9 @@ func (c *checker) count() {
 	}
 }
 
-// cold keeps only the parties that built cold, if the policy demands that.
-func (c *checker) cold() {
+// requireCold removes the parties that used a cache from earlier builds, if the policy requires cold builds. It reports a
+// violation if no party remains.
+func (c *checker) requireCold() {
 	if !c.policy.Cold {
 		return
 	}
@@ -124,8 +125,8 @@ func (c *checker) cold() {
 	}
 }
 
-// apart returns one party for each machine, or all parties if the policy allows a simulated farm.
-func (c *checker) apart() (out []Party) {
+// partyPerMachine returns one party for each machine, or all parties if the policy allows a simulated farm.
+func (c *checker) partyPerMachine() (out []Party) {
 	for _, party := range c.parties {
 		host := c.evidence.Hosts[party]
 		beside := func(p Party) bool { return host != "" && c.evidence.Hosts[p] == host }
@@ -139,7 +140,7 @@ func (c *checker) apart() (out []Party) {
 // Machines counts the independent parties that got this result, including the builder. As in min_validators, parties on one machine count once.
 func (e *Evidence) Machines() int {
 	c := &checker{policy: new(Policy), evidence: e, parties: e.Agreed}
-	return len(distinct(c.apart(), func(p Party) string { return p.Domain }))
+	return len(distinct(c.partyPerMachine(), func(p Party) string { return p.Domain }))
 }
 
 func distinct(list []Party, of func(Party) string) []string {
@@ -155,9 +156,9 @@ func distinct(list []Party, of func(Party) string) []string {
 func (c *checker) agreement() {
 	p, e := c.policy, c.evidence
 	if p.MinValidators > 0 {
-		domains := distinct(c.apart(), func(p Party) string { return p.Domain })
+		domains := distinct(c.partyPerMachine(), func(p Party) string { return p.Domain })
 		once := ""
-		if len(c.apart()) < len(c.parties) {
+		if len(c.partyPerMachine()) < len(c.parties) {
 			once = ": workers that share a machine count once"
 		}
 		// Only the number of confirmations is checked here, so use a verdict that passes. The "verdicts" rule checks the real verdict.

@@ -73,8 +73,8 @@ func Parse(raw []byte) (*Policy, error) {
 	return p, nil
 }
 
-// written holds the JSON of a policy file, before validation.
-type written struct {
+// policyFile holds the JSON of a policy file, before validation.
+type policyFile struct {
 	// Type is "gavel.policy/v1".
 	Type string `json:"type"`
 	// MinValidators is how many independent parties besides the builder must have got the same result. Workers that
@@ -131,7 +131,7 @@ func parse(raw []byte) (*Policy, error) {
 	if len(raw) > MaxFileBytes {
 		return nil, fmt.Errorf("the file has %d bytes, but the limit is %d", len(raw), MaxFileBytes)
 	}
-	var f written
+	var f policyFile
 	// Null values and keys in the wrong case are refused, because a rule could be silently ignored.
 	lines, err := typed.JSON(raw, &f, typed.Options{ExactCase: true, NoNull: true})
 	if err != nil {
@@ -148,7 +148,7 @@ func parse(raw []byte) (*Policy, error) {
 }
 
 // policy validates the rules that the file sets, and returns them as a Policy.
-func (f *written) policy(given func(key string) bool) (p *Policy, err error) {
+func (f *policyFile) policy(given func(key string) bool) (p *Policy, err error) {
 	p = &Policy{
 		MinValidators: f.MinValidators, MinOperators: f.MinOperators, DomainKind: f.DomainKind, Images: f.Images, Repositories: f.Repositories,
 		Verdicts: f.Verdicts, Simulated: f.Simulated, LogQuorum: f.LogQuorum, Witnesses: f.Witnesses, Transcript: f.Transcript, Expected: f.Expected, Cold: f.Cold,

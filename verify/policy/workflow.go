@@ -19,7 +19,7 @@ type Workflow struct {
 // AllowsTag reports whether Ref matches a tag.
 func (w *Workflow) AllowsTag(tag string) bool { return matches(w.Ref, "refs/tags/"+tag) }
 
-func (f *written) workflow() (*Workflow, error) {
+func (f *policyFile) workflow() (*Workflow, error) {
 	w := &Workflow{strings.TrimSuffix(strings.TrimSuffix(f.ReleaseRepository, "/"), ".git"), f.ReleaseRef, f.ReleaseWorkflow}
 	const together = "release_repository, release_ref and release_workflow must be given together"
 	switch u, err := url.Parse(w.Repository); {

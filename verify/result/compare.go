@@ -4,10 +4,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Why says how two results, or two files at one path, differ.
+// Why is the kind of difference between two results, or between two files at the same path.
 type Why string
 
-// The kinds of differences. The first three concern the whole result and have no path.
+// These are the kinds of differences. The first three concern the whole result, and have no path.
 const (
 	Status   Why = "status"
 	ExitCode Why = "exit code"
@@ -28,9 +28,9 @@ type Difference struct {
 	A, B string
 }
 
-// Compare returns all differences of two valid manifests: first those that concern the whole
-// results, then the others sorted by path, bytewise. It returns none exactly if the manifests have
-// the same encoding. If two paths have different types, only that is reported.
+// Compare returns all differences between two valid manifests. Differences of the whole result come first, followed by
+// the differences of paths in bytewise order. The list is empty if and only if the manifests have the same encoding. If
+// a path has a different type on each side, only the type is reported.
 func Compare(a, b *build.Manifest) []Difference {
 	out := compareEnds(a, b)
 	i, j := 0, 0
@@ -86,8 +86,8 @@ func compareOutput(a, b *build.Output) (out []Difference) {
 	return out
 }
 
-// FirstContent returns the path of the first file that both results have with different content.
-// Give that file of both to FirstDifference.
+// FirstContent returns the path of the first file that exists in both results with different content. Pass the two
+// versions of that file to FirstDifference.
 func FirstContent(differences []Difference) (path string, ok bool) {
 	for _, d := range differences {
 		if d.Why == Content {

@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Explain describes in one paragraph how the results of a and b differ. first is the first
-// different byte of the files at FirstContent's path, or nil if nobody compared them.
+// Explain describes in one paragraph how the results of a and b differ. first is the first differing byte of the file
+// that FirstContent names, or nil if that file was not compared.
 func Explain(a, b string, differences []Difference, first *ByteDifference) string {
 	if len(differences) == 0 {
 		return fmt.Sprintf("The results of %s and %s are equal.", a, b)

@@ -7,11 +7,11 @@ import (
 	"io"
 )
 
-// End is used instead of a byte if a file has ended.
+// End takes the place of a byte in a ByteDifference if the file has already ended at that offset.
 const End = -1
 
-// ByteDifference is the first difference of two files. At Offset, counted from 0, one has the byte
-// A and the other the byte B, each 0 to 255 or End.
+// ByteDifference is the first difference between two files. A and B are the files' bytes at Offset, which counts from
+// 0. Each is a value from 0 to 255, or End.
 type ByteDifference struct {
 	Offset int64
 	A, B   int
@@ -22,8 +22,8 @@ type ByteDifference struct {
 func FirstDifference(a, b io.Reader) (*ByteDifference, error) {
 	left, right := make([]byte, readBytes), make([]byte, readBytes)
 	for offset := int64(0); ; {
-		x, endA, errA := block(a, left)
-		y, endB, errB := block(b, right)
+		x, endA, errA := readBlock(a, left)
+		y, endB, errB := readBlock(b, right)
 		if !bytes.Equal(x, y) {
 			n := commonPrefix(x, y)
 			// If a reader failed, its file may have more bytes, so this is not the file's end.
@@ -41,9 +41,9 @@ func FirstDifference(a, b io.Reader) (*ByteDifference, error) {
 	}
 }
 
-// block reads until buf is full or r ends. end is true only for io.EOF, because a truncated
+// readBlock reads until buf is full or r ends. end is true only for io.EOF, because a truncated
 // download ends with io.ErrUnexpectedEOF.
-func block(r io.Reader, buf []byte) (got []byte, end bool, err error) {
+func readBlock(r io.Reader, buf []byte) (got []byte, end bool, err error) {
 	for len(got) < len(buf) && err == nil {
 		var n int
 		n, err = r.Read(buf[len(got):])

@@ -18,20 +18,20 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// Commit is the files of a commit, as Git's objects have them. What lies in the work tree does not matter.
+// Commit lists the files of a commit, as stored in Git's objects. The content of the work tree is ignored.
 type Commit struct {
 	ID string // in hex
 	// Dir is the directory that was given, relative to the top of the repository. It is empty or ends in a slash.
 	Dir string
-	// Files has all files by path, also those of the submodules that the checkout has.
+	// Files contains all files by path, including the files of submodules that are checked out.
 	Files map[string]File
 }
 
 // File is a file or a symbolic link of a commit.
 type File struct {
 	SHA256 [32]byte
-	// Written is the SHA-256 of another form that Git can give the file in a work tree: a text with CRLF at
-	// the ends of its lines, or the content that a pointer of Git LFS names. It is zeros if there is none.
+	// Written is the SHA-256 of the converted form that Git may write to a work tree: a text with CRLF line endings, or the
+	// content that a Git LFS pointer refers to. It is zero if the file has no such form.
 	Written [32]byte
 	Target  string // of a symbolic link
 	// Executable says that the file has the mode 100755.
@@ -42,7 +42,7 @@ type File struct {
 // ErrRepository or ErrTree.
 func Head(ctx context.Context, dir string) (*Commit, error) { return At(ctx, dir, "HEAD") }
 
-// At is Head for HEAD or for the whole id of a commit.
+// At reads a commit from a clone, like Head. revision is "HEAD" or the full id of a commit.
 func At(ctx context.Context, dir, revision string) (*Commit, error) {
 	command, says := checkout.Git(ctx, dir, "rev-parse", revision, "--show-prefix", "--show-cdup"), new(strings.Builder)
 	command.Stderr = says
@@ -62,13 +62,14 @@ func At(ctx context.Context, dir, revision string) (*Commit, error) {
 	return c, nil
 }
 
-// cloneError is an ErrRepository in words of its own, because no commit was asked for.
+// cloneError is an error that matches ErrRepository, but has its own message. ErrRepository's message does not fit,
+// because the caller asked for no particular commit.
 type cloneError string
 
 func (e cloneError) Error() string { return string(e) }
 func (cloneError) Unwrap() error   { return ErrRepository }
 
-// noClone says why git found no commit in dir. says is its standard error.
+// noClone returns an error that explains why git found no commit in dir. says is git's standard error output.
 func noClone(dir, says string, err error) error {
 	const advice = "Give the directory that git clone made"
 	if err := checkout.ForeignOwner(dir, says); err != nil {
@@ -93,7 +94,7 @@ type lister struct {
 	entries int
 }
 
-// commit adds the files of the repository at top/prefix. The names of its entries are paths.
+// commit adds the files of a commit of the repository at top/prefix, including the files of its checked-out submodules.
 func (l *lister) commit(ctx context.Context, top, id, prefix string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -102,7 +103,7 @@ func (l *lister) commit(ctx context.Context, top, id, prefix string) error {
 		return err
 	}
 	defer func() { stop(); _ = o.Close() }() // every answer was checked, so git's exit status does not matter
-	raw, err := o.small(id, typeCommit, maxCommitBytes)
+	raw, err := o.readAll(id, typeCommit, maxCommitBytes)
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,7 @@ func (l *lister) commit(ctx context.Context, top, id, prefix string) error {
 
 func (l *lister) directory(o *objects, dir entry) ([]entry, error) {
 	var raw bytes.Buffer
-	if _, err := o.answer(dir.id, typeTree, maxTreeBytes, &raw); err != nil {
+	if _, err := o.readAnswer(dir.id, typeTree, maxTreeBytes, &raw); err != nil {
 		return nil, err
 	}
 	entries, err := splitTree(raw.Bytes(), o.idBytes)
@@ -173,12 +174,12 @@ func (l *lister) hash(o *objects, blobs []entry) error {
 	err := o.each(distinct, func(e entry) error {
 		c.sum.Reset()
 		c.start = c.start[:0]
-		size, err := o.answer(e.id, typeBlob, maxBytes, c)
+		size, err := o.readAnswer(e.id, typeBlob, maxBytes, c)
 		f := File{SHA256: [32]byte(c.sum.Sum(nil)), Executable: e.kind == kindExecutable}
 		if e.kind == kindSymlink && size <= maxTargetBytes {
 			f.Target = string(c.start)
 		} else if size <= maxTextBytes {
-			f.Written = written(c.start)
+			f.Written = writtenDigest(c.start)
 		}
 		done[entry{kind: e.kind, id: e.id}] = f
 		return at(e.name, err)
@@ -189,8 +190,8 @@ func (l *lister) hash(o *objects, blobs []entry) error {
 	return err
 }
 
-// each asks git for all entries at once, because a round trip takes longer than hashing a source file. visit must
-// read the answer.
+// each requests all entries from git at once, and then calls visit for each entry. visit must read git's answer. The
+// requests are batched because a round trip takes longer than hashing a source file.
 func (o *objects) each(entries []entry, visit func(entry) error) error {
 	var ids strings.Builder
 	for _, e := range entries {
@@ -205,7 +206,7 @@ func (o *objects) each(entries []entry, visit func(entry) error) error {
 	return nil
 }
 
-// content hashes a blob, and keeps its first maxTextBytes.
+// content is a writer that hashes a blob, and stores the blob's first maxTextBytes.
 type content struct {
 	sum   hash.Hash
 	start []byte
@@ -216,8 +217,9 @@ func (c *content) Write(piece []byte) (int, error) {
 	return c.sum.Write(piece)
 }
 
-// written returns File.Written. Git leaves the line ends of a file with NUL or CR alone.
-func written(blob []byte) (sum [32]byte) {
+// writtenDigest computes File.Written for a blob. It returns zero for a blob that contains NUL or CR, because Git does not
+// convert the line endings of such a file.
+func writtenDigest(blob []byte) (sum [32]byte) {
 	if bytes.HasPrefix(blob, []byte("version https://git-lfs.github.com/spec/v1\n")) {
 		_, oid, _ := bytes.Cut(blob, []byte("\noid sha256:"))
 		if n, _ := hex.Decode(sum[:], oid[:min(len(oid), 2*len(sum))]); n == len(sum) {

@@ -14,7 +14,8 @@ const (
 	maxEntries = 1_000_000
 	// maxBytes limits the total size of all files. A file that occurs twice counts twice.
 	maxBytes = 64 << 30
-	// maxTextBytes limits a file that may be a text with other line ends, as gavel submit does.
+	// maxTextBytes is the size up to which a file may be treated as a text with converted line endings. gavel submit uses
+	// the same limit.
 	maxTextBytes = 64 << 20
 	// maxHeaderBytes limits the line that git prints before an object.
 	maxHeaderBytes = 256

@@ -55,7 +55,7 @@ const (
 	kindSubmodule
 )
 
-// The modes that Git writes, and one that it wrote in the past.
+// These are the file modes that Git writes in trees, and one that old versions of Git wrote.
 var kinds = map[string]kind{"100644": kindFile, "100664": kindFile, "100755": kindExecutable, "120000": kindSymlink, "40000": kindTree, "160000": kindSubmodule}
 
 // entry is one name in a Git tree.
@@ -86,7 +86,8 @@ func splitTree(raw []byte, idBytes int) ([]entry, error) {
 	return out, nil
 }
 
-// parseTree is splitTree for a tree that must be part of an input root.
+// parseTree parses a Git tree object that must be part of an input root. In addition to the checks of splitTree, it
+// rejects invalid and repeated names.
 func parseTree(raw []byte, idBytes int) ([]entry, error) {
 	out, err := splitTree(raw, idBytes)
 	if err != nil {
@@ -105,7 +106,7 @@ func parseTree(raw []byte, idBytes int) ([]entry, error) {
 	return out, nil
 }
 
-// checkName refuses names that an input tree cannot have, and .git, which every checkout has.
+// checkName rejects names that an input tree cannot contain. It also rejects ".git", which every checkout already has.
 func checkName(name string) error {
 	switch {
 	case name == "", name == ".", name == "..", len(name) > 255, strings.ContainsRune(name, '/'), !utf8.ValidString(name):

@@ -54,8 +54,8 @@ func (o *objects) Close() error {
 	return errors.Join(err, drained, o.command.Wait())
 }
 
-// small reads a whole object of at most limit bytes.
-func (o *objects) small(id, kind string, limit int64) ([]byte, error) {
+// readAll reads a whole object of at most limit bytes.
+func (o *objects) readAll(id, kind string, limit int64) ([]byte, error) {
 	var out strings.Builder
 	if _, err := o.read(id, kind, limit, &out); err != nil {
 		return nil, err
@@ -67,16 +67,17 @@ func (o *objects) small(id, kind string, limit int64) ([]byte, error) {
 // object's id.
 func (o *objects) read(id, kind string, limit int64, to io.Writer) (size int64, err error) {
 	if _, err := io.WriteString(o.ask, id+"\n"); err != nil {
-		return 0, o.gone(err)
+		return 0, o.explainFailure(err)
 	}
-	return o.answer(id, kind, limit, to)
+	return o.readAnswer(id, kind, limit, to)
 }
 
-// answer is read for an object that git was asked for already.
-func (o *objects) answer(id, kind string, limit int64, to io.Writer) (size int64, err error) {
+// readAnswer reads an object that was already requested from git, and writes its content to `to`. It returns an error if
+// the content does not hash to the object's id.
+func (o *objects) readAnswer(id, kind string, limit int64, to io.Writer) (size int64, err error) {
 	header, err := o.header()
 	if err != nil {
-		return 0, o.gone(err)
+		return 0, o.explainFailure(err)
 	}
 	fields := strings.Fields(header)
 	if len(fields) != 3 || fields[0] != id || fields[1] != kind {
@@ -92,13 +93,13 @@ func (o *objects) answer(id, kind string, limit int64, to io.Writer) (size int64
 			_, err = io.MultiWriter(to, h).Write(piece)
 		}
 		if err != nil {
-			return 0, o.gone(err)
+			return 0, o.explainFailure(err)
 		}
 		n, _ := o.answers.Discard(len(piece)) // they are in the buffer
 		left -= int64(n)
 	}
 	if end, err := o.answers.ReadByte(); err != nil || end != '\n' {
-		return 0, o.gone(errors.Join(err, errors.New("an object is incomplete")))
+		return 0, o.explainFailure(errors.Join(err, errors.New("an object is incomplete")))
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); got != id {
 		return 0, fmt.Errorf("%w: the %s %s is damaged or forged: its content hashes to %s", ErrRepository, kind, id, got)
@@ -122,8 +123,8 @@ func (o *objects) header() (string, error) {
 	return "", errors.New("git's answer is incomplete")
 }
 
-// gone explains why git does not answer.
-func (o *objects) gone(err error) error {
+// explainFailure waits for git to exit after a failed read, and returns an error that includes git's message.
+func (o *objects) explainFailure(err error) error {
 	_ = o.ask.Close()
 	waited := o.command.Wait() // now its standard error is complete
 	if says := strings.TrimSpace(o.says.String()); says != "" {

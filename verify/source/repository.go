@@ -32,7 +32,7 @@ func OpenRepository(ctx context.Context, dir, commit string) (r *Repository, err
 		r.stop()
 		return nil, err
 	}
-	if r.Commit, err = r.objects.small(commit, typeCommit, maxCommitBytes); err == nil {
+	if r.Commit, err = r.objects.readAll(commit, typeCommit, maxCommitBytes); err == nil {
 		r.Tree, err = treeOf(r.Commit, r.objects.idBytes)
 	}
 	if err != nil {
@@ -50,7 +50,7 @@ func (r *Repository) Close() {
 
 // Directory returns the content of a tree's object, and its entries.
 func (r *Repository) Directory(id string) (raw []byte, list []Entry, err error) {
-	if raw, err = r.objects.small(id, typeTree, maxTreeBytes); err != nil {
+	if raw, err = r.objects.readAll(id, typeTree, maxTreeBytes); err != nil {
 		return nil, nil, err
 	}
 	entries, err := parseTree(raw, r.objects.idBytes)

@@ -38,7 +38,7 @@ func Tree(ctx context.Context, dir, commit string) (*Root, error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return nil, fmt.Errorf("%w: %s is not a directory; give a local clone (a checkout, its .git, or a bare repository) that has commit %s", ErrRepository, dir, commit)
 	}
-	top, err := (&maker{ctx: ctx, dir: dir, done: make(map[string]made)}).commit(commit, 0)
+	top, err := (&maker{ctx: ctx, dir: dir, done: make(map[string]subtree)}).commit(commit, 0)
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return nil, fmt.Errorf("reading commit %s of %s: %w", commit, dir, err)
 	}
@@ -60,8 +60,8 @@ func Check(ctx context.Context, dir, commit string, sum [32]byte, sizeBytes int6
 	return root, nil
 }
 
-// CheckBeside is Check for a build with dependencies: the input root must have the commit's tree as
-// attest.SourceDir, and a directory with this digest as attest.DependenciesDir.
+// CheckBeside is like Check, but for a build with dependencies. The input root must consist of the commit's tree as
+// attest.SourceDir, and the directory with the digest `dependencies` as attest.DependenciesDir.
 func CheckBeside(ctx context.Context, dir, commit string, sum [32]byte, sizeBytes int64, dependencies attest.Digest) (*Root, error) {
 	root, err := Tree(ctx, dir, commit)
 	if err != nil {
@@ -77,76 +77,76 @@ func CheckBeside(ctx context.Context, dir, commit string, sum [32]byte, sizeByte
 	return root, nil
 }
 
-// made is the result for one subtree: its digest, and its numbers of files and bytes.
-type made struct {
+// subtree is the computed result for one Git tree: its digest, and its numbers of files and bytes.
+type subtree struct {
 	digest  digest
 	counted Root
 }
 
-// maker computes each distinct subtree and file only once.
+// maker converts Git trees to REAPI directories. It processes each distinct subtree and file only once.
 type maker struct {
 	ctx     context.Context
 	dir     string // of the repository
 	objects *objects
-	done    map[string]made // by type and id, because a forged tree could use one id as both
+	done    map[string]subtree // by type and id, because a forged tree could use one id as both
 }
 
 // commit returns the tree of a commit that lies depth levels below the root.
-func (m *maker) commit(id string, depth int) (_ made, err error) {
+func (m *maker) commit(id string, depth int) (_ subtree, err error) {
 	if m.objects, err = openObjects(m.ctx, m.dir, len(id)/2); err != nil {
-		return made{}, err
+		return subtree{}, err
 	}
 	defer m.objects.Close() // every answer was checked, so git's exit status does not matter
-	raw, err := m.objects.small(id, typeCommit, maxCommitBytes)
+	raw, err := m.objects.readAll(id, typeCommit, maxCommitBytes)
 	if err != nil {
-		return made{}, err
+		return subtree{}, err
 	}
 	tree, err := treeOf(raw, m.objects.idBytes)
 	if err != nil {
-		return made{}, err
+		return subtree{}, err
 	}
 	return m.tree(tree, "", depth)
 }
 
 // submodule returns the tree of a submodule's commit, from the repository that is checked out at path.
-func (m *maker) submodule(id, path string, depth int) (made, error) {
+func (m *maker) submodule(id, path string, depth int) (subtree, error) {
 	top, err := checkout.Git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
 	dir := filepath.Join(strings.TrimSuffix(string(top), "\n"), filepath.FromSlash(path))
 	if _, absent := os.Stat(filepath.Join(dir, ".git")); err != nil || absent != nil || !filepath.IsLocal(path) {
-		return made{}, fmt.Errorf("%w: submodule %q is not checked out; run `git submodule update --init --recursive` in a checkout", ErrRepository, path)
+		return subtree{}, fmt.Errorf("%w: submodule %q is not checked out; run `git submodule update --init --recursive` in a checkout", ErrRepository, path)
 	}
 	below, err := (&maker{ctx: m.ctx, dir: dir, done: m.done}).commit(id, depth)
 	return below, at(path, err)
 }
 
-func (m *maker) tree(id, path string, depth int) (made, error) {
+func (m *maker) tree(id, path string, depth int) (subtree, error) {
 	if depth > maxDepth {
-		return made{}, fmt.Errorf("%w: %q… is nested deeper than %d levels", ErrTree, path[:min(len(path), 64)], maxDepth)
+		return subtree{}, fmt.Errorf("%w: %q… is nested deeper than %d levels", ErrTree, path[:min(len(path), 64)], maxDepth)
 	}
 	if was, ok := m.done[typeTree+id]; ok {
 		return was, nil
 	}
-	raw, err := m.objects.small(id, typeTree, maxTreeBytes)
+	raw, err := m.objects.readAll(id, typeTree, maxTreeBytes)
 	if err != nil {
-		return made{}, err
+		return subtree{}, err
 	}
 	entries, err := parseTree(raw, m.objects.idBytes)
 	if err != nil {
-		return made{}, fmt.Errorf("directory %q: %w", path, err)
+		return subtree{}, fmt.Errorf("directory %q: %w", path, err)
 	}
-	var out made
+	var out subtree
 	nodes := make([]node, 0, len(entries))
 	for _, e := range entries {
 		n, counted, err := m.node(e, path+e.name, depth)
 		if err != nil {
-			return made{}, err
+			return subtree{}, err
 		}
 		nodes = append(nodes, n)
 		out.counted.Files += counted.Files
 		out.counted.Directories += counted.Directories
 		out.counted.TotalBytes += counted.TotalBytes
 		if c := &out.counted; c.Files+c.Directories > maxEntries || c.TotalBytes > maxBytes {
-			return made{}, fmt.Errorf("%w: the tree expands to more than %d entries or %d bytes", ErrTree, maxEntries, int64(maxBytes))
+			return subtree{}, fmt.Errorf("%w: the tree expands to more than %d entries or %d bytes", ErrTree, maxEntries, int64(maxBytes))
 		}
 	}
 	out.digest = digestOf(encode(nodes))
@@ -154,7 +154,7 @@ func (m *maker) tree(id, path string, depth int) (made, error) {
 	return out, nil
 }
 
-// node returns one entry, and its numbers of files and bytes.
+// node converts one entry of a Git tree to a REAPI node. It also returns the entry's numbers of files and bytes.
 func (m *maker) node(e entry, path string, depth int) (node, Root, error) {
 	n := node{kind: e.kind, name: e.name}
 	switch e.kind {
@@ -169,7 +169,7 @@ func (m *maker) node(e entry, path string, depth int) (node, Root, error) {
 		n.kind, n.digest = kindTree, below.digest
 		return n, below.counted, err
 	case kindSymlink:
-		target, err := m.objects.small(e.id, typeBlob, maxTargetBytes)
+		target, err := m.objects.readAll(e.id, typeBlob, maxTargetBytes)
 		if err == nil {
 			err = checkTarget(string(target))
 		}

@@ -25,7 +25,8 @@ func (l *Log) AppendAt(first uint64, entries [][]byte) error {
 	return l.AppendWithFiles(first, entries, nil)
 }
 
-// AppendWithFiles is PutFiles and then AppendAt. With a journal, the two share one sync.
+// AppendWithFiles writes the files like PutFiles, and then appends the entries like AppendAt. With a journal, both need
+// only one sync together.
 func (l *Log) AppendWithFiles(first uint64, entries [][]byte, files []File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -47,7 +48,7 @@ func (l *Log) AppendWithFiles(first uint64, entries [][]byte, files []File) erro
 	return nil
 }
 
-// compare returns an error if the sealed entries from first on differ from these.
+// compare returns an error if the given entries differ from the log's sealed entries, starting at index first.
 func (l *Log) compare(first uint64, entries [][]byte) error {
 	var sealed [][]byte
 	for i, entry := range entries {
@@ -83,7 +84,7 @@ func (l *Log) append(entries [][]byte, beside []stored) error {
 	// file is written: a partial tile of another width has another name, and full tiles are
 	// complete. A crash during the last group leaves either the old size or the new one.
 	if err := l.dir.writeInOrder(beside, tiles, []stored{{sealedPath, []byte(sealed.text())}}); err != nil {
-		return l.breaks(err)
+		return l.markBroken(err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,9 +92,9 @@ func (l *Log) append(entries [][]byte, beside []stored) error {
 	return nil
 }
 
-// breaks stops all further writes after a failed one. After a failed fsync the kernel may treat
-// unwritten pages as written, so the files must be read again to know what is on the disk.
-func (l *Log) breaks(err error) error {
+// markBroken stops all further writes after a write has failed. After a failed fsync the kernel may treat unwritten pages
+// as written, so the files must be read again to learn what is on the disk.
+func (l *Log) markBroken(err error) error {
 	l.broken = fmt.Errorf("%w: an earlier write failed: %w", ErrReopen, err)
 	return l.broken
 }

@@ -7,16 +7,17 @@ import (
 	"slices"
 )
 
-// severalPath, with the query path=A&path=B, is where Handler sends several files. Each comes as
-// its length in lengthBytes, big-endian, and its content. Length 0 says: ask for this file alone.
+// severalPath is the endpoint at which Handler sends several files in one response, for a query such as path=A&path=B.
+// Each file is sent as its length (lengthBytes bytes, big-endian) followed by its content. A length of 0 means that the
+// file must be requested separately.
 const (
 	severalPath = "several"
 	lengthBytes = 4
 )
 
-// Batching is a Source that fetches expected files many at a time, because a request costs a
-// browser more than the check of a small file. It reads every other file alone, and all files if
-// the server sends no batches. It is not safe for concurrent use.
+// Batching is a Source that fetches many files in one request, because in a browser a request costs more than checking
+// a small file. Only the files announced with Expect are batched. Other files are read one by one, and so are all files
+// if the server does not support batches. Batching is not safe for concurrent use.
 type Batching struct {
 	// Source reads from a server. It must accept a path with a query.
 	Source Source

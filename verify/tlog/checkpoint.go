@@ -31,7 +31,7 @@ func (c Checkpoint) text() string {
 	return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.Size, base64.StdEncoding.EncodeToString(c.Root[:]))
 }
 
-// parseText reads a checkpoint's text strictly: text would write the same bytes. It returns
+// parseText parses a checkpoint's text, which must be in exactly the form that Checkpoint.text writes. It returns any
 // extension lines unchecked.
 func parseText(text string) (c Checkpoint, extensions string, err error) {
 	malformed := func(what string) (Checkpoint, string, error) {
@@ -55,8 +55,9 @@ func parseText(text string) (c Checkpoint, extensions string, err error) {
 	return Checkpoint{Origin: lines[0], Size: size, Root: root}, lines[3], nil
 }
 
-// parseMemory reads a checkpoint that this package saved for itself.
-func parseMemory(content []byte, origin string) (Checkpoint, error) {
+// parseSaved parses a checkpoint that this package saved for its own use. The checkpoint must have the given origin
+// and no extension lines.
+func parseSaved(content []byte, origin string) (Checkpoint, error) {
 	c, rest, err := parseText(string(content))
 	if err == nil && (rest != "" || c.Origin != origin) {
 		err = fmt.Errorf("checkpoint: %w: want a checkpoint for %s with no extra lines", ErrMalformed, origin)
@@ -121,10 +122,12 @@ func SignCheckpoint(c Checkpoint, sign func(msg []byte) ([]byte, error), pkix []
 	return append([]byte(c.text()+"\n"), line...), nil
 }
 
-// Cosign returns one signature line ("— name base64\n") for a note: with an Ed25519 key a
-// cosignature/v1 with the given time (https://c2sp.org/tlog-cosignature), with an ECDSA P-256 key
-// a plain note signature, which has no time. It checks the note's form and its own signature, but
-// not the signatures on the note: check them before, with Trust.Open or a Witness.
+// Cosign returns one signature line ("— name base64\n") for a note. With an Ed25519 key, the line is a cosignature/v1
+// with the given time (https://c2sp.org/tlog-cosignature). With an ECDSA P-256 key, it is a plain note signature, which
+// has no time.
+//
+// Cosign checks the note's format and its own signature, but not the signatures that are already on the note. Check
+// those first, with Trust.Open or a Witness.
 func Cosign(signed []byte, name string, unixSeconds int64, sign func([]byte) ([]byte, error), pkix []byte) (line []byte, err error) {
 	n, err := readNote(signed)
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	"gavel/internal/proof/history"
 )
 
-// Dir is a log's directory in its public layout, wherever the bytes are: in a file of that path, in a
-// bundle of the history, or in a wider partial tile. It is a Source and an http.Handler, and is safe for
-// concurrent use. It has a cache, so keep it for many reads.
+// Dir reads the files of a log's directory by their public paths. A file's bytes may be stored at that path, packed in
+// a history bundle, or contained in a wider partial tile. Dir is a Source and an http.Handler, and is safe for
+// concurrent use. It has a cache, so reuse it for many reads.
 type Dir struct {
 	path    string
 	bundles *history.Dir
 }
 
-// NewDir returns the log in a directory. With nil for its bundles, it reads those that have not moved to
-// a bucket.
+// NewDir returns a Dir for the log in the directory at path. If bundles is nil, the Dir can read only the history
+// bundles that have not been moved to a bucket.
 func NewDir(path string, bundles *history.Dir) *Dir {
 	if bundles == nil {
 		bundles = history.Open(path, nil)
@@ -50,7 +50,8 @@ func (d *Dir) Read(ctx context.Context, path string, limit int64) ([]byte, error
 	return content, nil
 }
 
-// open looks for the file first, because it is removed only after its bytes are elsewhere.
+// open opens a file of the log, and returns its size. It tries the plain file before the bundles and wider tiles,
+// because a plain file is removed only after its bytes are stored elsewhere.
 func (d *Dir) open(ctx context.Context, path string) (io.ReadSeekCloser, int64, error) {
 	f, size, absent := openInside(d.path, path)
 	if absent == nil {
@@ -61,7 +62,7 @@ func (d *Dir) open(ctx context.Context, path string) (io.ReadSeekCloser, int64, 
 	}
 	content, err := d.bundles.Read(ctx, path)
 	if t, other := parseTilePath(path); other == nil {
-		content, err = d.thinned(t)
+		content, err = d.restoreThinned(t)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, absent
@@ -76,8 +77,9 @@ type inMemory struct{ *bytes.Reader }
 
 func (inMemory) Close() error { return nil }
 
-// thinned returns a partial tile that Log.Thin has removed, from that of the published checkpoint.
-func (d *Dir) thinned(t tile) ([]byte, error) {
+// restoreThinned reconstructs a partial tile that Log.Thin has removed, by cutting it from the wider tile of the published
+// checkpoint.
+func (d *Dir) restoreThinned(t tile) ([]byte, error) {
 	read := func(path string, limit int64) ([]byte, error) {
 		f, size, err := openInside(d.path, path)
 		if err != nil {

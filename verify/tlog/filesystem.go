@@ -12,10 +12,9 @@ import (
 	"gavel/internal/base/durable"
 )
 
-// filesystem has the disk operations of Log and Witness, so that tests can make each one fail.
+// filesystem abstracts the disk operations of Log and Witness, so that tests can make each operation fail.
 type filesystem interface {
-	// Store writes new files and returns when their content is on the disk. Their names may not be
-	// there yet.
+	// Store writes new files, and returns once their content is durable. Their directory entries may not be durable yet.
 	Store(files []stored) error
 	Rename(from, to string) error
 	Remove(path string) error
@@ -87,14 +86,14 @@ func atOnce(n int, do func(i int) error) error {
 type directory struct {
 	fs   filesystem
 	root string
-	// durable has the directories below root whose names are known to be on the disk. A directory
-	// that merely exists may be left from a crash, before its name was synced.
+	// durable is the set of directories below root whose own directory entries are known to be synced. That a directory
+	// exists is not enough, because it may have been created before a crash and never synced.
 	durable map[string]bool
 	journal *journal // nil unless Log.UseJournal was called
 }
 
-// incoming is the directory for files that are still being written. Opening the log removes what a
-// crash left there, and the next write overwrites what a failed one left.
+// incoming is the directory for files that are still being written. Opening the log removes files that a crash left
+// there. Files that a failed write left there are overwritten by the next write.
 const incoming = "incoming"
 
 func openDirectory(root string, files filesystem) (*directory, error) {
@@ -128,7 +127,8 @@ func (d *directory) write(files []stored) error {
 	return d.writeSynced(files)
 }
 
-// writeInOrder is write for groups of files. A crash leaves no file of a group without all files of the earlier groups.
+// writeInOrder durably writes several groups of files, in order. If a file of a group exists after a crash, so do all
+// files of the earlier groups.
 func (d *directory) writeInOrder(groups ...[]stored) error {
 	if d.journal != nil {
 		return d.write(slices.Concat(groups...))
@@ -141,7 +141,7 @@ func (d *directory) writeInOrder(groups ...[]stored) error {
 	return nil
 }
 
-// writeSynced is write with a sync for each file and each directory.
+// writeSynced writes files durably without the journal, by syncing each file and each directory.
 func (d *directory) writeSynced(files []stored) error {
 	var sync []string
 	temporary := make([]stored, len(files))
@@ -175,7 +175,7 @@ func (d *directory) writeSynced(files []stored) error {
 	return nil
 }
 
-// noteDurable records that the directories above a file outlast a crash.
+// noteDurable records that a file's parent directories have been synced, and so will survive a crash.
 func (d *directory) noteDurable(file string) {
 	for dir := filepath.Dir(file); dir != "."; dir = filepath.Dir(dir) {
 		d.durable[dir] = true

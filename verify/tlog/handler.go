@@ -53,7 +53,7 @@ func (d *Dir) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveSeveral sends small published files in one answer, as Batching reads them.
+// serveSeveral sends several small published files in one response, in the format that Batching reads.
 func serveSeveral(w http.ResponseWriter, paths []string, read func(string, int64) ([]byte, error)) {
 	if len(paths) == 0 || len(paths) > maxSeveral {
 		http.Error(w, fmt.Sprintf("name 1 to %d files, each as path=NAME", maxSeveral), http.StatusBadRequest)
@@ -80,7 +80,7 @@ func ReadPublished(read func(path string, limit int64) ([]byte, error), path str
 	return read(path, MaxFileBytes)
 }
 
-// describe returns content type and caching of a path, or an error if it may not be served.
+// describe returns the content type and the caching policy for a path, or an error if the path may not be served.
 func describe(read func(string, int64) ([]byte, error), path string) (content, caching string, err error) {
 	if err := checkPath(path); err != nil {
 		return "", "", err

@@ -18,8 +18,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// JournalPath returns the path of the journal of the log in dir. The journal lies beside the directory, so readers and
-// copies of the log never see it. Whoever moves a log that was not flushed must move its journal too.
+// JournalPath returns the path of the write-ahead journal of the log in dir. The journal is stored next to the
+// directory, so readers and copies of the log never see it. If you move a log that was not flushed, move its journal
+// too.
 func JournalPath(dir string) string { return filepath.Clean(dir) + ".journal" }
 
 // JournalIsAhead reports whether the journal of the log in dir has a later checkpoint than the directory. That is so after a power
@@ -45,9 +46,9 @@ func JournalIsAhead(dir string) (bool, error) {
 	return err != nil || placed.Size < journaled.Size, nil
 }
 
-// UseJournal makes each later write cost one sync, however many files it has. The write first appends its files to the
-// journal, and then puts them in place without a sync. It is as durable as before, because OpenLog writes the files
-// of a journal again. Call Flush before the process ends.
+// UseJournal turns on a write-ahead journal, so that each later write costs one sync, however many files it has. A
+// write first appends its files to the journal, and then puts them in place without a sync. Writes stay durable,
+// because OpenLog replays the journal. Call Flush before the process ends.
 func (l *Log) UseJournal() {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -56,8 +57,8 @@ func (l *Log) UseJournal() {
 	}
 }
 
-// Flush syncs the files that only the journal has on the disk, and removes the journal. Files that were removed
-// meanwhile cost nothing, so a good time for it is after packing.
+// Flush syncs the files that so far are durable only in the journal, and then removes the journal. Files that were
+// removed in the meantime need no sync, so it is cheapest to call Flush after packing.
 func (l *Log) Flush() error {
 	l.writing.Lock()
 	j := l.dir.journal
@@ -83,7 +84,7 @@ func (l *Log) Flush() error {
 	return nil
 }
 
-// journal is what a directory knows about its journal. Log.writing guards it.
+// journal is the in-memory state of a directory's write-ahead journal. Log.writing guards it.
 type journal struct {
 	bytes    int               // of the file; 0 if there is none
 	bundle   []byte            // the last entry bundle in the file
@@ -94,27 +95,29 @@ type journal struct {
 	failed bool
 }
 
-// A record is one write: the length of its body and the body's CRC-32C, in 4 bytes each, and the body.
+// A journal record represents one write. It consists of the body's length (4 bytes), the body's CRC-32C (4 bytes), and
+// the body.
 const headerBytes = 8
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// record is the body of a record.
-type record []recorded
+// record is the body of one journal record.
+type record []recordedFile
 
-// recorded is one file. An entry bundle mostly extends the one before it in the journal, and then has only the rest.
-type recorded struct {
+// recordedFile is one file in a journal record. An entry bundle usually extends the previous bundle in the journal. In that
+// case extends is true, and content has only the added bytes.
+type recordedFile struct {
 	path    string
 	extends bool
 	content []byte
 }
 
-// recordedBytes is what a file takes in a record beside its path and content.
+// recordedBytes is the overhead of one file in a journal record, in addition to its path and content.
 const recordedBytes = 9
 
 // Code is the canonical encoding.
 func (r *record) Code(c *wire.Coder) {
-	wire.List(c, (*[]recorded)(r), math.MaxInt32, func(c *wire.Coder, f *recorded) {
+	wire.List(c, (*[]recordedFile)(r), math.MaxInt32, func(c *wire.Coder, f *recordedFile) {
 		c.String(&f.path, maxPathBytes)
 		c.Bool(&f.extends)
 		c.Blob(&f.content, MaxFileBytes)
@@ -127,7 +130,7 @@ func isBundle(path string) bool { return strings.HasPrefix(path, "tile/entries/"
 func (j *journal) encode(files []stored) ([]byte, error) {
 	r, size := make(record, len(files)), 4 // the count
 	for i, f := range files {
-		r[i] = recorded{path: f.path, content: f.content}
+		r[i] = recordedFile{path: f.path, content: f.content}
 		if isBundle(f.path) {
 			r[i].content, r[i].extends = bytes.CutPrefix(f.content, j.bundle)
 			j.bundle = f.content
@@ -138,18 +141,20 @@ func (j *journal) encode(files []stored) ([]byte, error) {
 	if len(raw) > math.MaxInt32 {
 		return nil, fmt.Errorf("one write has %d bytes, but the journal's limit is 2 GiB; split the write", len(raw))
 	}
-	return framed(raw), nil
+	return fillHeader(raw), nil
 }
 
-// framed fills in the header, for which raw has room before the body.
-func framed(raw []byte) []byte {
+// fillHeader writes the length and the checksum of a journal record into the first headerBytes of raw, and returns raw. The
+// record's body follows the header in raw.
+func fillHeader(raw []byte) []byte {
 	body := raw[headerBytes:]
 	binary.BigEndian.PutUint32(raw, uint32(len(body)))
 	binary.BigEndian.PutUint32(raw[4:], crc32.Checksum(body, castagnoli))
 	return raw
 }
 
-// cutRecord splits off the first record. rest is empty if the header gives no possible length.
+// cutRecord splits the first record off a journal's content. rest is empty if the record's header has an impossible
+// length.
 func cutRecord(raw []byte) (body, rest []byte, whole bool) {
 	if len(raw) < headerBytes {
 		return nil, nil, false
@@ -162,8 +167,8 @@ func cutRecord(raw []byte) (body, rest []byte, whole bool) {
 	return body, raw[end:], crc32.Checksum(body, castagnoli) == binary.BigEndian.Uint32(raw[4:])
 }
 
-// readJournal returns the last content of each file. Only the last record can be torn, because each is synced before
-// the next is written.
+// readJournal returns the latest content of each file in a journal. Only the last record can be incomplete, because
+// each record is synced before the next is written.
 func readJournal(raw []byte) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	var bundle []byte
@@ -228,7 +233,7 @@ func (d *directory) writeAhead(files []stored) error {
 	return nil
 }
 
-// addRecord returns when the journal has the files on the disk.
+// addRecord appends the files to the journal as one record, and returns once that record is durable.
 func (d *directory) addRecord(files []stored) error {
 	j, name := d.journal, JournalPath(d.root)
 	raw, err := j.encode(files)
@@ -253,7 +258,8 @@ func (d *directory) addRecord(files []stored) error {
 	return err
 }
 
-// flush makes the journal needless, and removes it.
+// flush syncs all files that the journal covers, and then removes the journal. After a failed write, it replays the
+// journal instead.
 func (d *directory) flush() (err error) {
 	j := d.journal
 	switch {
@@ -272,7 +278,7 @@ func (d *directory) flush() (err error) {
 	return err
 }
 
-// syncFiles syncs files and all directories above them. Of a file that was removed, the removal is synced.
+// syncFiles syncs the files and all their parent directories. If a file was removed, its removal is synced.
 func (d *directory) syncFiles(files map[string]uint64) error {
 	all := map[string]bool{}
 	for name := range files {
@@ -289,7 +295,8 @@ func (d *directory) syncFiles(files map[string]uint64) error {
 	})
 }
 
-// removeJournal syncs the removal too, because a journal that came back would undo later writes.
+// removeJournal removes the journal, and syncs the removal. A journal that reappeared after a crash would undo later
+// writes.
 func (d *directory) removeJournal() error {
 	name := JournalPath(d.root)
 	if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -315,8 +322,8 @@ func (d *directory) replay() error {
 	published, _ := ReadUnverified(files[CheckpointPath]) // of size 0 if the journal has none
 	var kept []stored
 	gone := map[string]uint64{}
-	for _, name := range slices.SortedFunc(maps.Keys(files), namedFirst) {
-		if t, err := parseTilePath(name); err == nil && d.thinned(t, published.Size) {
+	for _, name := range slices.SortedFunc(maps.Keys(files), subdirectoriesFirst) {
+		if t, err := parseTilePath(name); err == nil && d.wasThinned(t, published.Size) {
 			gone[name] = 0
 			continue
 		}
@@ -334,8 +341,9 @@ func (d *directory) replay() error {
 	return d.removeJournal()
 }
 
-// namedFirst orders the files in subdirectories before sealed and the checkpoint, which tell readers about them.
-func namedFirst(a, b string) int {
+// subdirectoriesFirst is a comparison that sorts the files in subdirectories before top-level files such as "sealed" and the
+// checkpoint. These top-level files must be written last, because they announce the other files to readers.
+func subdirectoriesFirst(a, b string) int {
 	switch below := strings.Contains(a, "/"); {
 	case below == strings.Contains(b, "/"):
 		return strings.Compare(a, b)
@@ -345,8 +353,9 @@ func namedFirst(a, b string) int {
 	return 1
 }
 
-// thinned reports whether a partial tile is absent, and may be so because the published log has a wider one.
-func (d *directory) thinned(t tile, published uint64) bool {
+// wasThinned reports whether a partial tile is missing for a good reason: the published log has a wider version of the
+// tile.
+func (d *directory) wasThinned(t tile, published uint64) bool {
 	_, err := os.Lstat(d.at(t.path()))
 	return err != nil && t.width < widthAt(t.level, t.n, published)
 }

@@ -128,9 +128,9 @@ func FuzzReadJournal(f *testing.F) {
 	first := must(j.encode([]stored{{"tile/entries/000.p/1", []byte("a")}, {sealedPath, []byte("1")}}))
 	f.Add(first, must(j.encode([]stored{{"tile/entries/000.p/2", []byte("ab")}}))[headerBytes:])
 	f.Fuzz(func(t *testing.T, raw, body []byte) {
-		files, _ := readJournal(slices.Concat(raw, framed(append(make([]byte, headerBytes), body...))))
+		files, _ := readJournal(slices.Concat(raw, fillHeader(append(make([]byte, headerBytes), body...))))
 		for path, content := range files {
-			if checkPath(path) != nil || !isBundle(path) && !bytes.Contains(slices.Concat(raw, framed(append(make([]byte, headerBytes), body...))), content) {
+			if checkPath(path) != nil || !isBundle(path) && !bytes.Contains(slices.Concat(raw, fillHeader(append(make([]byte, headerBytes), body...))), content) {
 				t.Errorf("the journal gives %q the content %q", path, content)
 			}
 		}

@@ -17,14 +17,14 @@ var ErrMalformed = errors.New("malformed")
 // CheckpointPath is the path of the newest published checkpoint.
 const CheckpointPath = "checkpoint"
 
-// beside are the names that a log's directory may have besides checkpoint and tile. Those with a
-// slash are directories of files.
-var beside = []string{"genesis", "trusted_root.json", "status.json", "transcript/", "epoch/", "manifest/", "vsa/"}
+// companionNames lists the names that a log's directory may contain in addition to the checkpoint and the tiles. A name that
+// ends in a slash is a directory.
+var companionNames = []string{"genesis", "trusted_root.json", "status.json", "transcript/", "epoch/", "manifest/", "vsa/"}
 
-// replaceable are the files whose content may change.
+// replaceable lists the files in a log's directory whose content may change.
 var replaceable = []string{"trusted_root.json", "status.json"}
 
-// entriesLevel is used as the level of entry bundles.
+// entriesLevel is the pseudo-level that marks a tile as an entry bundle.
 const entriesLevel = -1
 
 // tile identifies one tile or, with entriesLevel, one entry bundle.
@@ -97,7 +97,7 @@ func parseTilePath(p string) (tile, error) {
 	return t, nil
 }
 
-// unit returns how many entries one hash of the tile covers, as a power of two.
+// unit returns the base-2 logarithm of the number of entries that one hash of the tile covers.
 func (t tile) unit() uint {
 	if t.level == entriesLevel {
 		return 0
@@ -105,7 +105,7 @@ func (t tile) unit() uint {
 	return uint(t.level) * tileHeight
 }
 
-// within reports whether a tree of size entries has this tile, or had it while it was smaller.
+// within reports whether this tile is part of a tree with `size` entries, or was part of that tree when it was smaller.
 func (t tile) within(size uint64) bool {
 	if t.unit() >= 64 {
 		return false
@@ -132,8 +132,8 @@ func levels(size uint64) int {
 	return n
 }
 
-// checkPath returns an error unless p is a clean relative path as they are allowed in a log path's directory:
-// nothing in it may lead out of the directory or hide a file.
+// checkPath returns an error unless p is a clean relative path that is allowed in a log's directory. The path may not
+// lead out of the directory or name a hidden file.
 func checkPath(p string) error {
 	if len(p) > maxPathBytes || !fs.ValidPath(p) || p == "." {
 		return fmt.Errorf("path %q: %w: want a clean relative path of at most %d bytes", p, ErrMalformed, maxPathBytes)
@@ -151,16 +151,16 @@ func checkPath(p string) error {
 	return nil
 }
 
-// isBeside reports whether p is the path of a file beside the log.
+// isBeside reports whether p is the path of a file that accompanies the log, such as the genesis or a transcript.
 func isBeside(p string) bool {
 	if checkPath(p) != nil {
 		return false
 	}
 	dir, name := path.Split(p)
 	if dir == "" {
-		return slices.Contains(beside, name)
+		return slices.Contains(companionNames, name)
 	}
-	return slices.Contains(beside, dir)
+	return slices.Contains(companionNames, dir)
 }
 
 // appendEntry adds an entry to an entry bundle: its length in two bytes, big-endian, then its
@@ -169,8 +169,8 @@ func appendEntry(bundle, entry []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(bundle, uint16(len(entry))), entry...)
 }
 
-// splitBundle returns the entries of a bundle, which must be exactly width. They share memory with
-// content.
+// splitBundle returns the entries of an entry bundle, which must contain exactly `width` entries. The entries share
+// memory with content.
 func splitBundle(content []byte, width int) ([][]byte, error) {
 	entries := make([][]byte, 0, width)
 	for range width {

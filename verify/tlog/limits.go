@@ -5,8 +5,8 @@ import "time"
 const (
 	// MaxEntryBytes is the largest 16-bit length in an entry bundle (tlog-tiles, "Log entries").
 	MaxEntryBytes = 1<<16 - 1
-	// MaxBatchEntries limits one Append: what it holds in memory, and how many files a crash can
-	// leave beyond the sealed size (256 bundles).
+	// MaxBatchEntries limits the number of entries in one Append. This bounds the call's memory, and the number of files
+	// that a crash can leave beyond the sealed size (256 bundles).
 	MaxBatchEntries = 1 << 16
 	// MaxBatchBytes limits the bytes of one Append, which are in memory three times: as entries,
 	// as bundles and in the page cache.
@@ -15,7 +15,7 @@ const (
 	// post-quantum signature has up to 5 kB, and a third more in base64 (signed-note); those of a
 	// farm's own cosigners have about 200 bytes.
 	MaxNoteBytes = 128 << 10
-	// maxSignatures is how many lines golang.org/x/mod/sumdb/note reads.
+	// maxSignatures is the number of signature lines that golang.org/x/mod/sumdb/note accepts on a note.
 	maxSignatures = 100
 	// maxOriginBytes limits an origin and a key's name: a host name of at most 253 bytes and a
 	// coordinator's name.
@@ -23,8 +23,8 @@ const (
 	// MaxFileBytes limits a file beside the log (PutFile). Transcripts and manifests have a few
 	// MiB. An epoch has 4 MiB and one last Raft entry, which may be large.
 	MaxFileBytes = 128 << 20
-	// maxJournalBytes is the size at which a write flushes the journal. A start after a crash reads all of it, and syncs
-	// each of its files.
+	// maxJournalBytes is the journal size at which a write flushes the journal. It bounds the recovery after a crash, which
+	// reads the whole journal and syncs each of its files.
 	maxJournalBytes = 32 << 20
 	// maxPathBytes limits a path in a log's directory. The longest is a transcript's, with less
 	// than 100 bytes.
@@ -44,11 +44,12 @@ const (
 	httpTries = 3
 	httpPause = 500 * time.Millisecond
 
-	// maxSeveral is how many files one request may name: its URL stays below the 8 KiB that proxies
-	// take. maxSmallBytes limits each of them; a build's files have a few KiB.
+	// maxSeveral limits the number of files in one batch request, so that the URL stays below the 8 KiB that proxies
+	// accept. maxSmallBytes limits the size of each such file. A build's files take a few KiB.
 	maxSeveral    = 64
 	maxSmallBytes = 128 << 10
 
-	// maxProofHashes is the limit of add-checkpoint, and more than a tree of maxSize needs.
+	// maxProofHashes is the maximum length of a consistency proof in the witness protocol's add-checkpoint call. It is more
+	// than a tree of maxSize needs.
 	maxProofHashes = 63
 )

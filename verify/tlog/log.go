@@ -12,12 +12,12 @@ import (
 	"sync"
 )
 
-// ErrReopen says that a write failed during Append or Publish, so it is unknown what is on the
-// disk. Call Reopen, which finds out, and repeat the batch with AppendAt.
+// ErrReopen means that a write failed during Append or Publish, so the state of the files on the disk is unknown. Call
+// Reopen to read that state, and then repeat the batch with AppendAt.
 var ErrReopen = errors.New("log must be opened again")
 
-// ErrDamaged says that a log's directory does not have the sealed content: restore it from a copy,
-// or derive it again.
+// ErrDamaged means that a log's directory does not contain the entries that were sealed (durably appended). Restore the
+// directory from a copy, or derive it again.
 var ErrDamaged = errors.New("log directory is damaged")
 
 // sealedPath is the file with the size and root of the sealed entries. It is written last: a batch
@@ -27,8 +27,8 @@ const (
 	sealedOrigin = "gavel-log-sealed/v1"
 )
 
-// Log appends to a directory in the served layout. Only one process may open a directory at a
-// time; within it, a Log is safe for concurrent use.
+// Log appends entries to a transparency log, whose directory has the layout in which it is served. Only one process may
+// open a directory at a time. Within that process, a Log is safe for concurrent use.
 type Log struct {
 	writing sync.Mutex // held during a write, until it is on the disk
 	dir     *directory // guarded by writing, but for its paths
@@ -42,9 +42,8 @@ type Log struct {
 	root      [32]byte   // of edge; likewise
 }
 
-// edge has the incomplete tiles of a tree: the hashes of the last tile of every level, and the
-// last entry bundle. Copies share memory, so hashes and bundle are copied before anything is
-// appended.
+// edge is the right edge of a Merkle tree: the hashes in the last, incomplete tile of every level, and the last entry
+// bundle. Copies of an edge share memory, so the hashes and the bundle must be cloned before anything is appended.
 type edge struct {
 	size   uint64
 	hashes [][][32]byte // by level; fewer than tileWidth each
@@ -114,7 +113,7 @@ func (l *Log) readSealed() (Checkpoint, error) {
 	if err != nil {
 		return Checkpoint{}, err
 	}
-	c, err := parseMemory(content, sealedOrigin)
+	c, err := parseSaved(content, sealedOrigin)
 	if err != nil {
 		return Checkpoint{}, fmt.Errorf("%w: cannot read the sealed size and root from %q: %w", ErrDamaged, sealedPath, err)
 	}
@@ -275,7 +274,7 @@ func (l *Log) sealed() (e edge, root [32]byte) {
 	return l.edge, l.root
 }
 
-// Size returns the number of sealed entries.
+// Size returns the number of sealed entries, which are the entries that have been durably appended.
 func (l *Log) Size() uint64 {
 	size, _ := l.Sealed()
 	return size
@@ -293,7 +292,7 @@ func (l *Log) Sealed() (size uint64, root [32]byte) {
 	return e.size, root
 }
 
-// Published returns the checkpoint that readers see; it is zero before the first.
+// Published returns the checkpoint that readers see. It is zero if no checkpoint has been published yet.
 func (l *Log) Published() Checkpoint {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -46,8 +46,8 @@ func foldRoot(subtrees [][32]byte) [32]byte {
 	return root
 }
 
-// nodes returns the hash of a perfect subtree. index counts the subtrees of a level from the left;
-// level 0 has the leaves.
+// nodes is a function that returns the hash of a perfect subtree. Level 0 is the level of the leaves, and index counts
+// the subtrees of a level from the left.
 type nodes func(level uint, index uint64) ([32]byte, error)
 
 // rootAt returns the root of the first size leaves.
@@ -146,8 +146,8 @@ func toArrays(hashes [][]byte) [][32]byte {
 	return out
 }
 
-// perfectParts returns the roots of the perfect subtrees that a tile's incomplete hashes form,
-// largest first.
+// perfectParts splits the hashes of an incomplete tile into perfect subtrees, and returns their roots, the largest
+// subtree first.
 func perfectParts(hashes [][32]byte) [][32]byte {
 	var parts [][32]byte
 	for len(hashes) > 0 {

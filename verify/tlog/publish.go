@@ -9,13 +9,12 @@ import (
 	"slices"
 )
 
-// ErrExists says that a file beside the log exists with another content.
+// ErrExists means that a file which accompanies the log already exists with different content.
 var ErrExists = errors.New("file exists with different content")
 
-// Publish replaces the checkpoint that readers see. It refuses a note of another log, one smaller
-// than the published one, one larger than the sealed log, and one with another root. The caller
-// must check before that enough signers have signed it (Trust.Open). The same checkpoint can be
-// published again with more signatures.
+// Publish replaces the checkpoint that readers see. It rejects a checkpoint that belongs to another log, is smaller
+// than the published one, is larger than the sealed log, or has the wrong root. The caller must first check that enough
+// signers have signed it (Trust.Open). The same checkpoint can be published again with more signatures.
 func (l *Log) Publish(signed []byte) error {
 	c, err := ReadUnverified(signed)
 	if err != nil {
@@ -41,7 +40,7 @@ func (l *Log) Publish(signed []byte) error {
 		return fmt.Errorf("publishing checkpoint of size %d: its root is %x, but the log's is %x", c.Size, c.Root, root)
 	}
 	if err := l.dir.write([]stored{{CheckpointPath, signed}}); err != nil {
-		return fmt.Errorf("publishing checkpoint of size %d: %w", c.Size, l.breaks(err))
+		return fmt.Errorf("publishing checkpoint of size %d: %w", c.Size, l.markBroken(err))
 	}
 	before := l.published.Size
 	l.mu.Lock()
@@ -69,8 +68,8 @@ func (l *Log) prune(before, size uint64) {
 	}
 }
 
-// Thin removes the partial tiles that are narrower than those of a published size. Dir still serves them,
-// as the first part of a wider one.
+// Thin removes the partial tiles that are narrower than the partial tiles of the published log at the given size. Dir
+// can still serve a removed tile, because it is a prefix of the wider tile.
 func (l *Log) Thin(size uint64) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -93,14 +92,15 @@ type File struct {
 	Content []byte
 }
 
-// PutFile writes one file beside the log (see PutFiles).
+// PutFile writes one file that accompanies the log. See PutFiles.
 func (l *Log) PutFile(p string, content []byte) error { return l.PutFiles([]File{{p, content}}) }
 
-// PutFiles writes files beside the log: genesis, trusted_root.json, status.json, and files in
-// transcript/, epoch/, manifest/ and vsa/. When it returns, all are on the disk. A crash before
-// leaves each file complete or missing. Writing many together costs little more than one. A file
-// that exists with another content is refused with ErrExists, except the two JSON files, which may
-// change. Files in bundles are not compared.
+// PutFiles writes files that accompany the log: genesis, trusted_root.json, status.json, and files in transcript/,
+// epoch/, manifest/ and vsa/. All files are durable when it returns. After an earlier crash, each file is either
+// complete or missing. Writing many files together costs little more than writing one.
+//
+// If a file exists with different content, PutFiles returns ErrExists, except for the two JSON files, which may change.
+// Files that are packed in bundles are not compared.
 func (l *Log) PutFiles(files []File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -114,8 +114,8 @@ func (l *Log) PutFiles(files []File) error {
 	return nil
 }
 
-// toWrite checks files beside the log, and returns each of them once. It includes a file that exists, because that
-// may be from a failed call, which did not sync its name.
+// toWrite validates files that accompany the log, and returns them without duplicates. It includes files that already
+// exist, because a failed earlier call may have written them without syncing their directory entry.
 func (l *Log) toWrite(files []File) (all []stored, _ error) {
 	seen := map[string][]byte{}
 	for _, f := range files {
@@ -136,7 +136,7 @@ func (l *Log) toWrite(files []File) (all []stored, _ error) {
 // checkFile returns an error if the file may not be written.
 func (l *Log) checkFile(f File) error {
 	if !isBeside(f.Path) {
-		return fmt.Errorf("%w: the only paths allowed for files beside the log are %v", ErrMalformed, beside)
+		return fmt.Errorf("%w: the only paths allowed for files beside the log are %v", ErrMalformed, companionNames)
 	}
 	if len(f.Content) > MaxFileBytes {
 		return fmt.Errorf("the file has %d bytes, but the limit is %d", len(f.Content), MaxFileBytes)

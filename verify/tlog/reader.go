@@ -24,8 +24,8 @@ func (e *FileError) Unwrap() error { return e.Err }
 // ErrRoot says that hashes or entries do not lead to the checkpoint's root.
 var ErrRoot = errors.New("does not lead to the root of the checkpoint")
 
-// ErrRewritten says that a log no longer begins with what it had before, so it has two histories.
-// Keep both checkpoints as proof.
+// ErrRewritten means that a log does not extend an earlier checkpoint, so it has two histories. Keep both checkpoints
+// as proof.
 var ErrRewritten = errors.New("log was rewritten")
 
 // Leaf is one entry of a log.
@@ -34,9 +34,9 @@ type Leaf struct {
 	Entry []byte
 }
 
-// Reader reads parts of a log under a checkpoint, and reads only the files that it needs. (Walk
-// reads the whole log, and reports every wrong file.) Everything that it returns is checked up to
-// the checkpoint's root. It must not be used by several goroutines at the same time.
+// Reader reads parts of a log, and verifies everything that it returns against a checkpoint's root. It reads only the
+// files that it needs. To read a whole log and find every wrong file, use Walk. A Reader is not safe for concurrent
+// use.
 type Reader struct {
 	from  Source
 	at    Checkpoint
@@ -167,7 +167,7 @@ func (r *Reader) hashes(ctx context.Context, level int, n uint64) ([][32]byte, e
 	return hashes, nil
 }
 
-// tileRoot returns the root of a full tile, as the tile above it has it.
+// tileRoot returns the root hash of a full tile, as recorded in the tile above it.
 func (r *Reader) tileRoot(ctx context.Context, level int, n uint64) ([32]byte, error) {
 	above, err := r.hashes(ctx, level+1, n/tileWidth)
 	if err != nil {
@@ -297,7 +297,7 @@ type bundled struct {
 	err error
 }
 
-// bundles yields the bundles with the entries from from up to to, and reads some in advance.
+// bundles yields the entry bundles that contain the entries in the range [from, to). It reads some bundles ahead.
 func (r *Reader) bundles(ctx context.Context, from, to uint64) iter.Seq2[tile, bundled] {
 	return func(yield func(tile, bundled) bool) {
 		ctx, cancel := context.WithCancel(ctx)

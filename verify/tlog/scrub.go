@@ -9,19 +9,21 @@ import (
 	"strconv"
 )
 
-// Scrub checks the tiles and bundles against the root in memory, from the top down, and writes damaged ones
-// again. It returns their paths. pace is told the size of each file, and ends the scrub by returning false.
-// fetch returns a copy of a full tile or bundle that check accepts. Below a tile that cannot be replaced
-// nothing is checked; the error names that tile.
+// Scrub verifies the tiles and entry bundles against the root in memory, from the top level down. It rewrites damaged
+// files, and returns their paths.
+//
+// pace is called with the size of each file, and stops the scrub by returning false. fetch must return a copy of a full
+// tile or bundle that passes the given check. If a tile cannot be replaced, the tiles below it are not checked, and the
+// error names that tile.
 func (l *Log) Scrub(pace func(bytes int64) bool, fetch func(path string, limit int64, check func([]byte) error) ([]byte, error)) (mended []string, err error) {
 	s := scrub{log: l, pace: pace, fetch: fetch}
 	e, _ := l.sealed()
 	for level, hashes := range e.hashes {
 		last := lastTile(level, e.size)
-		s.partial(last, joinTile(hashes))
-		s.below(last, hashes)
+		s.checkPartial(last, joinTile(hashes))
+		s.checkBelow(last, hashes)
 	}
-	s.partial(lastTile(entriesLevel, e.size), e.bundle)
+	s.checkPartial(lastTile(entriesLevel, e.size), e.bundle)
 	return s.mended, s.err
 }
 
@@ -35,21 +37,22 @@ type scrub struct {
 	stopped bool
 }
 
-// below checks the full tiles whose roots a right tile has, and all below them.
-func (s *scrub) below(above tile, roots [][32]byte) {
+// checkBelow checks the full tiles whose root hashes are in the verified tile `above`, and recursively all tiles and bundles
+// below them.
+func (s *scrub) checkBelow(above tile, roots [][32]byte) {
 	for i := 0; i < len(roots) && above.level > 0 && !s.stopped; i++ {
 		t := tile{above.level - 1, above.n*tileWidth + uint64(i), tileWidth}
 		var hashes [][32]byte
-		if s.full(t, func(content []byte) (err error) {
+		if s.checkFull(t, func(content []byte) (err error) {
 			if hashes, err = splitTile(content, tileWidth); err == nil && perfectRoot(hashes) != roots[i] {
 				err = ErrProof
 			}
 			return err
 		}) {
-			s.below(t, hashes)
+			s.checkBelow(t, hashes)
 		}
 		if t.level == 0 {
-			s.full(tile{entriesLevel, t.n, tileWidth}, func(content []byte) error { return checkFullBundle(content, roots[i]) })
+			s.checkFull(tile{entriesLevel, t.n, tileWidth}, func(content []byte) error { return checkFullBundle(content, roots[i]) })
 		}
 	}
 }
@@ -69,8 +72,9 @@ func checkFullBundle(content []byte, root [32]byte) error {
 	return nil
 }
 
-// full checks a full tile or bundle, and reports whether it is right now.
-func (s *scrub) full(t tile, check func([]byte) error) bool {
+// checkFull checks a full tile or entry bundle, and replaces it if it is damaged. It reports whether the file is correct
+// afterwards.
+func (s *scrub) checkFull(t tile, check func([]byte) error) bool {
 	content, err := s.read(t)
 	if err == nil && check(content) == nil {
 		return true
@@ -82,8 +86,9 @@ func (s *scrub) full(t tile, check func([]byte) error) bool {
 	return s.replace(t, content)
 }
 
-// partial checks the last tile of a level, whose content is in memory, and the narrower ones before it.
-func (s *scrub) partial(last tile, content []byte) {
+// checkPartial checks the last, partial tile of a level and its narrower versions against the content in memory. It rewrites
+// damaged files.
+func (s *scrub) checkPartial(last tile, content []byte) {
 	widths, _ := s.log.list(tile{last.level, last.n, tileWidth}.path() + ".p") // without them the last one is still checked
 	for width := last.width; width > 0 && !s.stopped; width-- {
 		t := tile{last.level, last.n, width}
@@ -110,7 +115,7 @@ func (s *scrub) read(t tile) ([]byte, error) {
 func (s *scrub) replace(t tile, content []byte) bool {
 	s.log.writing.Lock()
 	defer s.log.writing.Unlock()
-	if s.log.dir.thinned(t, s.log.published.Size) {
+	if s.log.dir.wasThinned(t, s.log.published.Size) {
 		return true // Publish or Thin has removed it meanwhile
 	}
 	if err := s.log.dir.write([]stored{{t.path(), content}}); err != nil {

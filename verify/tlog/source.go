@@ -27,8 +27,8 @@ func (e *NotRegularError) Error() string { return e.What }
 // Is reports a match with fs.ErrNotExist.
 func (e *NotRegularError) Is(target error) bool { return target == fs.ErrNotExist }
 
-// Lacking says briefly why Read, called with this limit, returned no content: the file is missing,
-// too large or not regular. It returns "" for any other error and for nil.
+// Lacking briefly describes an error from Source.Read: the file is missing, larger than limit, or not a regular file.
+// It returns "" for any other error and for nil.
 func Lacking(err error, limit int64) string {
 	odd := new(NotRegularError)
 	switch {
@@ -58,7 +58,7 @@ func openInside(dir, path string) (*os.File, int64, error) {
 	defer func() { _ = root.Close() }()
 	f, err := root.OpenFile(filepath.FromSlash(path), os.O_RDONLY|openflag.NonBlocking, 0) // a fifo would never open
 	if err != nil {
-		return nil, 0, whyClosed(root, path, err)
+		return nil, 0, explainOpenError(root, path, err)
 	}
 	info, err := f.Stat()
 	if err == nil {
@@ -82,9 +82,9 @@ func regular(path string, info fs.FileInfo) error {
 	return fmt.Errorf("%s is %w", path, &NotRegularError{"a pipe, a socket or a device"})
 }
 
-// whyClosed explains why a file did not open: it, or a directory on its path, is a link that
-// cannot be followed, or it is a socket. Otherwise it returns err.
-func whyClosed(root *os.Root, path string, err error) error {
+// explainOpenError returns a NotRegularError if a file failed to open because it is a socket, or because its path contains a
+// link that cannot be followed. Otherwise it returns err.
+func explainOpenError(root *os.Root, path string, err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return err
 	}
@@ -101,7 +101,7 @@ func whyClosed(root *os.Root, path string, err error) error {
 
 func readBounded(r io.Reader, limit int64) ([]byte, error) { return readSized(r, 0, limit) }
 
-// readSized needs one allocation and two reads if r has the expected size.
+// readSized reads all of r, up to a limit. If r has the expected size, it needs only one allocation and two reads.
 func readSized(r io.Reader, expected, limit int64) ([]byte, error) {
 	content := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
 	n, err := content.ReadFrom(io.LimitReader(r, limit+1))

@@ -41,7 +41,7 @@ type Trust struct {
 // Majority returns the smallest number that is more than half of n.
 func Majority(n int) int { return n/2 + 1 }
 
-// Opened is a checkpoint with all required signatures.
+// Opened is a checkpoint whose required signatures have all been verified.
 type Opened struct {
 	Checkpoint
 	Cosigners []string // names of the cosigners that signed, in Trust's order
@@ -112,12 +112,12 @@ func (t *Trust) Open(signed []byte) (*Opened, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening checkpoint of size %d: %w: %w", c.Size, ErrSignature, err)
 	}
-	return t.count(c, n)
+	return t.checkQuorum(c, n)
 }
 
-// count finds out who signed. Two keys can have the same hash of four bytes, and note.Open notices
-// that only among the keys that it was given.
-func (t *Trust) count(c Checkpoint, n *note.Note) (*Opened, error) {
+// checkQuorum determines who signed a checkpoint. It returns an error if the log's signature is missing or a quorum is not
+// met.
+func (t *Trust) checkQuorum(c Checkpoint, n *note.Note) (*Opened, error) {
 	o := &Opened{Checkpoint: c, Times: map[string]int64{}}
 	logSigned := false
 	signed := map[string]note.Signature{}
@@ -131,8 +131,8 @@ func (t *Trust) count(c Checkpoint, n *note.Note) (*Opened, error) {
 	if !logSigned {
 		return nil, fmt.Errorf("opening checkpoint of size %d: %w: the log's signature is missing", c.Size, ErrSignature)
 	}
-	o.Cosigners = o.named(t.Cosigners, signed)
-	o.Witnesses = o.named(t.Witnesses, signed)
+	o.Cosigners = o.signersIn(t.Cosigners, signed)
+	o.Witnesses = o.signersIn(t.Witnesses, signed)
 	if len(o.Cosigners) < t.Quorum || len(o.Witnesses) < t.WitnessQuorum {
 		return nil, fmt.Errorf("opening checkpoint of size %d: %w: %d of %d cosigners signed (%s) and the cosigner quorum is %d; %d of %d witnesses signed and the witness quorum is %d", c.Size, ErrSignature,
 			len(o.Cosigners), len(t.Cosigners), strings.Join(o.Cosigners, ", "), t.Quorum, len(o.Witnesses), len(t.Witnesses), t.WitnessQuorum)
@@ -140,8 +140,8 @@ func (t *Trust) count(c Checkpoint, n *note.Note) (*Opened, error) {
 	return o, nil
 }
 
-// named returns the members of group that signed, and records their times.
-func (o *Opened) named(group []Cosigner, signed map[string]note.Signature) []string {
+// signersIn returns the names of the members of group that signed, and records their signing times in o.Times.
+func (o *Opened) signersIn(group []Cosigner, signed map[string]note.Signature) []string {
 	var names []string
 	for _, c := range group {
 		sig, ok := signed[c.Name]

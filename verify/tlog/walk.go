@@ -54,14 +54,14 @@ func NewWalk(from Source, size uint64, marks ...uint64) *Walk {
 	return w
 }
 
-// Position is the state of a walk between two bundles, which ResumeWalk needs.
+// Position is the state of a Walk between two entry bundles. ResumeWalk continues from it.
 type Position struct {
 	Size   uint64       // entries read, a multiple of 256
 	Hashes [][][32]byte // the incomplete tile of each level
 }
 
-// Position returns the current position. ok is false in the last, partial bundle and after
-// anything that may be a fault.
+// Position returns the walk's current position. ok is false within the last, partial bundle, and after the walk has
+// seen a possible fault.
 func (w *Walk) Position() (p Position, ok bool) {
 	if w.edge.size%tileWidth != 0 || len(w.contradictions)+len(w.faults) > 0 {
 		return Position{}, false
@@ -100,9 +100,9 @@ func (w *Walk) mark() {
 	}
 }
 
-// Next returns the entries of the next bundle, up to 256, and the index of the first one; after
-// the last bundle it returns io.EOF. Entries that cannot be read are nil, and are a fault. An
-// error is the source's or the context's own.
+// Next returns the entries of the next bundle, at most 256, and the index of the first entry. After the last bundle it
+// returns io.EOF. An entry that cannot be read is nil, and is recorded as a fault. Any other error comes from the
+// source or the context.
 func (w *Walk) Next(ctx context.Context) (first uint64, entries [][]byte, err error) {
 	first = w.edge.size
 	if first >= w.size {
@@ -117,14 +117,14 @@ func (w *Walk) Next(ctx context.Context) (first uint64, entries [][]byte, err er
 		entries, err = splitBundle(content, t.width)
 	}
 	if entries == nil {
-		w.fault(t.path(), first, "entry bundle", fmt.Sprintf("%d entries", t.width), useless(lacks, content, err))
+		w.fault(t.path(), first, "entry bundle", fmt.Sprintf("%d entries", t.width), describeBadFile(lacks, content, err))
 		entries = make([][]byte, t.width)
 	}
 	return first, entries, w.extend(ctx, first, entries)
 }
 
-// useless says why a file cannot be used.
-func useless(lacks string, content []byte, err error) string {
+// describeBadFile says why a file cannot be used.
+func describeBadFile(lacks string, content []byte, err error) string {
 	if lacks != "" {
 		return lacks
 	}
@@ -141,7 +141,7 @@ func (w *Walk) extend(ctx context.Context, first uint64, entries [][]byte) error
 	}
 	hashes, err := splitTile(content, lowest.width)
 	if err != nil {
-		w.fault(lowest.path(), first, "tile", fmt.Sprintf("%d hashes", lowest.width), useless(lacks, content, err))
+		w.fault(lowest.path(), first, "tile", fmt.Sprintf("%d hashes", lowest.width), describeBadFile(lacks, content, err))
 		hashes = nil
 	}
 	var full, above []stored
@@ -186,7 +186,7 @@ func (w *Walk) compare(ctx context.Context, entries, tiles stored) error {
 	if err != nil || bytes.Equal(content, entries.content) || bytes.Equal(content, tiles.content) {
 		return err
 	}
-	field, want, got := "tile", fmt.Sprintf("%d bytes", len(entries.content)), useless(lacks, content, errors.New("it has a different length"))
+	field, want, got := "tile", fmt.Sprintf("%d bytes", len(entries.content)), describeBadFile(lacks, content, errors.New("it has a different length"))
 	index := t.n << tileHeight << t.unit()
 	if len(content) == len(entries.content) {
 		for i := 0; i < len(content); i += hashBytes {
@@ -210,8 +210,8 @@ func (w *Walk) read(ctx context.Context, t tile) (content []byte, lacks string, 
 	return content, "", err
 }
 
-// Grown reads a log that may have grown since its checkpoint. If a partial tile or bundle is
-// missing, it returns the first part of the full one.
+// Grown reads from a log that may have grown since its checkpoint was read. If a partial tile or bundle is missing, it
+// returns the matching prefix of the full one.
 func Grown(from Source) Source { return grown{from} }
 
 type grown struct{ Source }
@@ -234,7 +234,8 @@ func (g grown) Read(ctx context.Context, path string, limit int64) ([]byte, erro
 	return part, nil
 }
 
-// cut returns the part of a wider tile or bundle, of width hashes or entries, that belongs to t.
+// cut returns the content of t, given the content of a wider version of the same tile or bundle with `width` hashes or
+// entries.
 func (t tile) cut(wider []byte, width int) ([]byte, error) {
 	if t.level != entriesLevel {
 		return wider[:min(len(wider), t.width*hashBytes)], nil
@@ -281,11 +282,13 @@ func (w *Walk) Finish(ctx context.Context, root [32]byte) ([]Fault, error) {
 	return w.faults, nil
 }
 
-// Leftover checks a file that the appender leaves and no reader needs. Call it after Finish. A
-// partial tile or bundle must be the first part of the wider one (tlog-tiles, "Partial Tiles"),
-// and the file of the sealed size must match the checkpoint. Paths with a slash at the end are
-// empty directories: known ones are those for unfinished files and for deleted partial tiles.
-// known is false for all other files. Partial tiles of a wrong tile are not reported again.
+// Leftover checks a file that the log's writer leaves behind and that readers do not need. Call it after Finish. known
+// is false if path is not such a file.
+//
+// A partial tile or bundle must be a prefix of the wider one (tlog-tiles, "Partial Tiles"). Partial versions of a tile
+// that is already reported as wrong are skipped. The file with the sealed size must match the checkpoint. A path with a
+// trailing slash is an empty directory, and is known only if it is the directory for unfinished files or for deleted
+// partial tiles.
 func (w *Walk) Leftover(ctx context.Context, path string) (faults []Fault, known bool, err error) {
 	before := len(w.faults)
 	if path == sealedPath {
@@ -329,7 +332,7 @@ func (w *Walk) compareBundle(ctx context.Context, t tile, want []byte) error {
 	first := t.n << tileHeight
 	entries, malformed := splitBundle(content, t.width)
 	if malformed != nil {
-		w.fault(t.path(), first, "entry bundle", fmt.Sprintf("%d entries", t.width), useless(lacks, content, malformed))
+		w.fault(t.path(), first, "entry bundle", fmt.Sprintf("%d entries", t.width), describeBadFile(lacks, content, malformed))
 		return nil
 	}
 	good, err := splitBundle(want, t.width)
@@ -356,8 +359,8 @@ func (w *Walk) compareSealed(ctx context.Context) error {
 	if string(content) == want.text() {
 		return nil
 	}
-	got := useless(lacks, content, errors.New("it does not have the sealed size and root"))
-	if c, err := parseMemory(content, sealedOrigin); err == nil {
+	got := describeBadFile(lacks, content, errors.New("it does not have the sealed size and root"))
+	if c, err := parseSaved(content, sealedOrigin); err == nil {
 		got = fmt.Sprintf("%d leaves, root %x", c.Size, c.Root)
 	}
 	w.fault(sealedPath, w.size, "checkpoint", fmt.Sprintf("%d leaves, root %x", want.Size, want.Root), got)

@@ -18,9 +18,9 @@ import (
 // ErrUnknownLog says that a witness does not watch a log: give it the log's key.
 var ErrUnknownLog = errors.New("log is not watched by this witness")
 
-// ConflictError says that a checkpoint does not extend the witness' latest one, which has Size
-// entries: prove consistency from that size. SameSize says that the witness has another root for
-// the first Size entries. Then no proof can help, because the log has two histories.
+// ConflictError means that a checkpoint does not extend the latest checkpoint that the witness has cosigned, which has
+// Size entries. Retry with a consistency proof from that size. If SameSize is true, the witness has a different root
+// for the first Size entries. No proof can help then, because the log has two histories.
 type ConflictError struct {
 	Size     uint64
 	SameSize bool
@@ -47,7 +47,7 @@ type Witness struct {
 	logs map[string]*witnessed // by origin; guarded by mu
 }
 
-// witnessed is what a witness knows about one log.
+// witnessed is a witness's state for one log.
 type witnessed struct {
 	keys   []note.Verifier // any one of them may sign for the log
 	latest Checkpoint      // as saved in the file; size 0 before the first
@@ -87,9 +87,9 @@ func (w *Witness) Watch(origin string, pkix ...[]byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	latest := Checkpoint{Origin: origin, Root: foldRoot(nil)}
-	content, err := os.ReadFile(w.dir.at(memory(origin)))
+	content, err := os.ReadFile(w.dir.at(checkpointFileName(origin)))
 	if err == nil {
-		if latest, err = parseMemory(content, origin); err != nil {
+		if latest, err = parseSaved(content, origin); err != nil {
 			return fmt.Errorf("watching log %s: %w: the last cosigned checkpoint cannot be read (%w), and without that checkpoint the witness might sign a second history", origin, ErrDamaged, err)
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -99,9 +99,9 @@ func (w *Witness) Watch(origin string, pkix ...[]byte) error {
 	return nil
 }
 
-// memory returns the file name for a log's latest cosigned checkpoint. An origin itself may not be
-// a valid file name.
-func memory(origin string) string {
+// checkpointFileName returns the name of the file that stores a log's latest cosigned checkpoint. It is a hash of the origin,
+// because an origin may not be a valid file name.
+func checkpointFileName(origin string) string {
 	digest := sha256.Sum256([]byte(origin))
 	return hex.EncodeToString(digest[:])
 }
@@ -117,10 +117,11 @@ func (w *Witness) Latest(origin string) (Checkpoint, error) {
 	return log.latest, nil
 }
 
-// Update cosigns a signed checkpoint that extends the latest one, of size old, as path proves (see
-// VerifyConsistency). It saves the checkpoint before it signs. It returns the signature line. The
-// error wraps ErrMalformed, ErrUnknownLog, ErrSignature (the log's is missing) or ErrProof, or is
-// a *ConflictError (old is not the latest size).
+// Update cosigns a signed checkpoint, and returns the signature line. path must prove that the checkpoint extends the
+// latest cosigned one, whose size is old (see VerifyConsistency). Update saves the checkpoint before it signs.
+//
+// The error is a *ConflictError if old is not the latest size. Otherwise it wraps ErrMalformed, ErrUnknownLog,
+// ErrProof, or ErrSignature if the log's signature is missing.
 func (w *Witness) Update(old uint64, path [][32]byte, signed []byte) (line []byte, err error) {
 	n, err := readNote(signed)
 	if err != nil {
@@ -142,7 +143,7 @@ func (w *Witness) Update(old uint64, path [][32]byte, signed []byte) (line []byt
 	if c != log.latest {
 		// Save first: if the machine crashes before it signs, the same request can simply be
 		// repeated.
-		if err := w.dir.write([]stored{{memory(c.Origin), []byte(c.text())}}); err != nil {
+		if err := w.dir.write([]stored{{checkpointFileName(c.Origin), []byte(c.text())}}); err != nil {
 			log.broken = fmt.Errorf("saving a checkpoint failed, restart the witness: %w", err)
 			return nil, fmt.Errorf("witnessing log %s at size %d: %w", c.Origin, c.Size, log.broken)
 		}

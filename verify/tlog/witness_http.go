@@ -80,7 +80,7 @@ func WitnessHandler(w *Witness) http.Handler {
 			line, err = w.Update(old, path, signed)
 		}
 		if err != nil {
-			refuse(out, err)
+			writeError(out, err)
 			return
 		}
 		out.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -89,8 +89,8 @@ func WitnessHandler(w *Witness) http.Handler {
 	return mux
 }
 
-// refuse answers with the status that the specification demands for an error.
-func refuse(out http.ResponseWriter, err error) {
+// writeError sends the HTTP status that the witness specification requires for an error.
+func writeError(out http.ResponseWriter, err error) {
 	var conflict *ConflictError
 	switch {
 	case errors.As(err, &conflict) && conflict.SameSize:
@@ -163,8 +163,8 @@ func (w *WitnessClient) Cosign(ctx context.Context, signed []byte, prove func(ol
 	return nil, fmt.Errorf("asking witness %s to cosign size %d: %w", w.Witness.Name, c.Size, conflict)
 }
 
-// errRefusedProof is a witness' answer to a checkpoint that contradicts what it cosigned: it has
-// the same size and another root, or its proof does not verify.
+// errRefusedProof means that a witness rejected a checkpoint as contradicting one that it has cosigned. Either the
+// checkpoint has the same size and a different root, or its consistency proof does not verify.
 var errRefusedProof = errors.New("the checkpoint is inconsistent with the last one that the witness cosigned")
 
 func (w *WitnessClient) ask(ctx context.Context, body, signed []byte) ([]byte, error) {
@@ -187,7 +187,7 @@ func (w *WitnessClient) ask(ctx context.Context, body, signed []byte) ([]byte, e
 	}
 	switch response.StatusCode {
 	case http.StatusOK:
-		return w.own(signed, content)
+		return w.findOwnSignature(signed, content)
 	case http.StatusConflict:
 		size, err := strconv.ParseUint(strings.TrimSuffix(string(content), "\n"), 10, 64)
 		if err != nil {
@@ -200,9 +200,9 @@ func (w *WitnessClient) ask(ctx context.Context, body, signed []byte) ([]byte, e
 	return nil, fmt.Errorf("the witness answered %s: %q", response.Status, cut(content))
 }
 
-// own returns the witness' own signature line from its answer. It skips lines by other keys and
+// findOwnSignature returns the witness' own signature line from its answer. It skips lines by other keys and
 // other kinds of signatures, such as ML-DSA's.
-func (w *WitnessClient) own(signed, lines []byte) ([]byte, error) {
+func (w *WitnessClient) findOwnSignature(signed, lines []byte) ([]byte, error) {
 	for line := range bytes.Lines(lines) {
 		if name, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte("— ")), []byte(" ")); string(name) != w.Witness.Name {
 			continue

@@ -144,7 +144,7 @@ func TestWitnessRefuses(t *testing.T) {
 	if _, err := x.w.Latest("other.log"); !errors.Is(err, ErrUnknownLog) {
 		t.Errorf("latest of another log: %v", err)
 	}
-	if err := os.WriteFile(filepath.Join(x.dir, memory(x.key.origin)), []byte("torn"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(x.dir, checkpointFileName(x.key.origin)), []byte("torn"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := x.w.Watch(x.key.origin, x.key.pkix); !errors.Is(err, ErrDamaged) {

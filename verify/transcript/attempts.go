@@ -8,16 +8,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// at ("attempt") pairs an attempt with its index in Build.Attempts.
-type at struct {
+// indexedAttempt pairs an attempt (one worker's run of the build) with its index in Build.Attempts.
+type indexedAttempt struct {
 	*build.Attempt
 	index int
 }
 
-func (a at) field(name string) string { return attemptField(a.index, name) }
+func (a indexedAttempt) field(name string) string { return attemptField(a.index, name) }
 
 // committed reports whether the attempt's worker published a commitment.
-func (a at) committed() bool {
+func (a indexedAttempt) committed() bool {
 	switch a.State {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptLimited:
 		return true
@@ -25,38 +25,38 @@ func (a at) committed() bool {
 	return false
 }
 
-func (a at) opened() bool { return a.State == build.AttemptOpened }
+func (a indexedAttempt) opened() bool { return a.State == build.AttemptOpened }
 
 // result returns the digest of an opened attempt's result: H("result" ‖ status ‖ exit code ‖ signal ‖ shape ‖ content ‖
 // manifest bytes ‖ output bytes).
-func (a at) result() [32]byte {
+func (a indexedAttempt) result() [32]byte {
 	s := &a.Opening.Summary
 	return wire.NewHasher("result").U64(uint64(s.Status)).U64(uint64(s.ExitCode)).U64(uint64(s.Signal)).
 		Fixed(s.Shape).Fixed(s.Content).U64(s.ManifestBytes).U64(s.OutputBytes).Sum()
 }
 
 // limited reports whether the command ran out of time or memory. Such a result may depend on the machine.
-func (a at) limited() bool {
+func (a indexedAttempt) limited() bool {
 	return a.Opening.Summary.Status == build.StatusTimeout || a.Opening.Summary.Status == build.StatusOOM
 }
 
-// sorted holds a build's attempts, grouped by role. Each group is in the order of assignment.
-type sorted struct {
-	builders []at // seat 0 of the first round: builders that failed, then the winner
-	seats    []at // the validators of the first round
-	rechecks []at
-	panel    []at
-	kin      []at // the second panel, which asks other workers of a dissenting worker's kind (PROTOCOL 8.3)
-	late     int  // how many attempts at the end of seats were assigned after the drawn order of workers was used up (since rules version 10)
-	drawn    bool // validators were drawn
-	winner   *at  // the last builder, if it committed to a result or the build was cancelled while it ran
+// attemptsByRole contains a build's attempts, grouped by role. Each group is in the order of assignment.
+type attemptsByRole struct {
+	builders []indexedAttempt // seat 0 of the first round: builders that failed, then the winner
+	seats    []indexedAttempt // the validators of the first round
+	rechecks []indexedAttempt
+	panel    []indexedAttempt
+	kin      []indexedAttempt // the second panel, which asks other workers of a dissenting worker's kind (PROTOCOL 8.3)
+	late     int              // how many attempts at the end of seats were assigned after the drawn order of workers was used up (since rules version 10)
+	drawn    bool             // validators were drawn
+	winner   *indexedAttempt  // the last builder, if it committed to a result or the build was cancelled while it ran
 }
 
 // sortAttempts groups the attempts by round and seat, and applies the checks that are common to all attempts.
 func (j *judge) sortAttempts() {
 	before := map[[32]byte]uint32{}
 	for i := range j.b.Attempts {
-		a := at{&j.b.Attempts[i], i}
+		a := indexedAttempt{&j.b.Attempts[i], i}
 		switch {
 		case a.Round == build.RoundFirst && a.Seat == 0:
 			j.attempts.builders = append(j.attempts.builders, a)
@@ -72,14 +72,14 @@ func (j *judge) sortAttempts() {
 			j.deviatef(a.field("Round"), "0, 1 or 2", "%d", uint8(a.Round))
 		}
 		if i > 0 {
-			j.chronological(at{&j.b.Attempts[i-1], i - 1}, a)
+			j.checkAttemptOrder(indexedAttempt{&j.b.Attempts[i-1], i - 1}, a)
 		}
 		expect(j, a.field("Ordinal"), before[a.Worker], a.Ordinal)
 		before[a.Worker]++
 		if domain, ok := j.domainOf(a.Worker); ok {
 			expect(j, a.field("Domain"), domain, a.Domain)
 		}
-		j.attempt(a)
+		j.checkAttempt(a)
 	}
 	if n := len(j.attempts.builders); n > 0 {
 		if last := j.attempts.builders[n-1]; last.State != build.AttemptSilent {
@@ -93,15 +93,15 @@ func (j *judge) sortAttempts() {
 			j.deviate(a.field("State"), "a builder that stopped answering, gave up, or committed to a result", stateName(a.State))
 		}
 	}
-	j.leftOut()
+	j.checkLeftOut()
 	if len(j.b.Attempts) > 0 {
 		j.proven("%s made before any result was known", plural.Of(j.openings(), "revealed result matches its commitment, which was", "revealed results match their commitments, which were"))
 	}
 }
 
-// chronological checks that two consecutive attempts are in the order: builders, validators, rechecks, panel.
-func (j *judge) chronological(before, a at) {
-	stage := func(a at) int {
+// checkAttemptOrder checks that two consecutive attempts are in the order: builders, validators, rechecks, panel.
+func (j *judge) checkAttemptOrder(before, a indexedAttempt) {
+	stage := func(a indexedAttempt) int {
 		if a.Round == build.RoundFirst && a.Seat > 0 {
 			return 1
 		}
@@ -113,18 +113,18 @@ func (j *judge) chronological(before, a at) {
 	if stage(before) > stage(a) {
 		j.deviate(a.field("Round"), "a round no earlier than "+before.Round.String()+" (attempts are listed in the order of their assignment)", a.Round.String())
 	}
-	j.after(a.field("AssignedAt"), a.AssignedAt, "the previous attempt", before.AssignedAt)
+	j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the previous attempt", before.AssignedAt)
 }
 
-// together checks that the attempts have the same assignment time, because one command assigned them all.
-func (j *judge) together(list []at) {
+// checkAssignedTogether checks that the attempts have the same assignment time, because one command assigned them all.
+func (j *judge) checkAssignedTogether(list []indexedAttempt) {
 	for _, a := range list {
 		expect(j, a.field("AssignedAt"), list[0].AssignedAt, a.AssignedAt)
 	}
 }
 
-// attempt checks the state, times and opening of a single attempt.
-func (j *judge) attempt(a at) {
+// checkAttempt checks the state, times and opening of a single attempt.
+func (j *judge) checkAttempt(a indexedAttempt) {
 	switch a.State {
 	case build.AttemptCommitted, build.AttemptOpened, build.AttemptMismatched, build.AttemptSilent, build.AttemptReleased:
 	case build.AttemptLimited:
@@ -149,7 +149,7 @@ func (j *judge) attempt(a at) {
 		expect(j, a.field("Class"), "", a.Class)
 	}
 	if a.opened() || a.State == build.AttemptLimited {
-		j.opening(a)
+		j.checkOpening(a)
 	}
 	if !a.opened() {
 		expect(j, a.field("Stored"), false, a.Stored)
@@ -161,9 +161,9 @@ func (j *judge) attempt(a at) {
 	}
 }
 
-// opening checks that an attempt's commitment matches its revealed values: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce). The
+// checkOpening checks that an attempt's commitment matches its revealed values: H("commit" ‖ cluster ‖ result digest ‖ worker ‖ build ‖ nonce). The
 // optional values (findings, row digests, side outputs, work, warm flag, times) are first hashed into the nonce.
-func (j *judge) opening(a at) {
+func (j *judge) checkOpening(a indexedAttempt) {
 	o := &a.Opening
 	nonce := o.Nonce
 	if f := o.Findings; f != (build.Findings{}) {

@@ -16,7 +16,7 @@ import (
 // An award gives the build to one bidder of the last auction. If that bidder fails, another award may follow.
 type award struct {
 	bid       int // index of the winning bid
-	attempt   at
+	attempt   indexedAttempt
 	reference escrow.Credits
 }
 
@@ -33,20 +33,20 @@ func (j *judge) dispatched() (want, ok bool) {
 	return false, false
 }
 
-// allocation checks that the builder was found by the rules of the pool's lane.
-func (j *judge) allocation() {
+// checkAllocation checks that the builder was found by the rules of the pool's lane.
+func (j *judge) checkAllocation() {
 	b := j.b
 	switch j.t.Pool.Lane {
 	case build.LaneSpot, build.LaneLease:
 		if b.Posted {
-			j.leased()
+			j.checkLeased()
 		} else {
-			j.auction()
+			j.checkAuction()
 		}
 	case build.LaneHouse, build.LaneLottery:
-		j.drawnBuilder()
+		j.checkDrawnBuilder()
 	case build.LaneBatch:
-		j.allotted()
+		j.checkBatchBuild()
 	case build.LaneRate:
 		j.rateAward()
 	}
@@ -73,8 +73,8 @@ func (j *judge) allocation() {
 	}
 }
 
-// unauctioned checks a build that had no auction: the auction's fields must be empty, and Build.Price must equal price.
-func (j *judge) unauctioned(price escrow.Credits) {
+// checkUnauctioned checks a build that had no auction: the auction's fields must be empty, and Build.Price must equal price.
+func (j *judge) checkUnauctioned(price escrow.Credits) {
 	b := j.b
 	j.noAuctioneer()
 	expect(j, "Build.Bids", 0, len(b.Bids))
@@ -87,24 +87,24 @@ func (j *judge) unauctioned(price escrow.Credits) {
 	expect(j, "Build.Earner", [32]byte{}, b.Earner)
 }
 
-// auction recomputes the sealed auction, PROTOCOL 7.2 to 7.4.
-func (j *judge) auction() {
-	j.invitation()
+// checkAuction recomputes the sealed auction, PROTOCOL 7.2 to 7.4.
+func (j *judge) checkAuction() {
+	j.checkInvitation()
 	if j.has(build.RuleLeasedValidateForAll) && len(j.b.Bids) > 0 {
 		j.notChecked("that no bidder was leased to another requester")
 	}
-	j.bids()
-	j.auctioneer()
-	j.closing()
+	j.checkBids()
+	j.checkAuctioneer()
+	j.checkBiddingEnd()
 	j.splitAwards()
-	j.lots()
-	j.clear()
-	j.loneBid()
-	j.earner()
+	j.checkAwardDraw()
+	j.checkClearing()
+	j.noteLoneBid()
+	j.checkEarner()
 }
 
-// bids checks every bid against its sealed commitment.
-func (j *judge) bids() {
+// checkBids checks every bid against its sealed commitment.
+func (j *judge) checkBids() {
 	b := j.b
 	id := wire.NewHasher("auction").Fixed(b.ID).U64(uint64(b.AuctionNumber)).Sum()
 	seen := map[[32]byte]bool{}
@@ -161,10 +161,10 @@ func (j *judge) revealed() (n int) {
 	return n
 }
 
-// auctioneer checks the draw of the auctioneer, which is uniform among the coordinators. A coordinator is passed over for the next one if a worker of
+// checkAuctioneer checks the draw of the auctioneer, which is uniform among the coordinators. A coordinator is passed over for the next one if a worker of
 // its operator has bid. The check uses all bids, even those placed after the draw. That is safe, because the workers of the auctioneer's operator may
 // not bid later either.
-func (j *judge) auctioneer() {
+func (j *judge) checkAuctioneer() {
 	b := j.b
 	seed, made := j.seed(build.PurposeAuctioneer)
 	n := len(j.t.Coordinators)
@@ -250,7 +250,7 @@ func (j *judge) ranking() []scored {
 		worth, _ := j.offered(bid)
 		operator := wire.NewHasher("operator").Text(j.operators[bid.Worker]).Sum()
 		all = append(all, scored{
-			index: i, domain: bid.Domain, worker: bid.Worker, score: worth - j.counted(bid),
+			index: i, domain: bid.Domain, worker: bid.Worker, score: worth - j.rankingPrice(bid),
 			tie: wire.NewHasher("tie").Var(j.b.Sigma[:]).Fixed(operator).Sum(),
 		})
 	}
@@ -260,10 +260,10 @@ func (j *judge) ranking() []scored {
 	return all
 }
 
-// clear recomputes the clearing of the auction, award by award. A bid that ranks above the winning bid must have been skipped. The record marks
+// checkClearing recomputes the clearing of the auction, award by award. A bid that ranks above the winning bid must have been skipped. The record marks
 // skipped bids only for the last award. The winner's pay is computed from a reference score: the best score below the winner's from another
 // independent party, but at least 0.
-func (j *judge) clear() {
+func (j *judge) checkClearing() {
 	b := j.b
 	left := j.ranking()
 	skipped, defaulted := map[int]bool{}, map[int]bool{}
@@ -279,7 +279,7 @@ func (j *judge) clear() {
 			j.deviatef(w.attempt.field("Worker"), "a bid whose price is at most the build's value", "a score of %v", left[at].score)
 		}
 		over := left[:at]
-		if j.chance() > 1 {
+		if j.drawnBidCount() > 1 {
 			over = j.drawnAward(n, left, at)
 		} else if next := slices.IndexFunc(left[at:], func(s scored) bool { return s.domain != left[at].domain }); next >= 0 {
 			w.reference = max(0, left[at+next].score)
@@ -327,17 +327,18 @@ func (j *judge) winning() {
 	}
 	w := j.awards[len(j.awards)-1]
 	expect(j, "Build.Winner", uint32(w.bid), b.Winner)
-	expect(j, "Build.Price", j.counted(&b.Bids[w.bid]), b.Price)
+	expect(j, "Build.Price", j.rankingPrice(&b.Bids[w.bid]), b.Price)
 	expect(j, "Build.Reference", w.reference, b.Reference)
 	if promised := b.Bids[w.bid].Result; promised != ([32]byte{}) && w.attempt.committed() {
 		expect(j, w.attempt.field("Commitment"), promised, w.attempt.Commitment)
 	}
-	if j.chance() == 1 {
+	if j.drawnBidCount() == 1 {
 		j.provenAward(1, w.reference)
 	}
 }
 
-// provenAward says how the winner was chosen among the given number of candidates, and what its pay follows from.
+// provenAward adds a proven fact to the report, which says how the auction's winner was chosen among the given number
+// of candidates, and how its pay was computed.
 func (j *judge) provenAward(candidates int, reference escrow.Credits) {
 	choice, rival := "has the best score (value at its finish time minus price)", "another party"
 	if candidates > 1 {
@@ -357,8 +358,8 @@ func (j *judge) provenAward(candidates int, reference escrow.Credits) {
 	j.proven("the auction's winner %s, and %s", choice, pay)
 }
 
-// earner checks which coordinator is paid for the auction. It must be the auctioneer of the first auction with an award.
-func (j *judge) earner() {
+// checkEarner checks which coordinator is paid for the auction. It must be the auctioneer of the first auction with an award.
+func (j *judge) checkEarner() {
 	b := j.b
 	builders := len(j.attempts.builders)
 	switch {

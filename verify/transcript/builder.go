@@ -8,11 +8,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// leased checks a build that went to a worker leased by the requester.
-func (j *judge) leased() {
-	j.unauctioned(0)
+// checkLeased checks a build that went to a worker leased by the requester.
+func (j *judge) checkLeased() {
+	j.checkUnauctioned(0)
 	expect(j, "Build.PriorityCharge", 0, j.b.PriorityCharge)
-	j.posted()
+	j.checkPosted()
 	for _, purpose := range []string{build.PurposeAuctioneer, build.PurposeAward} {
 		if _, made := j.proofs[purpose]; made {
 			j.deviate("Build.Draws", "no draw for an auction, because the build went to a leased worker", show(purpose))
@@ -21,9 +21,9 @@ func (j *judge) leased() {
 	j.notChecked("that the requester had leased the worker at that time: only the market's records can show this")
 }
 
-// posted checks the builders of a build whose price was set without an auction. The last builder must not have failed. If there are several builders,
+// checkPosted checks the builders of a build whose price was set without an auction. The last builder must not have failed. If there are several builders,
 // Build.AuctionNumber must be above 0, because it rises whenever a failed builder sends the build back to the queue.
-func (j *judge) posted() {
+func (j *judge) checkPosted() {
 	builders := j.attempts.builders
 	if j.attempts.winner == nil {
 		j.deviate("Build.Posted", "false, because the build is not assigned to any worker", "true")
@@ -33,10 +33,10 @@ func (j *judge) posted() {
 	}
 }
 
-// drawnBuilder checks the builder in a private or lottery pool. It must be the first idle worker in the drawn order that had not failed this build.
-func (j *judge) drawnBuilder() {
+// checkDrawnBuilder checks the builder in a private or lottery pool. It must be the first idle worker in the drawn order that had not failed this build.
+func (j *judge) checkDrawnBuilder() {
 	b := j.b
-	j.unauctioned(0)
+	j.checkUnauctioned(0)
 	expect(j, "Build.Posted", false, b.Posted)
 	seed, made := j.seed(build.PurposeBuilder)
 	builders := j.attempts.builders
@@ -48,7 +48,7 @@ func (j *judge) drawnBuilder() {
 		}
 		return
 	}
-	order := names(seed, b.Eligible)
+	order := drawPermutation(seed, b.Eligible)
 	first := 0 // index of the first builder that the last draw chose; earlier draws chose the builders before it
 	if b.AuctionNumber > 0 {
 		first = max(0, len(builders)-1)
@@ -72,7 +72,7 @@ func (j *judge) drawnBuilder() {
 		if i < first {
 			continue
 		}
-		at := place(order, a.Attempt)
+		at := indexInPermutation(order, a.Attempt)
 		if at <= last {
 			j.deviate(a.field("Worker"), fmt.Sprintf("a worker that comes after place %d in the drawn order", last), fmt.Sprintf("%s, place %d", show(a.Worker), at))
 		}
@@ -99,18 +99,18 @@ func (j *judge) drawnBuilder() {
 	j.proven("the choice of the builder matches the random draw among the eligible parties")
 }
 
-// stale reports whether Build.Names, the drawn order of workers, may come from an earlier draw that the record does not keep.
-func (j *judge) stale() bool {
+// namesMayBeStale reports whether Build.Names, the drawn order of workers, may come from an earlier draw that the record does not keep.
+func (j *judge) namesMayBeStale() bool {
 	_, builder := j.seed(build.PurposeBuilder)
 	_, seats := j.seed(build.PurposeSeats)
 	return j.drawLane() && j.b.AuctionNumber > 0 && !builder && !seats
 }
 
-// allotted checks a build of a batch pool. The check is partial, because the worker and the price depend on the whole epoch.
-func (j *judge) allotted() {
+// checkBatchBuild checks a build of a batch pool. The check is partial, because the worker and the price depend on the whole epoch.
+func (j *judge) checkBatchBuild() {
 	b := j.b
 	ask := b.Price
-	j.unauctioned(ask)
+	j.checkUnauctioned(ask)
 	if b.Allotted == ([32]byte{}) {
 		expect(j, "Build.Epoch", 0, b.Epoch)
 		expect(j, "Build.Price", 0, b.Price)
@@ -133,7 +133,7 @@ func (j *judge) allotted() {
 		if b.Seal == 0 && !j.stopped() {
 			j.deviate("Build.Seal", "the number of the batch draw that chose the validators", "0")
 		}
-		j.posted()
+		j.checkPosted()
 	} else {
 		expect(j, "Build.Seal", 0, b.Seal)
 	}
@@ -145,8 +145,8 @@ func (j *judge) allotted() {
 	j.notChecked("that the build went to the cheapest ask, and that the clearing price of %v in epoch %d is right: both depend on all asks and builds of the epoch", b.Share, b.Epoch)
 }
 
-// earlier adds a note that previous auctions and draws were not checked, because the record no longer has their details.
-func (j *judge) earlier() {
+// noteEarlierAuctions adds a note that previous auctions and draws were not checked, because the record no longer has their details.
+func (j *judge) noteEarlierAuctions() {
 	if n := j.b.AuctionNumber; n > 0 {
 		j.notChecked("that the %s right: the record has only their transfers, not their bids", plural.Of(n, "auction or draw before the last one was", "auctions or draws before the last one were"))
 	}

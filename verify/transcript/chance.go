@@ -12,8 +12,8 @@ import (
 
 // This file checks RuleEqualChance, RuleNegativePrices and RuleBiddingWaits. It follows PROTOCOL, and does not call the state machine.
 
-// chance returns the number of best bids among which the pool draws the builder.
-func (j *judge) chance() int {
+// drawnBidCount returns the number of best bids among which the pool draws the builder.
+func (j *judge) drawnBidCount() int {
 	if !j.has(build.RuleEqualChance) {
 		return 1
 	}
@@ -48,7 +48,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 		j.deviate(w.attempt.field("Worker"), "a bidder that was not skipped", show(w.attempt.Worker))
 		return passed
 	}
-	m := max(1, min(j.chance(), len(best)-1))
+	m := max(1, min(j.drawnBidCount(), len(best)-1))
 	if m < len(best) {
 		w.reference = best[m].score
 	}
@@ -70,12 +70,14 @@ func (j *judge) leastBid() int64 {
 	return 0
 }
 
-// counted returns the price at which a bid is ranked: max(bid price, -reserve price).
-func (j *judge) counted(bid *build.Bid) escrow.Credits { return max(bid.Price, -j.b.Terms.Reserve) }
+// rankingPrice returns the price at which a bid is ranked: max(bid price, -reserve price).
+func (j *judge) rankingPrice(bid *build.Bid) escrow.Credits {
+	return max(bid.Price, -j.b.Terms.Reserve)
+}
 
 // owedAtLimit returns what the winner w owes if it won at a negative price, its run hit a limit, and other workers confirmed a result. The debt is a
 // negative amount. In all other cases owedAtLimit returns 0.
-func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
+func (j *judge) owedAtLimit(w indexedAttempt, confirmed bool) escrow.Credits {
 	if !j.has(build.RuleNegativePrices) || j.b.Posted || !w.limited() || !confirmed {
 		return 0
 	}
@@ -85,9 +87,9 @@ func (j *judge) owedAtLimit(w at, confirmed bool) escrow.Credits {
 // biddingGrace is how much longer bidding stays open for a second bid, in milliseconds.
 const biddingGrace = 3_000
 
-// loneBid adds a note to the report if only one independent party bid, and bidding closed before the grace period ended
+// noteLoneBid adds a note to the report if only one independent party bid, and bidding closed before the grace period ended
 // although an invited worker had not answered.
-func (j *judge) loneBid() {
+func (j *judge) noteLoneBid() {
 	b := j.b
 	if !j.has(build.RuleBiddingWaits) || len(j.awards) == 0 || slices.ContainsFunc(b.Bids, func(x build.Bid) bool { return x.Domain != b.Bids[0].Domain }) {
 		return

@@ -21,8 +21,8 @@ func toolsOf(class string) string {
 	return class
 }
 
-// across reports whether the build mixed workers of several classes, because no single class had enough workers.
-func (j *judge) across() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
+// mixesClasses reports whether the build mixed workers of several classes, because no single class had enough workers.
+func (j *judge) mixesClasses() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
 
 // readClasses checks Build.Classes and fills j.classes. Each commitment must name the class that the record expects of its worker.
 func (j *judge) readClasses() {
@@ -45,10 +45,10 @@ func (j *judge) readClasses() {
 	} else if k.Domains > 0 {
 		j.between("Build.Classes.Domains", int64(k.Domains), int64(b.Domains), build.MaxWorkers)
 	}
-	if j.across() && b.Terms.ValueAtRisk > 0 {
+	if j.mixesClasses() && b.Terms.ValueAtRisk > 0 {
 		j.deviate("Build.Classes.Of", "a single class with enough workers, because the build has a value at risk", "workers of all classes")
 	}
-	if k.Domains > 0 || j.across() {
+	if k.Domains > 0 || j.mixesClasses() {
 		j.notChecked("which classes of tools had enough workers, and the class of each worker that sent no commitment: only an audit of the log can check this")
 	}
 	var builders string
@@ -60,7 +60,7 @@ func (j *judge) readClasses() {
 		fixed, eligible := j.classes[a.Worker]
 		if a.Seat == 0 {
 			builders = fixed
-		} else if !j.across() && b.Contest == nil {
+		} else if !j.mixesClasses() && b.Contest == nil {
 			fixed, eligible = builders, true
 		}
 		if eligible && toolsOf(a.Class) != fixed {
@@ -83,7 +83,7 @@ func (j *judge) classSizes() (sizes []int) {
 	groups := map[string][]build.Candidate{}
 	for _, c := range j.b.Eligible {
 		class := j.classes[c.Worker]
-		if j.across() {
+		if j.mixesClasses() {
 			class = ""
 		}
 		groups[class] = append(groups[class], c)
@@ -98,7 +98,7 @@ func (j *judge) classSizes() (sizes []int) {
 // peers returns a new list of the eligible workers that may check the builder.
 func (j *judge) peers() []build.Candidate {
 	class := j.classes[j.attempts.winner.Worker]
-	return slices.DeleteFunc(slices.Clone(j.b.Eligible), func(c build.Candidate) bool { return !j.across() && j.classes[c.Worker] != class })
+	return slices.DeleteFunc(slices.Clone(j.b.Eligible), func(c build.Candidate) bool { return !j.mixesClasses() && j.classes[c.Worker] != class })
 }
 
 // poolColluders returns the number of parties that are assumed to collude, counted over all classes.
@@ -108,7 +108,7 @@ func (j *judge) poolColluders() int {
 
 // betweenClasses sets the verdict to unverified if the build mixes classes, and its first-round results differ between
 // classes but agree within each class. It reports whether it set the verdict.
-func (j *judge) betweenClasses(parties []at) bool {
+func (j *judge) betweenClasses(parties []indexedAttempt) bool {
 	results, pairs, classes := map[[32]byte]bool{}, map[string]bool{}, map[string]bool{}
 	for _, a := range parties {
 		if a.opened() && !a.limited() {
@@ -116,7 +116,7 @@ func (j *judge) betweenClasses(parties []at) bool {
 			results[a.result()], pairs[show(a.result())+class], classes[class] = true, true, true
 		}
 	}
-	if !j.across() || len(results) < 2 || len(pairs) > len(classes) {
+	if !j.mixesClasses() || len(results) < 2 || len(pairs) > len(classes) {
 		return false
 	}
 	j.noMore(slices.Concat(j.attempts.rechecks, j.attempts.panel), "results differ only between classes of tools")
@@ -124,10 +124,10 @@ func (j *judge) betweenClasses(parties []at) bool {
 	return true
 }
 
-// unrefuted sets the verdict to unverified if the build mixes classes, and different tools may explain why a worker's result differs from found, the
-// winning result. It reports whether it set the verdict.
-func (j *judge) unrefuted(found [32]byte) bool {
-	votes := slices.DeleteFunc(j.opened(), func(a at) bool { return a.limited() || j.kindSeat(a) })
+// endIfToolsDiffer sets the verdict to unverified if the build mixes classes of workers, and their different tools may explain
+// why a result differs from found, the winning result. It reports whether it set the verdict.
+func (j *judge) endIfToolsDiffer(found [32]byte) bool {
+	votes := slices.DeleteFunc(j.opened(), func(a indexedAttempt) bool { return a.limited() || j.kindSeat(a) })
 	for _, odd := range votes {
 		own, other := 0, 0
 		for _, a := range votes {
@@ -137,7 +137,7 @@ func (j *judge) unrefuted(found [32]byte) bool {
 				other++
 			}
 		}
-		if j.across() && odd.result() != found && other > 0 && own <= j.poolColluders() {
+		if j.mixesClasses() && odd.result() != found && other > 0 && own <= j.poolColluders() {
 			j.ending.verdict, j.ending.unpaid = build.Unverified, true
 			return true
 		}
@@ -154,7 +154,7 @@ func (j *judge) withoutJudgement(verdict build.State) {
 			classes[toolsOf(a.Class)] = true
 		}
 	}
-	if j.across() && !j.house && len(classes) > 1 {
+	if j.mixesClasses() && !j.house && len(classes) > 1 {
 		j.ending.verdict, j.ending.unpaid = build.Unverified, true
 		return
 	}

@@ -7,9 +7,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// clock checks that the recorded farm times are in a possible order. Farm time advances with the leader's ticks, so only a
+// checkTimes checks that the recorded farm times are in a possible order. Farm time advances with the leader's ticks, so only a
 // replay of the log can check the values themselves.
-func (j *judge) clock() {
+func (j *judge) checkTimes() {
 	b, p := j.b, &j.t.Params
 	if d := b.Terms.DeadlineMillis - b.SubmittedAt; b.Contest == nil && (d <= 0 || d > p.MaxDeadlineMillis) {
 		j.deviatef("Build.SubmittedAt", fmt.Sprintf("1 to %d ms before the deadline", p.MaxDeadlineMillis), "%d ms", d)
@@ -17,13 +17,13 @@ func (j *judge) clock() {
 	if j.t.Pool.Lane == build.LaneBatch && b.Contest == nil && b.Terms.DeadlineMillis < b.SubmittedAt+j.t.Pool.Batch.EpochMillis {
 		j.deviatef("Build.SubmittedAt", "at least one epoch before the deadline", "%d", b.SubmittedAt)
 	}
-	j.after("Build.SubmittedAt", b.SubmittedAt, "the start of farm time", 0)
+	j.checkAfter("Build.SubmittedAt", b.SubmittedAt, "the start of farm time", 0)
 	if b.OpenedAt != 0 {
-		j.after("Build.OpenedAt", b.OpenedAt, "the submission", b.SubmittedAt)
+		j.checkAfter("Build.OpenedAt", b.OpenedAt, "the submission", b.SubmittedAt)
 	}
-	j.after("Build.VerdictAt", b.VerdictAt, "the submission", b.SubmittedAt)
-	j.after("Build.VerdictAt", b.VerdictAt, "the start of bidding", b.OpenedAt)
-	j.after("Build.SettledAt", b.SettledAt, "the verdict", b.VerdictAt)
+	j.checkAfter("Build.VerdictAt", b.VerdictAt, "the submission", b.SubmittedAt)
+	j.checkAfter("Build.VerdictAt", b.VerdictAt, "the start of bidding", b.OpenedAt)
+	j.checkAfter("Build.SettledAt", b.SettledAt, "the verdict", b.VerdictAt)
 	if !j.ending.delivers && !b.Posted {
 		expect(j, "Build.SettledAt", b.VerdictAt, b.SettledAt)
 	}
@@ -33,23 +33,23 @@ func (j *judge) clock() {
 	j.awardTimes()
 	var committed, started int64 // latest times in the first round
 	for i := range b.Attempts {
-		a := at{&b.Attempts[i], i}
+		a := indexedAttempt{&b.Attempts[i], i}
 		j.attemptTimes(a)
 		if a.Round == build.RoundFirst {
 			committed, started = max(committed, a.CommittedAt), max(started, a.StartedAt)
 		}
 	}
 	for _, a := range j.attempts.rechecks {
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the first round's last commitment", committed)
+		j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the first round's last commitment", committed)
 	}
-	j.together(j.attempts.rechecks)
+	j.checkAssignedTogether(j.attempts.rechecks)
 	drawn := j.attempts.drawnSeats()
-	j.together(drawn[:min(len(drawn), j.firstSeats())])
+	j.checkAssignedTogether(drawn[:min(len(drawn), j.firstSeats())])
 	first := 0
 	for first < len(j.attempts.panel) && int64(j.attempts.panel[first].Seat) == int64(first)+1 {
 		first++
 	}
-	j.together(j.attempts.panel[:first])
+	j.checkAssignedTogether(j.attempts.panel[:first])
 	var again int64
 	for _, a := range j.attempts.rechecks {
 		again = max(again, a.CommittedAt)
@@ -58,18 +58,18 @@ func (j *judge) clock() {
 		if b.Contest != nil {
 			continue
 		}
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the earliest time for a panel (the first round's last start plus Params.PanelGapMillis)", started+p.PanelGapMillis)
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the last commitment of the first round and the rechecks", max(committed, again))
+		j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the earliest time for a panel (the first round's last start plus Params.PanelGapMillis)", started+p.PanelGapMillis)
+		j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the last commitment of the first round and the rechecks", max(committed, again))
 	}
 	if w := j.attempts.winner; w != nil {
 		for _, a := range j.attempts.seats {
-			j.after(a.field("AssignedAt"), a.AssignedAt, "the builder's commitment", w.CommittedAt)
+			j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the builder's commitment", w.CommittedAt)
 		}
 	}
 }
 
-// after reports a violation in field if the time `at` is earlier than the time `before`. `what` names the event at `before`.
-func (j *judge) after(field string, at int64, what string, before int64) {
+// checkAfter reports a violation in field if the time `at` is earlier than the time `before`. `what` names the event at `before`.
+func (j *judge) checkAfter(field string, at int64, what string, before int64) {
 	if at < before {
 		j.deviatef(field, fmt.Sprintf("a time no earlier than %s (time %d)", what, before), "%d", at)
 	}
@@ -80,16 +80,16 @@ func (j *judge) awardTimes() {
 	b := j.b
 	var last int64
 	for _, a := range j.attempts.builders {
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the previous award", last)
+		j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the previous award", last)
 		last = a.AssignedAt
 	}
 	expect(j, "Build.AwardedAt", last, b.AwardedAt)
 	j.firstAward()
 	for _, w := range j.awards {
-		j.after(w.attempt.field("AssignedAt"), w.attempt.AssignedAt, "the end of bidding", j.biddingEnd())
+		j.checkAfter(w.attempt.field("AssignedAt"), w.attempt.AssignedAt, "the end of bidding", j.biddingEnd())
 	}
 	if len(j.attempts.builders) > 0 && len(j.awards) == 0 && j.attempts.winner != nil {
-		j.after(j.attempts.winner.field("AssignedAt"), last, "the time when the build was first offered to workers", b.OpenedAt)
+		j.checkAfter(j.attempts.winner.field("AssignedAt"), last, "the time when the build was first offered to workers", b.OpenedAt)
 	}
 }
 
@@ -115,21 +115,21 @@ func (j *judge) firstAward() {
 }
 
 // attemptTimes checks the times of one attempt's assignment.
-func (j *judge) attemptTimes(a at) {
+func (j *judge) attemptTimes(a indexedAttempt) {
 	b, p := j.b, &j.t.Params
-	j.after(a.field("AssignedAt"), a.AssignedAt, "the submission", b.SubmittedAt)
+	j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the submission", b.SubmittedAt)
 	if a.StartedAt != 0 {
-		j.after(a.field("StartedAt"), a.StartedAt, "the assignment", a.AssignedAt)
-		j.after("Build.VerdictAt", b.VerdictAt, "the start of the last run", a.StartedAt)
+		j.checkAfter(a.field("StartedAt"), a.StartedAt, "the assignment", a.AssignedAt)
+		j.checkAfter("Build.VerdictAt", b.VerdictAt, "the start of the last run", a.StartedAt)
 	}
-	j.after("Build.VerdictAt", b.VerdictAt, "the last assignment", a.AssignedAt)
+	j.checkAfter("Build.VerdictAt", b.VerdictAt, "the last assignment", a.AssignedAt)
 	if a.committed() {
-		j.after(a.field("CommittedAt"), a.CommittedAt, "the start of the run", max(a.StartedAt, a.AssignedAt))
-		j.after("Build.VerdictAt", b.VerdictAt, "the last commitment", a.CommittedAt)
+		j.checkAfter(a.field("CommittedAt"), a.CommittedAt, "the start of the run", max(a.StartedAt, a.AssignedAt))
+		j.checkAfter("Build.VerdictAt", b.VerdictAt, "the last commitment", a.CommittedAt)
 	}
-	j.after(a.field("LeaseUntil"), a.LeaseUntil, "the earliest timeout of the assignment", max(a.AssignedAt, a.StartedAt)+p.LeaseMillis)
+	j.checkAfter(a.field("LeaseUntil"), a.LeaseUntil, "the earliest timeout of the assignment", max(a.AssignedAt, a.StartedAt)+p.LeaseMillis)
 	if a.committed() {
-		j.after(a.field("LeaseUntil"), a.LeaseUntil, "the first millisecond after the commitment", a.CommittedAt+1)
+		j.checkAfter(a.field("LeaseUntil"), a.LeaseUntil, "the first millisecond after the commitment", a.CommittedAt+1)
 	}
 	expect(j, a.field("Deferred"), false, a.Deferred)
 	if a.UploadTried {
@@ -151,45 +151,45 @@ func (j *judge) attemptTimes(a at) {
 		}
 		expect(j, a.field("BoundUntil"), a.StartedAt+bound+added, a.BoundUntil)
 	} else if b.Terms.Provisional && a.Round == build.RoundFirst && a.Seat != 0 { // this validator may defer its run, and its time limit starts only afterwards
-		j.after(a.field("BoundUntil"), a.BoundUntil, "the validator's assignment plus the time allowed for its run", a.AssignedAt+bound)
+		j.checkAfter(a.field("BoundUntil"), a.BoundUntil, "the validator's assignment plus the time allowed for its run", a.AssignedAt+bound)
 	} else if d := a.BoundUntil - a.AssignedAt; bound > 0 && (d < bound || d%bound != 0) {
 		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("a time that is a multiple of %d ms after the assignment at %d", bound, a.AssignedAt), "%d", a.BoundUntil)
 	}
 	if a.committed() {
-		j.after(a.field("BoundUntil"), a.BoundUntil, "the first millisecond after the commitment", a.CommittedAt+1)
+		j.checkAfter(a.field("BoundUntil"), a.BoundUntil, "the first millisecond after the commitment", a.CommittedAt+1)
 	}
 }
 
 // uploadTimes checks when a worker was asked to upload. The first worker is asked at the verdict, and each later one when
 // the previous worker's time has run out.
-func (j *judge) uploadTimes(a at) {
+func (j *judge) uploadTimes(a indexedAttempt) {
 	asked, b := j.askedAt(a), j.b
-	j.after(a.field("LeaseUntil"), a.LeaseUntil, "the earliest timeout of the upload request", asked+j.t.Params.LeaseMillis)
+	j.checkAfter(a.field("LeaseUntil"), a.LeaseUntil, "the earliest timeout of the upload request", asked+j.t.Params.LeaseMillis)
 	if asked > b.SettledAt {
 		j.deviatef(a.field("BoundUntil"), fmt.Sprintf("an upload request no later than the settlement at %d", b.SettledAt), "an upload deadline which implies that the request was made at %d", asked)
 	}
 	holders := j.holders()
-	at := slices.IndexFunc(holders, func(h at) bool { return h.index == a.index })
+	at := slices.IndexFunc(holders, func(h indexedAttempt) bool { return h.index == a.index })
 	switch {
 	case at == 0 && j.ending.delivers:
 		expect(j, a.field("BoundUntil"), b.VerdictAt-asked+a.BoundUntil, a.BoundUntil)
 	case at > 0 && j.house && j.has(build.RuleAttendance): // the previous worker may have left early, and a private pool has no fine for that
-		j.after(a.field("BoundUntil"), asked, "the previous upload request (this compares request times, which are derived from BoundUntil)", j.askedAt(holders[at-1]))
+		j.checkAfter(a.field("BoundUntil"), asked, "the previous upload request (this compares request times, which are derived from BoundUntil)", j.askedAt(holders[at-1]))
 	case at > 0:
 		before := holders[at-1]
-		j.after(a.field("BoundUntil"), asked, "the timeout of the previous upload request (the value checked is this request's time, derived from BoundUntil)", min(before.LeaseUntil, before.BoundUntil))
+		j.checkAfter(a.field("BoundUntil"), asked, "the timeout of the previous upload request (the value checked is this request's time, derived from BoundUntil)", min(before.LeaseUntil, before.BoundUntil))
 	}
 	validated := !j.house && j.b.Sampling == build.SampledOut && !j.once() // validators are drawn if an unsampled build is not delivered
 	if at == len(holders)-1 && j.has(build.RuleLastUploaderWaits) && !validated {
-		j.after(a.field("LeaseUntil"), a.LeaseUntil, "the last uploader's time limit", a.BoundUntil)
+		j.checkAfter(a.field("LeaseUntil"), a.LeaseUntil, "the last uploader's time limit", a.BoundUntil)
 	}
 	if at == len(holders)-1 && !j.ending.delivers {
-		j.after("Build.VerdictAt", b.VerdictAt, "the timeout of the last upload", min(a.LeaseUntil, a.BoundUntil))
+		j.checkAfter("Build.VerdictAt", b.VerdictAt, "the timeout of the last upload", min(a.LeaseUntil, a.BoundUntil))
 	}
 }
 
 // askedAt returns when an attempt's worker was asked to upload: the upload's deadline minus the time allowed for it.
-func (j *judge) askedAt(a at) int64 {
+func (j *judge) askedAt(a indexedAttempt) int64 {
 	p, s, x := &j.t.Params, &a.Opening.Summary, &a.Opening.Annex
 	const most, mostOfAnnex = 4 << 30, 256 << 20
 	annex := min(min(x.Bytes, most)+min(x.BlobBytes, most), mostOfAnnex)

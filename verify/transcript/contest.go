@@ -8,18 +8,18 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// contest checks a challenge (PROTOCOL 9.3). A challenge is a build that only a panel runs, so it has no auction and no
+// checkChallenge checks a challenge (PROTOCOL 9.3). A challenge is a build that only a panel runs, so it has no auction and no
 // winner.
-func (j *judge) contest() {
+func (j *judge) checkChallenge() {
 	b, x := j.b, j.b.Contest
 	id := wire.NewHasher("challenge").Fixed(j.t.Cluster).Fixed(b.Requester).Var(b.Request[:]).Fixed(x.Transcript).Sum()
 	expect(j, "Build.ID", id, b.ID)
 	j.contestTerms()
-	j.challenged()
-	j.field()
-	j.draws()
+	j.checkChallengedBuild()
+	j.checkEligible()
+	j.collectDraws()
 	j.sortAttempts()
-	j.unauctioned(0)
+	j.checkUnauctioned(0)
 	expect(j, "Build.Posted", false, b.Posted)
 	expect(j, "Build.Allotted", [32]byte{}, b.Allotted)
 	expect(j, "Build.Epoch", 0, b.Epoch)
@@ -30,11 +30,11 @@ func (j *judge) contest() {
 	expect(j, "Build.AuctionNumber", 0, b.AuctionNumber)
 	expect(j, "Build.Sampling", 0, b.Sampling)
 	expect(j, "Build.OpenedAt", b.SubmittedAt, b.OpenedAt)
-	for _, list := range [][]at{j.attempts.builders, j.attempts.seats, j.attempts.rechecks} {
+	for _, list := range [][]indexedAttempt{j.attempts.builders, j.attempts.seats, j.attempts.rechecks} {
 		j.noMore(list, "a challenge has only a panel")
 	}
 	j.ending.slashed = map[int]bool{}
-	j.mismatches()
+	j.slashMismatches()
 	j.freshPanel()
 }
 
@@ -66,8 +66,8 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 
-// challenged checks that the challenge's terms, stake and result match the header (claim) of the challenged build's transcript.
-func (j *judge) challenged() {
+// checkChallengedBuild checks that the challenge's terms, stake and result match the header (claim) of the challenged build's transcript.
+func (j *judge) checkChallengedBuild() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	if j.trust.Challenged == nil {
 		j.notProven("that this challenge has the same stake, independent parties and result as the challenged transcript %s: that transcript was not given", show(x.Transcript)[:16])
@@ -121,7 +121,7 @@ func (j *judge) freshPanel() {
 		j.deviate("Build.Draws", "the draw of the panel", "none")
 		return
 	}
-	j.expectNames(names(seed, b.Eligible))
+	j.expectNames(drawPermutation(seed, b.Eligible))
 	var found [32]byte
 	if j.seatPanel(-1, size) > 0 {
 		opened, count := j.openedPanel()

@@ -32,11 +32,11 @@ func TestOnlyTheNamedWorkerBuildsWithoutADraw(t *testing.T) {
 		}}
 		b := &record.Build
 		j := &judge{t: record, b: b, house: true, report: new(Report), eligible: map[[32]byte]string{named: "a", other: "b"}}
-		j.attempts.builders = []at{{&b.Attempts[0], 0}}
+		j.attempts.builders = []indexedAttempt{{&b.Attempts[0], 0}}
 		j.attempts.winner = &j.attempts.builders[0]
 		c.change(j, b)
 		j.namedTerms()
-		j.drawnBuilder()
+		j.checkDrawnBuilder()
 		var fields []string
 		for _, d := range j.report.Deviations {
 			fields = append(fields, d.Field)

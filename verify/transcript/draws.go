@@ -12,9 +12,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// draws fills j.proofs with the build's draws, checks the subject and round of each, and queues its signature for verification. Other methods
+// collectDraws fills j.proofs with the build's draws, checks the subject and round of each, and queues its signature for verification. Other methods
 // recompute what was drawn.
-func (j *judge) draws() {
+func (j *judge) collectDraws() {
 	b := j.b
 	j.proofs = map[string]build.DrawProof{}
 	number := uint64(b.AuctionNumber) << 32
@@ -44,7 +44,7 @@ func (j *judge) draws() {
 		}
 		expect(j, field+".Subject", subject, p.Subject)
 		expect(j, field+".Round", round, p.Round)
-		j.sign(field+".Signature", p.Purpose, p.Subject, p.Round, p.Signature)
+		j.queueSignature(field+".Signature", p.Purpose, p.Subject, p.Round, p.Signature)
 	}
 	if n := len(b.Draws); n > 0 {
 		j.proven("the %s made for this build or its pool, and each outcome was recomputed from the draw's signature", plural.Of(n, "random draw was", "random draws were"))
@@ -80,10 +80,11 @@ func (j *judge) seed(purpose string) (seed [32]byte, ok bool) {
 	return beacon.Randomness(beacon.Signature(p.Signature)), made
 }
 
-// names draws an order of workers, with one worker for each independent party. This package calls that order the permutation (PROTOCOL section 6),
-// and Build.Names records it. The parties are sorted bytewise, then shuffled by Fisher-Yates from the front. For each party in turn, the same random
-// stream then picks one of the party's workers, which are sorted by id.
-func names(seed [32]byte, eligible []build.Candidate) []build.Candidate {
+// drawPermutation draws a random order of workers, with one worker for each independent party. This package calls that order the
+// permutation (PROTOCOL section 6), and Build.Names records it. The parties are sorted bytewise, then shuffled by
+// Fisher-Yates from the front. For each party in turn, the same random stream then picks one of the party's workers,
+// which are sorted by id.
+func drawPermutation(seed [32]byte, eligible []build.Candidate) []build.Candidate {
 	workers := map[string][][32]byte{}
 	var domains []string
 	for _, c := range eligible {
@@ -128,7 +129,7 @@ func (j *judge) expectNames(want []build.Candidate) {
 	}
 }
 
-// place returns a worker's index in a permutation, or −1.
-func place(names []build.Candidate, a *build.Attempt) int {
+// indexInPermutation returns a worker's index in the drawn order of workers, or −1.
+func indexInPermutation(names []build.Candidate, a *build.Attempt) int {
 	return slices.Index(names, build.Candidate{Domain: a.Domain, Worker: a.Worker})
 }

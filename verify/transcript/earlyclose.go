@@ -41,7 +41,7 @@ func (j *judge) closedByAnswer() bool {
 	return j.has(build.RuleEarlyClose) && len(b.Bids)+len(b.Passed) > 0 && slices.Equal(j.unanswered(), b.Barred)
 }
 
-// biddingEnd returns the earliest time of an award.
+// biddingEnd returns the farm time at which bidding ended. The build cannot be awarded earlier.
 func (j *judge) biddingEnd() int64 {
 	if j.has(build.RuleEarlyClose) {
 		return j.b.ClosedAt
@@ -49,8 +49,9 @@ func (j *judge) biddingEnd() int64 {
 	return j.b.OpenedAt + j.t.Params.BiddingMillis
 }
 
-// declined checks that each pass is of an invited worker that gave no other answer.
-func (j *judge) declined() {
+// checkPasses checks Build.Passed, the workers that declined to bid. Each must have been invited, must appear only once,
+// and must not have bid.
+func (j *judge) checkPasses() {
 	invited := j.invited()
 	for i, w := range j.b.Passed {
 		field := fmt.Sprintf("Build.Passed[%d]", i)
@@ -65,13 +66,14 @@ func (j *judge) declined() {
 	}
 }
 
-// closing checks that bidding ended with the last invited worker's answer, or after the pool's time for bids.
-func (j *judge) closing() {
+// checkBiddingEnd checks that bidding ended either with the last invited worker's answer, or when the pool's bidding time was
+// over.
+func (j *judge) checkBiddingEnd() {
 	if !j.has(build.RuleEarlyClose) {
 		return
 	}
 	b := j.b
-	j.declined()
+	j.checkPasses()
 	limit := b.OpenedAt + j.t.Params.BiddingMillis
 	if _, drawn := j.proofs[build.PurposeAuctioneer]; !drawn && (len(b.Passed) > 0 || b.BiddingDone) {
 		j.deviate("Build.Draws", "the draw of an auctioneer", "none, although bidding has begun")
@@ -82,7 +84,7 @@ func (j *judge) closing() {
 		j.between("Build.ClosedAt", b.ClosedAt, b.OpenedAt, limit+biddingGrace-1)
 		j.proven("bidding ended with the last answer: of %s, %d bid, %d passed, and %d are recorded as barred from bidding",
 			plural.Of(len(j.invited()), "invited worker", "invited workers"), len(b.Bids), len(b.Passed), len(b.Barred))
-		j.barred()
+		j.checkBarred()
 	case len(b.Barred) > 0:
 		j.deviatef("Build.Barred", "nobody, or after a bid or a pass all invited workers that have not answered, in their order", "%d workers, and %d have not answered", len(b.Barred), len(j.unanswered()))
 	case !b.BiddingDone:
@@ -93,12 +95,14 @@ func (j *judge) closing() {
 		j.proven("bidding ended after its time: of %s, %d bid, %d passed, and %d did not answer",
 			plural.Of(len(j.invited()), "invited worker", "invited workers"), len(b.Bids), len(b.Passed), len(j.unanswered()))
 	}
-	j.after("Build.VerdictAt", b.VerdictAt, "the end of bidding", b.ClosedAt)
+	j.checkAfter("Build.VerdictAt", b.VerdictAt, "the end of bidding", b.ClosedAt)
 }
 
-// barred checks why the farm did not wait for the workers of Build.Barred. The record shows a worker's operator only if the pool's independent
-// parties are operators. It shows no leases, and of the auctioneers only the last.
-func (j *judge) barred() {
+// checkBarred checks Build.Barred, the invited workers for which the auction did not wait because they may not bid. It can
+// verify only workers that belong to the last auctioneer's operator, and only if the pool's independent parties are
+// operators. It lists all other workers as not checked, because the record shows neither leases nor earlier
+// auctioneers.
+func (j *judge) checkBarred() {
 	b, unexplained := j.b, 0
 	at := slices.IndexFunc(j.t.Coordinators, func(m build.Coordinator) bool { return m.ID == b.Auctioneer })
 	known := at >= 0 && b.AuctioneerRound == 0 && j.t.Pool.Domain == build.DomainOperator
@@ -120,9 +124,10 @@ func (j *judge) barred() {
 	j.notChecked("that %s %s: bidding ended without waiting for them, and only an audit of the log can check why", plural.Of(unexplained, "invited worker was", "invited workers were"), why)
 }
 
-// needsLots reports whether the opened bids need the beacon's signature for the award.
+// needsLots reports whether the award needs a random draw by the beacon, for example to break a tie between opened
+// bids.
 func (j *judge) needsLots() bool {
-	if !j.has(build.RuleLotsOnlyIfNeeded) || j.chance() > 1 {
+	if !j.has(build.RuleLotsOnlyIfNeeded) || j.drawnBidCount() > 1 {
 		return true
 	}
 	ranked := j.ranking()
@@ -134,8 +139,9 @@ func (j *judge) needsLots() bool {
 	return false
 }
 
-// lots checks Build.NoLots, Build.Sigma and the award's draw against the opened bids.
-func (j *judge) lots() {
+// checkAwardDraw checks that the auction has a random draw for its award exactly if the opened bids need one. It checks
+// Build.NoLots and Build.Sigma accordingly.
+func (j *judge) checkAwardDraw() {
 	b := j.b
 	p, made := j.proofs[build.PurposeAward]
 	opened := b.RevealsDone && j.revealed() > 0
@@ -153,7 +159,8 @@ func (j *judge) lots() {
 	}
 }
 
-// clearable reports whether the auction had all that the auctioneer needs to clear it.
+// clearable reports whether the auctioneer was able to clear the auction: either the award's random draw was made, or
+// no draw was needed.
 func (j *judge) clearable() bool {
 	_, made := j.proofs[build.PurposeAward]
 	return made || j.b.NoLots

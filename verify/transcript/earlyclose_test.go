@@ -47,7 +47,7 @@ func TestBarredWorkersAreProvenOrListed(t *testing.T) {
 	} {
 		j := answered()
 		c.change(j)
-		j.closing()
+		j.checkBiddingEnd()
 		r := j.report
 		if len(r.Deviations) > 0 || mentions(r.Proven, "1 barred worker belongs") != c.proven {
 			t.Errorf("%s: violations %v, proven %q", name, r.Deviations, r.Proven)
@@ -78,7 +78,7 @@ func TestTheCloseFollowsFromTheAnswers(t *testing.T) {
 	} {
 		j := answered()
 		c.change(j.b)
-		j.closing()
+		j.checkBiddingEnd()
 		var got []string
 		for _, d := range j.report.Deviations {
 			got = append(got, d.Field)
@@ -105,8 +105,8 @@ func TestALoneBidIsNotedOnlyIfAWorkerDidNotAnswer(t *testing.T) {
 		if c.silent {
 			j.b.Barred = nil
 		}
-		j.awards = []award{{attempt: at{Attempt: &build.Attempt{AssignedAt: 5000}}}}
-		j.loneBid()
+		j.awards = []award{{attempt: indexedAttempt{Attempt: &build.Attempt{AssignedAt: 5000}}}}
+		j.noteLoneBid()
 		if mentions(j.report.NotChecked, "only one independent party") != c.noted {
 			t.Errorf("%s: %q", name, j.report.NotChecked)
 		}
@@ -116,7 +116,7 @@ func TestALoneBidIsNotedOnlyIfAWorkerDidNotAnswer(t *testing.T) {
 func TestACloseByTimeCountsTheSilent(t *testing.T) {
 	j := answered()
 	j.b.Barred, j.b.ClosedAt = nil, 1300
-	j.closing()
+	j.checkBiddingEnd()
 	if want := "bidding ended after its time: of 4 invited workers, 1 bid, 1 passed, and 2 did not answer"; !mentions(j.report.Proven, want) {
 		t.Errorf("%q is not in %q", want, j.report.Proven)
 	}
@@ -142,9 +142,9 @@ func TestTheAwardSaysNoMoreThanIsSo(t *testing.T) {
 		j := answered()
 		j.b.Terms = build.Terms{Reserve: 10_000_000, Value: auction.Constant(10_000_000)}
 		j.b.Bids[0].Price, j.b.Bids[0].Revealed = 1, true
-		j.awards = []award{{attempt: at{Attempt: &build.Attempt{Worker: build.ID{1}}}}}
+		j.awards = []award{{attempt: indexedAttempt{Attempt: &build.Attempt{Worker: build.ID{1}}}}}
 		c.change(j)
-		j.clear()
+		j.checkClearing()
 		if got := j.report.Proven; !mentions(got, c.want) || mentions(got, c.not) {
 			t.Errorf("%s: %q", name, got)
 		}

@@ -33,7 +33,8 @@ type Facts struct {
 	Seats, PanelSeats          int      // validators and panel members that opened a result
 	DomainKind                 build.Domain
 	Eligible                   int // the independent parties that could serve the build; once validators are drawn, only those that could take a seat, and the builder's
-	// Draw says from whom the validators were drawn, and decides whether the builder may have chosen them.
+	// Draw describes the set of parties from which the validators were drawn. It determines whether the builder could have
+	// chosen them.
 	Draw assurance.Draw
 	// Agreed lists the workers that got the delivered result, in the order builder, validators, panel.
 	Agreed []Agreement
@@ -66,7 +67,7 @@ func (j *judge) facts() {
 	}
 	domains, operators := map[string]bool{}, map[string]bool{}
 	for i := range b.Attempts {
-		a := at{&b.Attempts[i], i}
+		a := indexedAttempt{&b.Attempts[i], i}
 		if a.Round == build.RoundRecheck || !a.opened() {
 			continue
 		}
@@ -97,10 +98,10 @@ func (j *judge) facts() {
 	j.report.Facts = f
 }
 
-// remarks adds notes to the report about what one build's record cannot show.
-func (j *judge) remarks() {
+// noteLimits adds notes to the report about the facts that one build's record cannot show.
+func (j *judge) noteLimits() {
 	b := j.b
-	j.earlier()
+	j.noteEarlierAuctions()
 	if len(b.Bids)+len(b.Attempts) > 0 {
 		j.notChecked("that the recorded bids and commitments are the ones that the workers sent, and that none was left out: only an audit of the log can check this")
 	}

@@ -8,10 +8,11 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// fines checks got, the transfers made before the settlement, which begin at Build.Transfers[first]. They are fines for unopened bids and for
-// silence, and payments by builders that defaulted. Those of earlier auctions cannot be recomputed, because the record lacks their bids.
-func (j *judge) fines(first int, got []build.Transfer) {
-	want := j.demanded()
+// checkFines checks got, the transfers made before the settlement, which begin at Build.Transfers[first]. These transfers
+// are fines for unopened bids and for silence, and payments by builders that defaulted. The transfers of earlier
+// auctions cannot be recomputed, because the record lacks the bids of these auctions.
+func (j *judge) checkFines(first int, got []build.Transfer) {
+	want := j.requiredFines()
 	earlier := len(got) - len(want)
 	if earlier < 0 {
 		j.compare("Build.Transfers", first, want, got)
@@ -20,7 +21,7 @@ func (j *judge) fines(first int, got []build.Transfer) {
 	for i := range got[:earlier] {
 		j.earlierFine(fmt.Sprintf("Build.Transfers[%d]", first+i), &got[i])
 	}
-	j.takeSilences(first+earlier, got[earlier:])
+	j.checkSilenceFines(first+earlier, got[earlier:])
 	var rest []movement
 	for _, m := range want {
 		if m.purpose != "silence" {
@@ -30,8 +31,8 @@ func (j *judge) fines(first int, got []build.Transfer) {
 	j.compare("Build.Transfers", first+earlier, rest, got[earlier:earlier+len(rest)])
 }
 
-// demanded returns the fines and default payments that the rules require for the last auction or draw.
-func (j *judge) demanded() []movement {
+// requiredFines returns the fines and default payments that the rules require for the last auction or draw.
+func (j *judge) requiredFines() []movement {
 	b := j.b
 	var out []movement
 	add := func(m movement) {
@@ -56,16 +57,16 @@ func (j *judge) demanded() []movement {
 		}
 		add(movement{"default", b.Penalties[i].Worker, b.Requester, min(b.Stake, max(0, more)), 0})
 	}
-	return append(out, j.silences()...)
+	return append(out, j.silenceFines()...)
 }
 
-// silences returns the fines of workers that let an assignment expire. Before rules version 10, an auction's winner gets no such fine: it pays the
+// silenceFines returns the fines of workers that let an assignment expire. Before rules version 10, an auction's winner gets no such fine: it pays the
 // extra cost of its replacement. A private pool has no fines.
-func (j *judge) silences() []movement {
+func (j *judge) silenceFines() []movement {
 	if j.house {
 		return nil
 	}
-	var builders []at
+	var builders []indexedAttempt
 	if j.drawLane() && j.b.AuctionNumber == 0 || j.rated() {
 		builders = j.attempts.builders
 	} else if j.has(build.RuleFinesFollowPay) {
@@ -86,7 +87,7 @@ func (j *judge) silences() []movement {
 }
 
 // finedFee returns the validator fee from which an attempt's fines are computed.
-func (j *judge) finedFee(a at) escrow.Credits {
+func (j *judge) finedFee(a indexedAttempt) escrow.Credits {
 	if j.has(build.RuleFinesFollowPay) {
 		return j.runFee(a)
 	}
@@ -95,9 +96,9 @@ func (j *judge) finedFee(a at) escrow.Credits {
 
 // hadByAnother reports whether another worker revealed the same result as attempt a. A wrong result that two workers share gets a lower fine. Before
 // build.RuleFinesFollowPay, hadByAnother is always false.
-func (j *judge) hadByAnother(a at) bool {
+func (j *judge) hadByAnother(a indexedAttempt) bool {
 	for i := range j.b.Attempts {
-		if o := (at{&j.b.Attempts[i], i}); o.opened() && o.Worker != a.Worker && o.result() == a.result() {
+		if o := (indexedAttempt{&j.b.Attempts[i], i}); o.opened() && o.Worker != a.Worker && o.result() == a.result() {
 			return j.has(build.RuleFinesFollowPay)
 		}
 	}
@@ -105,7 +106,7 @@ func (j *judge) hadByAnother(a at) bool {
 }
 
 // lapseFine returns the fine for abandoning a run.
-func (j *judge) lapseFine(a at) escrow.Credits {
+func (j *judge) lapseFine(a indexedAttempt) escrow.Credits {
 	most := min(j.b.Stake, j.mostFee())
 	if !j.rated() || !j.has(build.RuleFinesFollowPay) {
 		return most
@@ -138,7 +139,7 @@ func (j *judge) forfeit() escrow.Credits {
 }
 
 // riskCharge returns the surcharge that the requester pays if its value at risk raised a fine or slash. bill is what it pays anyway.
-func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Credits) escrow.Credits {
+func (j *judge) riskCharge(w indexedAttempt, losses map[int]escrow.Credits, bill escrow.Credits) escrow.Credits {
 	var lost escrow.Credits
 	if !w.limited() {
 		lost = losses[w.index]
@@ -155,13 +156,13 @@ func (j *judge) riskCharge(w at, losses map[int]escrow.Credits, bill escrow.Cred
 	return max(0, min(lost, added)/8-bill)
 }
 
-// takeSilences checks that got ends with the fines of the silent workers. These fines may be in any order.
-func (j *judge) takeSilences(first int, got []build.Transfer) {
-	want := j.silences()
+// checkSilenceFines checks that got ends with the fines of the silent workers. These fines may be in any order.
+func (j *judge) checkSilenceFines(first int, got []build.Transfer) {
+	want := j.silenceFines()
 	from := len(got) - len(want)
 	for i := from; i < len(got); i++ {
 		at := j.closestFine(want, &got[i])
-		j.transfer(fmt.Sprintf("Build.Transfers[%d]", first+i), want[at], &got[i])
+		j.checkTransfer(fmt.Sprintf("Build.Transfers[%d]", first+i), want[at], &got[i])
 		want = slices.Delete(want, at, at+1)
 	}
 }
@@ -199,5 +200,5 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 	if t.Amount > escrow.MaxCredits {
 		m.amount = escrow.MaxCredits
 	}
-	j.transfer(field, m, t)
+	j.checkTransfer(field, m, t)
 }

@@ -37,7 +37,7 @@ func (j *judge) sampledAnyway() bool {
 // once reports whether the terms ask for a single run, without validators: a sampling rate of 0 (PROTOCOL 7.10).
 func (j *judge) once() bool { return j.b.Terms.SamplePPM == 0 && j.has(build.RuleTestsOnce) }
 
-// stakedRate returns the sampling rate from which the stake is computed.
+// stakedRate returns the sampling rate, in parts per million, from which the stake is computed.
 func (j *judge) stakedRate() int64 {
 	if j.once() {
 		return ppm

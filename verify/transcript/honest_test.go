@@ -24,7 +24,7 @@ func TestFirstAwardInTheMillisecondOfAnAuction(t *testing.T) {
 	} {
 		j := &judge{b: &build.Build{OpenedAt: 20, FirstAwardedAt: c.first}, report: new(Report)}
 		for _, when := range c.awards {
-			j.attempts.builders = append(j.attempts.builders, at{Attempt: &build.Attempt{AssignedAt: when}})
+			j.attempts.builders = append(j.attempts.builders, indexedAttempt{Attempt: &build.Attempt{AssignedAt: when}})
 		}
 		j.firstAward()
 		if len(j.report.Deviations) != c.deviations {
@@ -59,7 +59,7 @@ func TestNamesRunOutOnlyWhereASeatWasToPassOn(t *testing.T) {
 		b := &build.Build{Rules: build.RulesAssured, Names: make([]build.Candidate, 20), NextName: 20}
 		b.Terms.Validators = 2
 		j := &judge{t: new(build.Transcript), b: b, report: new(Report)}
-		var all []at
+		var all []indexedAttempt
 		for i, word := range strings.Fields(attempts) {
 			a := &build.Attempt{Round: build.RoundFirst, Seat: uint32(word[0] - '0'), State: build.AttemptOpened}
 			a.Opening.Summary.Status, a.Opening.Summary.ExitCode = build.StatusExited, uint32(word[1])
@@ -70,7 +70,7 @@ func TestNamesRunOutOnlyWhereASeatWasToPassOn(t *testing.T) {
 				a.State = build.AttemptLimited
 				j.ending.passed++
 			}
-			all = append(all, at{a, i})
+			all = append(all, indexedAttempt{a, i})
 		}
 		j.attempts.winner, j.attempts.seats = &all[0], all[1:]
 		if got := j.ranOut(len(all) - 2); got != want {

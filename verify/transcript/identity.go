@@ -12,15 +12,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// identity checks that the transcript has the expected digest, and that the certificate lists this digest.
-func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
-	name := j.claim(raw)
+// checkIdentity checks that the transcript has the expected digest, and that the certificate lists this digest.
+func (j *judge) checkIdentity(raw []byte, digest [32]byte, cert build.Certificate) {
+	name := j.checkHeader(raw)
 	expect(j, "digest", digest, name)
 	j.report.Facts.Transcript = name
 	if !bytes.Equal(wire.Encode(j.t), raw) {
 		j.deviate("encoding", "the canonical encoding", "another encoding")
 	}
-	j.certificate(name, cert)
+	j.checkCertificate(name, cert)
 	if j.trust.Cluster != ([32]byte{}) {
 		expect(j, "Cluster", j.trust.Cluster, j.t.Cluster)
 	} else {
@@ -31,9 +31,9 @@ func (j *judge) identity(raw []byte, digest [32]byte, cert build.Certificate) {
 	}
 }
 
-// claim checks that the transcript's header (a build.Claim, which summarises the build) matches the transcript's body. It returns the transcript's
+// checkHeader checks that the transcript's header (a build.Claim, which summarises the build) matches the transcript's body. It returns the transcript's
 // digest: H("transcript" ‖ version ‖ header ‖ SHA-256(body)).
-func (j *judge) claim(raw []byte) [32]byte {
+func (j *judge) checkHeader(raw []byte) [32]byte {
 	b := j.b
 	requester := b.Requester
 	if b.Contest != nil {
@@ -49,7 +49,7 @@ func (j *judge) claim(raw []byte) [32]byte {
 		want.Size = t.Size
 	}
 	for i := range b.Attempts {
-		a := at{&b.Attempts[i], i}
+		a := indexedAttempt{&b.Attempts[i], i}
 		want.Took = append(want.Took, a.Domain)
 		if a.opened() && b.Delivers && a.result() == b.Delivered && !a.LackedBytes {
 			want.Classes = append(want.Classes, a.Class)
@@ -70,8 +70,8 @@ func set(list []string) []string {
 	return slices.Compact(list)
 }
 
-// certificate checks that cert lists this transcript, and queues the coordinators' signature on cert for verification.
-func (j *judge) certificate(name [32]byte, cert build.Certificate) {
+// checkCertificate checks that cert lists this transcript, and queues the coordinators' signature on cert for verification.
+func (j *judge) checkCertificate(name [32]byte, cert build.Certificate) {
 	if n := len(cert.Transcripts); n > build.MaxCertified {
 		j.deviatef("certificate.Transcripts", fmt.Sprintf("at most %d", build.MaxCertified), "%d", n)
 		return
@@ -89,21 +89,21 @@ func (j *judge) certificate(name [32]byte, cert build.Certificate) {
 	for _, t := range cert.Transcripts {
 		h.Fixed(t)
 	}
-	j.sign("certificate.Signature", build.PurposeCertificate, h.Sum(), 0, cert.Signature)
+	j.queueSignature("certificate.Signature", build.PurposeCertificate, h.Sum(), 0, cert.Signature)
 }
 
 // keyAt returns the index of the transcript's group key among the trusted ones, or −1.
 func (j *judge) keyAt() int { return slices.Index(j.trust.GroupKeys, j.t.GroupKey) }
 
-// sign adds a signature to Report.Signatures; it signs nothing. j.signatures later verifies that the coordinators' group key made it.
-func (j *judge) sign(field, purpose string, subject [32]byte, round uint64, signature [48]byte) {
+// queueSignature adds a signature to Report.Signatures. j.verifySignatures later checks that the coordinators' group key made it.
+func (j *judge) queueSignature(field, purpose string, subject [32]byte, round uint64, signature [48]byte) {
 	msg := beacon.Message(j.t.Cluster, purpose, subject, round)
 	j.report.Signatures = append(j.report.Signatures, Signature{field, msg, signature})
 }
 
-// signatures verifies all queued signatures in one batch, with the transcript's group key (the key in use at the settlement). If the batch fails, it
+// verifySignatures verifies all queued signatures in one batch, with the transcript's group key (the key in use at the settlement). If the batch fails, it
 // verifies them one by one, and allows for a change of keys: a draw may be signed by an earlier trusted key, and the certificate by a later one.
-func (j *judge) signatures() {
+func (j *judge) verifySignatures() {
 	if j.trust.Defer {
 		j.notProven("the group's %d signatures: they must be verified later, in a batch with the signatures of other builds", len(j.report.Signatures))
 		return
@@ -138,15 +138,15 @@ func (j *judge) signatures() {
 	}
 }
 
-// founding compares the transcript's parameters, pool and coordinators with the genesis.
-func (j *judge) founding() {
+// checkAgainstGenesis compares the transcript's parameters, pool and coordinators with the genesis.
+func (j *judge) checkAgainstGenesis() {
 	f := j.trust.Founding
 	if f == nil {
 		j.notProven("that the parameters, the pool and the coordinators belong to the cluster: the genesis was not given")
 	} else {
 		expect(j, "Simulated", f.Simulated, j.t.Simulated)
 		expect(j, "Params", f.Params, j.t.Params)
-		j.roster(f)
+		j.checkRoster(f)
 		j.foundingPool(f)
 	}
 	for i := range j.t.Coordinators {
@@ -160,7 +160,7 @@ func (j *judge) founding() {
 		j.deviate("Coordinators", "at least one coordinator", "none")
 	}
 	expect(j, "Pool.Name", j.b.Terms.Pool, j.t.Pool.Name)
-	j.prices()
+	j.checkPrices()
 	if j.has(build.RuleOneProfile) && j.b.Profile.Number == 0 {
 		j.deviate("Build.Profile.Number", "at least 1", "0")
 	} else if j.has(build.RuleOneProfile) && j.b.Contest == nil {
@@ -178,8 +178,8 @@ func (j *judge) repriced(p build.Pool) build.Pool {
 	return p
 }
 
-// prices checks that the transcript's pool has the build's prices, and that the pool's lane lets the admin set prices.
-func (j *judge) prices() {
+// checkPrices checks that the transcript's pool has the build's prices, and that the pool's lane lets the admin set prices.
+func (j *judge) checkPrices() {
 	x, lane := j.b.Prices, j.t.Pool.Lane
 	if !x.Set {
 		return
@@ -211,8 +211,8 @@ func sameRecords(a, b []build.Coordinator) bool {
 	})
 }
 
-// parties checks that the list of participants has exactly the accounts that the record names, each with a valid key.
-func (j *judge) parties() {
+// checkParties checks that the list of participants has exactly the accounts that the record names, each with a valid key.
+func (j *judge) checkParties() {
 	named := map[[32]byte]bool{j.b.Requester: true}
 	for i := range j.b.Bids {
 		named[j.b.Bids[i].Worker] = true

@@ -8,9 +8,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// invitation checks which workers were invited to bid (PROTOCOL 7.2). Their order is drawn from the same beacon signature as the auctioneer that was
+// checkInvitation checks which workers were invited to bid (PROTOCOL 7.2). Their order is drawn from the same beacon signature as the auctioneer that was
 // in charge when the invitation was made.
-func (j *judge) invitation() {
+func (j *judge) checkInvitation() {
 	b, i := j.b, j.b.Invitation
 	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
 	switch {
@@ -27,7 +27,7 @@ func (j *judge) invitation() {
 	if i.Round < number || i.Round > number|uint64(b.AuctioneerRound) {
 		j.deviatef("Build.Invitation.Round", "a round of this auction", "%d", i.Round)
 	}
-	j.sign("Build.Invitation.Signature", build.PurposeAuctioneer, b.ID, i.Round, i.Signature)
+	j.queueSignature("Build.Invitation.Signature", build.PurposeAuctioneer, b.ID, i.Round, i.Signature)
 	order, last := invitationOrder(i.Signature, b.Eligible), -1
 	for n, w := range i.Workers {
 		at := slices.Index(order, w)
@@ -62,7 +62,7 @@ func invitationOrder(signature [48]byte, eligible []build.Candidate) (order [][3
 	left := eligible
 	for pass := uint64(0); len(left) > 0 && len(order) < drawnToBid; pass++ {
 		drawn := map[build.Candidate]bool{}
-		for _, c := range names(wire.NewHasher("invite").Var(signature[:]).U64(pass).Sum(), left) {
+		for _, c := range drawPermutation(wire.NewHasher("invite").Var(signature[:]).U64(pass).Sum(), left) {
 			order = append(order, c.Worker)
 			drawn[c] = true
 		}

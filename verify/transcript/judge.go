@@ -55,7 +55,7 @@ type judge struct {
 	kinds            map[[32]byte]string // each eligible worker's kind, if it has one
 	classes          map[[32]byte]string // each eligible worker's class, if the build has no image
 	proofs           map[string]build.DrawProof
-	attempts         sorted
+	attempts         attemptsByRole
 	awards           []award
 	ending           ending
 }
@@ -83,57 +83,57 @@ func Judge(raw []byte, digest [32]byte, cert build.Certificate, trust Trust) (*R
 	j := &judge{t: t, b: &t.Build, trust: trust, report: &Report{Transcript: t}, house: t.Pool.Lane == build.LaneHouse}
 	j.treasury = wire.NewHasher("treasury").Fixed(t.Cluster).Sum()
 	j.escrow = wire.NewHasher("escrow").Fixed(t.Build.ID).Sum()
-	j.identity(raw, digest, cert)
-	j.founding()
-	j.parties()
-	j.bounds()
+	j.checkIdentity(raw, digest, cert)
+	j.checkAgainstGenesis()
+	j.checkParties()
+	j.checkBounds()
 	j.ownParams()
 	if j.b.Stranded() {
-		j.stranded()
+		j.checkStranded()
 	} else {
-		j.life()
+		j.checkLifecycle()
 	}
-	j.signatures()
+	j.verifySignatures()
 	j.facts()
-	j.remarks()
+	j.noteLimits()
 	return j.report, nil
 }
 
-// life checks the whole life of a build or a challenge, from submission to settlement.
-func (j *judge) life() {
+// checkLifecycle checks the whole life of a build or a challenge, from submission to settlement.
+func (j *judge) checkLifecycle() {
 	j.readKinds()
 	j.readClasses()
 	if j.b.Contest != nil {
-		j.contest()
+		j.checkChallenge()
 	} else {
-		j.build()
+		j.checkBuild()
 	}
-	j.recordedParties()
-	j.unstaked()
-	j.ceiling()
-	j.keptBack()
-	j.suspended()
-	j.settled()
-	j.salted()
-	j.money()
-	j.clock()
+	j.checkOdds()
+	j.checkUnstaked()
+	j.checkCeiling()
+	j.checkKeptBack()
+	j.checkSuspended()
+	j.checkSettled()
+	j.checkLackedBytes()
+	j.checkTransfers()
+	j.checkTimes()
 }
 
-// build checks an ordinary build, from its submission to its verdict.
-func (j *judge) build() {
-	j.terms()
-	j.field()
-	j.draws()
+// checkBuild checks an ordinary build, from its submission to its verdict.
+func (j *judge) checkBuild() {
+	j.checkTerms()
+	j.checkEligible()
+	j.collectDraws()
 	j.sortAttempts()
-	j.allocation()
-	j.validation()
+	j.checkAllocation()
+	j.checkValidation()
 	if j.ending.confirmed == nil {
 		j.noMore(j.attempts.kin, "a second panel is seated only after a first panel has judged a result")
 	}
 	j.ending.kindFee = j.kindFee()
 }
 
-// has reports whether the rule was in force when the build was submitted.
+// has reports whether a rule of the farm was in force when the build was submitted.
 func (j *judge) has(rule build.Rule) bool { return j.b.Rules.Has(rule) }
 
 // priced reports whether the rule was in force and the pool has prices. It is always false in a private pool.

@@ -63,7 +63,7 @@ func (j *judge) kindStake() escrow.Credits {
 
 // kindSeat reports whether an attempt is on the second panel. That panel asks other workers of a dissenting worker's kind
 // whether they get the same result.
-func (j *judge) kindSeat(a at) bool {
+func (j *judge) kindSeat(a indexedAttempt) bool {
 	return len(j.kinds) > 0 && j.b.Contest == nil && a.Round == build.RoundPanel && int64(a.Seat) > int64(j.fullPanel())
 }
 
@@ -83,10 +83,10 @@ type poll struct {
 	asked   map[[2]string]bool // the pairs of kind and independent party that have had an attempt
 }
 
-// count adds the attempts before index end to the poll.
-func (j *judge) count(p *poll, end int, judged [32]byte) {
+// addToPoll adds the attempts before index end to the poll.
+func (j *judge) addToPoll(p *poll, end int, judged [32]byte) {
 	for ; p.counted < end; p.counted++ {
-		a := at{&j.b.Attempts[p.counted], p.counted}
+		a := indexedAttempt{&j.b.Attempts[p.counted], p.counted}
 		v := vote{j.kinds[a.Worker], a.result()}
 		p.asked[[2]string{v.kind, a.Domain}] = true
 		if a.Round != build.RoundRecheck && a.opened() && v.result == judged {
@@ -103,17 +103,19 @@ func (j *judge) count(p *poll, end int, judged [32]byte) {
 	}
 }
 
-// open reports whether the dissenting result v needs more votes (PROTOCOL 8.3). It does while the workers of its kind have neither confirmed nor
-// refuted it. It also does if it is confirmed, but ties with the result that the first panel chose.
-func (j *judge) open(p *poll, v vote) bool {
+// needsMoreVotes reports whether the dissenting result v needs more votes (PROTOCOL 8.3). It does as long as the workers of the
+// same kind of machine have neither confirmed nor refuted it. It also does if it is confirmed, but ties with the result
+// that the first panel chose.
+func (j *judge) needsMoreVotes(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes
 	return yes <= c && no <= c && no < j.fullPanel()*yes || j.has(build.RuleNeverContradicted) && yes > c && yes == p.judged
 }
 
-// hearKinds checks the second panel, and records the dissenting results that it confirms. judged is the first panel's result. Each seat must be
-// needed even with all earlier votes counted, because the farm never fills more seats at once than a decision needs.
-func (j *judge) hearKinds(judged [32]byte) {
+// checkSecondPanel checks the second panel, which asks workers of a dissenter's kind of machine. It records the dissenting
+// results that this panel confirms. judged is the first panel's result. Each seat must still be needed after all
+// earlier votes are counted, because the farm never fills more seats at once than a decision needs.
+func (j *judge) checkSecondPanel(judged [32]byte) {
 	j.ending.confirmed = map[[32]byte]bool{}
 	if len(j.kinds) == 0 {
 		return
@@ -124,26 +126,26 @@ func (j *judge) hearKinds(judged [32]byte) {
 		decided = max(decided, a.CommittedAt)
 	}
 	for i, a := range j.attempts.kin {
-		j.count(p, a.index, judged)
+		j.addToPoll(p, a.index, judged)
 		expect(j, a.field("Seat"), uint32(j.fullPanel()+1+i), a.Seat)
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the first panel's commitments", decided)
+		j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the first panel's commitments", decided)
 		j.seatOfKind(p, a)
 	}
-	j.count(p, len(j.b.Attempts), judged)
+	j.addToPoll(p, len(j.b.Attempts), judged)
 	for _, v := range p.odd {
 		if int64(p.votes[v]) > int64(j.b.Kinds.Colluders) {
 			j.ending.confirmed[v.result] = true
 			j.proven("%d parties of kind %q agree on a result that differs from the panel's, and that is more parties than are assumed to collude", p.votes[v], v.kind)
-		} else if left := len(j.unasked(p, v.kind)); j.open(p, v) && left > 0 {
+		} else if left := len(j.unasked(p, v.kind)); j.needsMoreVotes(p, v) && left > 0 {
 			j.notChecked("that %d more workers of kind %q were offline or short of stake when they were needed to check a dissenting result", left, v.kind)
 		}
 	}
 }
 
 // seatOfKind checks that a seat on the second panel was needed, and went to the next worker of the dissenting kind.
-func (j *judge) seatOfKind(p *poll, a at) {
+func (j *judge) seatOfKind(p *poll, a indexedAttempt) {
 	kind := j.kinds[a.Worker]
-	if !slices.ContainsFunc(p.odd, func(v vote) bool { return v.kind == kind && j.open(p, v) }) {
+	if !slices.ContainsFunc(p.odd, func(v vote) bool { return v.kind == kind && j.needsMoreVotes(p, v) }) {
 		j.deviate(a.field("Worker"), "a worker of a kind whose dissenting result is still undecided", j.who(a.Worker))
 	}
 	switch skipped := slices.Index(j.unasked(p, kind), build.Candidate{Domain: a.Domain, Worker: a.Worker}); {
@@ -199,7 +201,7 @@ func (j *judge) kindFee() escrow.Credits {
 }
 
 // kindCosts returns the part of a worker's fine that pays for the second panel.
-func (j *judge) kindCosts(a at) escrow.Credits {
+func (j *judge) kindCosts(a indexedAttempt) escrow.Credits {
 	if j.kinds[a.Worker] == "" {
 		return 0
 	}
@@ -208,9 +210,9 @@ func (j *judge) kindCosts(a at) escrow.Credits {
 
 // excused reports whether a dissenting member of a challenge's panel pays no fine. That is so if the member has a kind, and no member of that kind
 // got the panel's result.
-func (j *judge) excused(a at) bool {
+func (j *judge) excused(a indexedAttempt) bool {
 	kind := j.kinds[a.Worker]
-	return j.b.Contest != nil && kind != "" && !slices.ContainsFunc(j.attempts.panel, func(o at) bool {
+	return j.b.Contest != nil && kind != "" && !slices.ContainsFunc(j.attempts.panel, func(o indexedAttempt) bool {
 		return j.kinds[o.Worker] == kind && o.opened() && o.result() == j.ending.found
 	})
 }

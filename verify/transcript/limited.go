@@ -11,13 +11,13 @@ import (
 
 // gone reports whether another worker may take an attempt's seat. That is so if the attempt's worker went silent, or if its
 // run hit a resource limit and was discarded ("set aside").
-func (a at) gone() bool {
+func (a indexedAttempt) gone() bool {
 	return a.State == build.AttemptSilent || a.State == build.AttemptLimited
 }
 
-// aside splits the first round's attempts (builder first) into those that hit a limit and the others. one is true if every attempt has revealed its
-// result, and the others are not empty and all agree.
-func aside(holders []at) (limited, others []at, one bool) {
+// splitLimited splits the first round's attempts (builder first) into the attempts that hit a resource limit and the other
+// attempts. one is true if every attempt has revealed its result, and the other attempts exist and all agree.
+func splitLimited(holders []indexedAttempt) (limited, others []indexedAttempt, one bool) {
 	one = true
 	for _, a := range holders {
 		switch {
@@ -35,12 +35,12 @@ func aside(holders []at) (limited, others []at, one bool) {
 
 // disputes reports whether the given runs, which hit a limit, count as a disagreement instead of being replaced. They do if one of them is a
 // validator's run in a rate pool, because a rate pool never replaces such a run.
-func (j *judge) disputes(limited []at) bool {
-	return j.rated() && slices.ContainsFunc(limited, func(a at) bool { return a.Seat != 0 })
+func (j *judge) disputes(limited []indexedAttempt) bool {
+	return j.rated() && slices.ContainsFunc(limited, func(a indexedAttempt) bool { return a.Seat != 0 })
 }
 
-// madeUp reports whether an extra validator was seated because the builder hit a limit.
-func (j *judge) madeUp() bool {
+// addedSeatForBuilder reports whether an extra validator was seated because the builder hit a limit.
+func (j *judge) addedSeatForBuilder() bool {
 	for _, a := range j.attempts.seats {
 		if j.has(build.RuleLimitedRunsSetAside) && int64(a.Seat) == int64(j.seatCount())+1 {
 			return true
@@ -49,13 +49,13 @@ func (j *judge) madeUp() bool {
 	return false
 }
 
-// passes checks that validators were replaced only as the rules require. It returns how many were replaced because they hit a limit.
-func (j *judge) passes() (passed int) {
+// checkReplacements checks that validators were replaced only as the rules require. It returns how many were replaced because they hit a limit.
+func (j *judge) checkReplacements() (passed int) {
 	seats, first, k := j.attempts.drawnSeats(), j.firstSeats(), int(j.seatCount())
 	if !j.has(build.RuleLimitedRunsSetAside) || len(seats) < first {
 		return 0
 	}
-	holders := append([]at{*j.attempts.winner}, seats[:first]...) // by seat, the builder first
+	holders := append([]indexedAttempt{*j.attempts.winner}, seats[:first]...) // by seat, the builder first
 	for next := first; next < len(seats); {
 		a := seats[next]
 		if a.Seat < 1 || int64(a.Seat) > int64(k)+1 {
@@ -72,7 +72,7 @@ func (j *judge) passes() (passed int) {
 			continue
 		}
 		var n, left int
-		holders, n, left = j.passOn(holders, seats[next:])
+		holders, n, left = j.replayReplacements(holders, seats[next:])
 		if n == 0 {
 			j.deviatef(a.field("Seat"), "the lowest seat whose run hit a limit", "%d", a.Seat)
 			return passed
@@ -86,11 +86,12 @@ func (j *judge) passes() (passed int) {
 	return passed
 }
 
-// passOn replays one round of replacements. holders has the current attempt of each seat, builder first. Each validator that hit a limit is replaced
-// by an attempt from next, lowest seat first, and one seat is added if the builder hit a limit. Like the farm, passOn stops at the first seat that
-// was not refilled. It returns the new holders, the number of attempts taken from next, and the number of runs replaced.
-func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
-	if limited, _, one := aside(holders); !one {
+// replayReplacements replays one round of replacing validators. holders has the current attempt of each seat, builder first. Each
+// validator that hit a limit is replaced by an attempt from next, lowest seat first. One seat is added if the builder
+// hit a limit. Like the farm, it stops at the first seat that was not refilled. It returns the new holders, the number
+// of attempts taken from next, and the number of runs replaced.
+func (j *judge) replayReplacements(holders, next []indexedAttempt) (after []indexedAttempt, given, left int) {
+	if limited, _, one := splitLimited(holders); !one {
 		j.deviatef(next[0].field("Seat"), "the seat of a silent worker (a run that hit a limit is replaced only if all runs within the limits agree)", "%d", next[0].Seat)
 	} else if j.disputes(limited) {
 		j.deviatef(next[0].field("Seat"), "the seat of a silent worker, because a rate pool does not replace a validator that hit a limit", "%d", next[0].Seat)
@@ -109,7 +110,7 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 		if int64(a.Seat) != int64(seat) {
 			break
 		}
-		j.after(a.field("AssignedAt"), a.AssignedAt, "the round's last commitment", opened)
+		j.checkAfter(a.field("AssignedAt"), a.AssignedAt, "the round's last commitment", opened)
 		if fresh {
 			holders = append(holders, a)
 			given++
@@ -122,17 +123,17 @@ func (j *judge) passOn(holders, next []at) (after []at, given, left int) {
 	return holders, given, left
 }
 
-// spared sets the verdict to judged, without a panel, if only the builder hit a limit and k + 1 validators agree. It reports whether it did.
-func (j *judge) spared(parties []at) bool {
+// judgeWithoutPanel sets the verdict to judged, without a panel, if only the builder hit a limit and k + 1 validators agree. It reports whether it did.
+func (j *judge) judgeWithoutPanel(parties []indexedAttempt) bool {
 	if !j.has(build.RuleLimitedRunsSetAside) {
 		return false
 	}
-	limited, others, one := aside(parties)
+	limited, others, one := splitLimited(parties)
 	switch {
 	case !one || len(limited) == 0 || j.disputes(limited):
 		return false
-	case len(limited) > 1 || !parties[0].limited() || !j.madeUp():
-		j.stuck(limited)
+	case len(limited) > 1 || !parties[0].limited() || !j.addedSeatForBuilder():
+		j.noteUnreplacedRuns(limited)
 		return false
 	}
 	j.noMore(j.attempts.rechecks, "only the builder hit a limit")
@@ -142,11 +143,11 @@ func (j *judge) spared(parties []at) bool {
 	return true
 }
 
-// stuck adds a note to the report if runs that hit a limit were not replaced, although the permutation had workers left.
-func (j *judge) stuck(limited []at) {
+// noteUnreplacedRuns adds a note to the report if runs that hit a limit were not replaced, although the permutation had workers left.
+func (j *judge) noteUnreplacedRuns(limited []indexedAttempt) {
 	last := -1
 	for _, a := range j.attempts.seats {
-		last = max(last, place(j.b.Names, a.Attempt))
+		last = max(last, indexInPermutation(j.b.Names, a.Attempt))
 	}
 	if !j.ending.ranOut && last+4 < len(j.b.Names) && j.ending.passed <= int(min(j.b.Terms.Validators, build.MaxSeats)) {
 		j.notChecked("that no other worker was available to replace %d runs that hit a limit", len(limited))
@@ -161,8 +162,8 @@ func (j *judge) ranOut(last int) bool {
 		int64(j.ending.passed) > int64(b.Terms.Validators) {
 		return false
 	}
-	limited, _, one := aside(j.firstParties())
-	waiting := slices.DeleteFunc(limited, func(a at) bool { return a.Seat == 0 && j.madeUp() })
+	limited, _, one := splitLimited(j.firstParties())
+	waiting := slices.DeleteFunc(limited, func(a indexedAttempt) bool { return a.Seat == 0 && j.addedSeatForBuilder() })
 	if len(waiting) == 0 || j.disputes(waiting) || !one && !slices.ContainsFunc(waiting, j.leftBehind) {
 		return false
 	}
@@ -170,11 +171,12 @@ func (j *judge) ranOut(last int) bool {
 	return true
 }
 
-// leftBehind reports whether the farm began to replace validators that hit a limit, but did not get as far as run, which also hit one. The sign is a
-// lower seat that was refilled after run was assigned. The builder's seat counts as the highest.
-func (j *judge) leftBehind(run at) bool {
-	return slices.ContainsFunc(j.attempts.seats, func(before at) bool {
-		next := slices.IndexFunc(j.attempts.seats, func(a at) bool { return a.Seat == before.Seat && a.index > before.index })
+// leftBehind reports whether the farm began to replace validators that hit a limit, but stopped before it reached run,
+// which also hit a limit. The evidence for this is a lower seat that was refilled after run was assigned. The builder's
+// seat counts as the highest.
+func (j *judge) leftBehind(run indexedAttempt) bool {
+	return slices.ContainsFunc(j.attempts.seats, func(before indexedAttempt) bool {
+		next := slices.IndexFunc(j.attempts.seats, func(a indexedAttempt) bool { return a.Seat == before.Seat && a.index > before.index })
 		return before.State == build.AttemptLimited && next >= 0 && j.attempts.seats[next].index > run.index && (run.Seat == 0 || before.Seat < run.Seat)
 	})
 }

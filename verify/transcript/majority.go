@@ -10,25 +10,25 @@ import (
 // This file checks majorities and suspensions (PROTOCOL 8.4 and 8.5).
 
 // recheckOf returns the recheck (the second run) by an attempt's worker, if its result was revealed.
-func (j *judge) recheckOf(a at) (at, bool) {
+func (j *judge) recheckOf(a indexedAttempt) (indexedAttempt, bool) {
 	for _, r := range j.attempts.rechecks {
 		if r.Worker == a.Worker && r.opened() {
 			return r, true
 		}
 	}
-	return at{}, false
+	return indexedAttempt{}, false
 }
 
 // wavers reports whether a worker's recheck differs from its first result.
-func (j *judge) wavers(a at) bool {
+func (j *judge) wavers(a indexedAttempt) bool {
 	r, ok := j.recheckOf(a)
 	return ok && j.differs(a, r)
 }
 
 // opened returns all opened runs except rechecks, in the order of the attempts.
-func (j *judge) opened() (out []at) {
+func (j *judge) opened() (out []indexedAttempt) {
 	for i := range j.b.Attempts {
-		if a := (at{&j.b.Attempts[i], i}); a.opened() && a.Round != build.RoundRecheck {
+		if a := (indexedAttempt{&j.b.Attempts[i], i}); a.opened() && a.Round != build.RoundRecheck {
 			out = append(out, a)
 		}
 	}
@@ -54,23 +54,24 @@ func (j *judge) contradicted(result [32]byte) bool {
 	return false
 }
 
-// uncontradicted keeps a contradicted result (see j.contradicted) from being delivered. The most common result is delivered instead. If that one is
-// contradicted too, it is delivered only if some worker's recheck differed, and the verdict becomes non-deterministic. Otherwise the build ends as
-// unverified. So does a judged build, whose result is never replaced.
-func (j *judge) uncontradicted() {
+// replaceContradicted prevents a contradicted result (see j.contradicted) from being delivered, and delivers the most common
+// result instead. If the most common result is contradicted too, it is delivered only if some worker's recheck
+// differed, and the verdict becomes non-deterministic. Otherwise the build ends as unverified. A judged build with a
+// contradicted result always ends as unverified, because its result is never replaced.
+func (j *judge) replaceContradicted() {
 	e := &j.ending
 	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {
 		return
 	}
 	e.displaced = e.result == j.attempts.winner.result()
 	runs := j.opened()
-	steady := slices.DeleteFunc(slices.Clone(runs), func(a at) bool { return a.limited() || j.wavers(a) || e.slashed[a.index] })
+	steady := slices.DeleteFunc(slices.Clone(runs), func(a indexedAttempt) bool { return a.limited() || j.wavers(a) || e.slashed[a.index] })
 	sizes, most := map[[32]byte]int{}, 0
 	for _, a := range steady {
 		sizes[a.result()]++
 		most = max(most, sizes[a.result()])
 	}
-	first := slices.IndexFunc(steady, func(a at) bool { return sizes[a.result()] == most })
+	first := slices.IndexFunc(steady, func(a indexedAttempt) bool { return sizes[a.result()] == most })
 	switch {
 	case e.verdict == build.Judged || first < 0:
 	case !j.contradicted(steady[first].result()):
@@ -90,7 +91,7 @@ func (j *judge) byMajority() bool {
 
 // majority returns the result that has at least two votes, and more votes than half of the runs that hit no limit. The
 // builder and the validators vote only if their recheck repeats their result.
-func (j *judge) majority(runs []at) (result [32]byte, ok bool) {
+func (j *judge) majority(runs []indexedAttempt) (result [32]byte, ok bool) {
 	ended, votes := 0, map[[32]byte]int{}
 	for _, a := range runs {
 		if !a.opened() || a.limited() {
@@ -123,7 +124,7 @@ func (j *judge) tied() bool {
 func (j *judge) outvote(seated int) {
 	opened, _ := j.openedPanel()
 	if result, ok := j.majority(j.opened()); ok {
-		if !j.unrefuted(result) {
+		if !j.endIfToolsDiffer(result) {
 			j.deliver(build.Judged, result)
 		}
 	} else if len(opened) < seated {
@@ -133,8 +134,8 @@ func (j *judge) outvote(seated int) {
 	}
 }
 
-// suspended checks the list of suspended workers, and that they were used only when no other worker was available.
-func (j *judge) suspended() {
+// checkSuspended checks the list of suspended workers, and that they were used only when no other worker was available.
+func (j *judge) checkSuspended() {
 	b := j.b
 	if len(b.Suspended) == 0 {
 		return

@@ -17,8 +17,8 @@ type movement struct {
 	round    build.Round
 }
 
-// money recomputes every transfer, PROTOCOL section 9.
-func (j *judge) money() {
+// checkTransfers recomputes every transfer, PROTOCOL section 9.
+func (j *judge) checkTransfers() {
 	b := j.b
 	priority := int64(b.Terms.Priority)
 	j.between("Build.PriorityCharge", int64(b.PriorityCharge), 0, max(0, priority))
@@ -33,11 +33,11 @@ func (j *judge) money() {
 	first := j.intoEscrow()
 	last := j.settlement(price)
 	last = j.reimbursed(last)
-	early, settlement := j.split(len(first), len(last))
+	early, settlement := j.splitTransfers(len(first), len(last))
 	j.compare("Build.Transfers", 0, first, b.Transfers[:min(len(first), len(b.Transfers))])
 	j.compare("Build.Transfers", len(b.Transfers)-len(settlement), last, settlement)
-	j.fines(len(first), early)
-	j.balance()
+	j.checkFines(len(first), early)
+	j.checkEscrowBalance()
 	if len(b.Transfers) > 0 {
 		j.proven("all %d transfers have the right purpose, accounts and amounts, and all money that went into escrow has left it", len(b.Transfers))
 	}
@@ -52,9 +52,9 @@ func (j *judge) intoEscrow() []movement {
 	return []movement{{"escrow", j.b.Requester, j.escrow, t.Budget + t.Priority, 0}}
 }
 
-// split cuts Build.Transfers into three parts, and returns the last two: the early transfers (fines), and the settlement. first is the number of
+// splitTransfers cuts Build.Transfers into three parts, and returns the last two: the early transfers (fines), and the settlement. first is the number of
 // deposits into escrow at the start of the list, and last is the number of settlement transfers at its end.
-func (j *judge) split(first, last int) (early, settlement []build.Transfer) {
+func (j *judge) splitTransfers(first, last int) (early, settlement []build.Transfer) {
 	all := j.b.Transfers
 	first = min(first, len(all))
 	at := max(first, len(all)-last)
@@ -69,13 +69,13 @@ func (j *judge) compare(field string, at int, want []movement, got []build.Trans
 		want = want[:len(got)]
 	}
 	for i, m := range want {
-		j.transfer(fmt.Sprintf("%s[%d]", field, at+i), m, &got[i])
+		j.checkTransfer(fmt.Sprintf("%s[%d]", field, at+i), m, &got[i])
 	}
 }
 
-// transfer compares one recorded transfer with the required one, including its id: H("transfer" ‖ cluster ‖ build ‖ round ‖
+// checkTransfer compares one recorded transfer with the required one, including its id: H("transfer" ‖ cluster ‖ build ‖ round ‖
 // purpose ‖ from ‖ to).
-func (j *judge) transfer(field string, m movement, t *build.Transfer) {
+func (j *judge) checkTransfer(field string, m movement, t *build.Transfer) {
 	expect(j, field+".Purpose", m.purpose, t.Purpose)
 	expect(j, field+".From", m.from, t.From)
 	expect(j, field+".To", m.to, t.To)
@@ -92,7 +92,7 @@ func describe(m movement) string {
 }
 
 // fee returns the fee for an attempt. If the environment is varied, validators and panel members build twice and earn double.
-func (j *judge) fee(a at) escrow.Credits {
+func (j *judge) fee(a indexedAttempt) escrow.Credits {
 	fee := j.runFee(a)
 	if j.b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
 		fee *= 2
@@ -105,7 +105,7 @@ func (j *judge) fee(a at) escrow.Credits {
 
 // fees returns the fees that a build owes, and the attempts that earn one. Slashed stake pays the fees in the returned
 // order: auctioneer, validators, rechecks, panel and, before rules version 6, the uploader.
-func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []at) {
+func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []indexedAttempt) {
 	b := j.b
 	if j.house || j.ending.unpaid {
 		return nil, nil
@@ -127,7 +127,7 @@ func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []
 	ends := j.ending.judged && !j.ending.atLimit // the verdict says that the command can end within its limits: a run that hit one earns no fee
 	for _, kind := range []struct {
 		purpose  string
-		attempts []at
+		attempts []indexedAttempt
 	}{{"validator", j.attempts.seats}, {"recheck", j.attempts.rechecks}, {"panel", j.attempts.panel}, {"panel", j.attempts.kin}} {
 		var forfeited escrow.Credits
 		if kind.purpose == "validator" {
@@ -215,7 +215,7 @@ func (j *judge) settlement(price escrow.Credits) []movement {
 		} else {
 			move(movement{"failure", w.Worker, b.Requester, -price, 0})
 		}
-		if part := j.carriage(); part > 0 {
+		if part := j.uploadPenalty(); part > 0 {
 			move(movement{"upload", w.Worker, b.Attempts[b.Uploader].Worker, part, 0})
 		}
 		move(movement{"fine", w.Worker, j.treasury, j.builderLacking(*w, price, losses), 0})
@@ -265,15 +265,15 @@ func (j *judge) payment() escrow.Credits {
 // debt caps a negative price, so that the winner owes at most its stake. If another worker had to upload for the winner, the
 // upload fee comes out of the stake first.
 func (j *judge) debt(price escrow.Credits) escrow.Credits {
-	return max(price, j.carriage()-j.b.Stake)
+	return max(price, j.uploadPenalty()-j.b.Stake)
 }
 
 // earned returns the builder's pay for a correct result.
-func (j *judge) earned(w at) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
+func (j *judge) earned(w indexedAttempt) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
 
 // fullPrice returns the builder's price before j.guardedPrice adjusts it. After an auction, that is the build's value minus the reference score, kept
 // within plus or minus the reserve price. Without an auction, it is the price that the lane has set.
-func (j *judge) fullPrice(w at) escrow.Credits {
+func (j *judge) fullPrice(w indexedAttempt) escrow.Credits {
 	b := j.b
 	if price := j.lotteryPrice(); price > 0 {
 		return price
@@ -287,7 +287,7 @@ func (j *judge) fullPrice(w at) escrow.Credits {
 	if j.has(build.RuleSpeedPromised) && len(j.awards) > 0 {
 		bid := &b.Bids[j.awards[len(j.awards)-1].bid]
 		offered, promised := j.offered(bid)
-		reference := max(b.Reference, min(offered-j.counted(bid), j.awards[0].reference))
+		reference := max(b.Reference, min(offered-j.rankingPrice(bid), j.awards[0].reference))
 		price = offered - reference
 		if promised {
 			price = max(j.value(finish)-reference, min(0, price))
@@ -346,8 +346,8 @@ func (j *judge) sameShape() bool {
 	return len(shapes) <= 1
 }
 
-// balance checks that the escrow account ends at zero.
-func (j *judge) balance() {
+// checkEscrowBalance checks that the escrow account ends at zero.
+func (j *judge) checkEscrowBalance() {
 	var in, out big.Int
 	for i := range j.b.Transfers {
 		t := &j.b.Transfers[i]

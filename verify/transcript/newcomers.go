@@ -17,7 +17,7 @@ func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 	}
 	for i, c := range b.Names[len(drawn):] {
 		_, eligible := j.eligible[c.Worker]
-		seated := slices.ContainsFunc(j.attempts.seats, func(a at) bool { return a.Worker == c.Worker && a.Domain == c.Domain })
+		seated := slices.ContainsFunc(j.attempts.seats, func(a indexedAttempt) bool { return a.Worker == c.Worker && a.Domain == c.Domain })
 		first := slices.IndexFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == c.Worker })
 		domain, _ := j.domainOf(c.Worker)
 		if eligible || !seated || domain != c.Domain || b.Operator != "" && j.operators[c.Worker] == b.Operator ||

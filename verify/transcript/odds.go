@@ -11,10 +11,12 @@ import (
 
 // This file checks from how many parties the validators were drawn. It follows PROTOCOL 8.9, and does not call the state machine.
 
-// accomplices returns c = ⌈γN⌉ − 1 for a pool of N parties.
+// accomplices returns the number of parties that are assumed to collude with the builder: c = ⌈γN⌉ − 1 for a
+// pool of N parties.
 func (j *judge) accomplices(parties int) int { return max(0, j.colluders(parties)-1) }
 
-// seatCount returns the number of validators' seats. j.countSeats checks a number above the ordered one.
+// seatCount returns the number of validators' seats. If it exceeds the number that the terms order, j.countSeats checks
+// it.
 func (j *judge) seatCount() uint32 {
 	return min(max(j.b.Terms.Validators, j.b.Odds.Seats), build.MaxSeats)
 }
@@ -37,13 +39,15 @@ func (j *judge) allCollude(m, k int) int64 {
 	return chance.Int64() + int64(rest.Sign())
 }
 
-// meetsOdds reports whether k validators from m parties have odds no worse than p_max, or than the ordered ones from the whole pool.
+// meetsOdds reports whether k validators drawn from m parties are safe enough. The chance that all of them collude must
+// be at most the farm's limit p_max, or at most the chance for the ordered number of validators from the whole pool.
 func (j *judge) meetsOdds(m, k int) bool {
 	whole := j.allCollude(int(j.b.Odds.Parties)-1, int(min(j.b.Terms.Validators, build.MaxSeats)))
 	return k <= m && j.allCollude(m, k) <= max(int64(j.t.Params.PMaxPPM), whole)
 }
 
-// firstSeats returns how many validators the draw seats at once.
+// firstSeats returns the number of validators that are seated immediately after the draw, before any seat is refilled
+// or added.
 func (j *judge) firstSeats() int {
 	ordered := int(min(j.b.Terms.Validators, build.MaxSeats))
 	for k := ordered; k <= build.MaxSeats && j.house && j.has(build.RuleOddsKept); k++ {
@@ -54,8 +58,9 @@ func (j *judge) firstSeats() int {
 	return ordered
 }
 
-// recordedParties checks the part of Build.Odds that is fixed with the eligible workers.
-func (j *judge) recordedParties() {
+// checkOdds checks the fields of Build.Odds that describe the pool, such as its numbers of parties and of assumed
+// accomplices.
+func (j *judge) checkOdds() {
 	b, o := j.b, &j.b.Odds
 	if !j.has(build.RuleOddsKept) || b.Contest != nil || len(b.Eligible) == 0 {
 		expect(j, "Build.Odds", build.Odds{}, *o)
@@ -72,7 +77,7 @@ func (j *judge) recordedParties() {
 		expect(j, "Build.Odds.Seats", 0, o.Seats)
 	}
 	expect(j, "Build.Odds.Asked", j.namesAsked(), int(o.Asked))
-	j.smallClasses()
+	j.checkSmallClasses()
 	j.notChecked("that the pool had %d present parties: only an audit of the log can check this", o.Parties)
 }
 
@@ -82,9 +87,10 @@ func (j *judge) shortlisted() bool {
 	return j.has(build.RuleShortlist) && j.house && len(b.Classes.Of) < 2 && int64(b.Domains) == max(64, 4*(int64(b.Terms.Validators)+1))
 }
 
-// smallClasses checks that a private pool has kept a class that misses the odds only if no class is larger.
-func (j *judge) smallClasses() {
-	if !j.house || j.across() {
+// checkSmallClasses checks the classes of eligible workers in a private pool. A class that is too small for a safe draw (see
+// meetsOdds) is allowed only if no class is larger.
+func (j *judge) checkSmallClasses() {
+	if !j.house || j.mixesClasses() {
 		return
 	}
 	groups := map[string][]build.Candidate{}
@@ -103,13 +109,14 @@ func (j *judge) smallClasses() {
 	}
 }
 
-// namesAsked counts the names up to the last that took a validator's seat or a seat on the first panel.
+// namesAsked returns how far the farm went through the drawn order of workers. It counts the entries of Build.Names up
+// to the last worker that became a validator or joined the first panel.
 func (j *judge) namesAsked() (n int) {
 	if j.attempts.late > 0 {
 		return len(j.b.Names)
 	}
 	for _, a := range slices.Concat(j.attempts.seats, j.attempts.panel) {
-		n = max(n, place(j.b.Names, a.Attempt)+1)
+		n = max(n, indexInPermutation(j.b.Names, a.Attempt)+1)
 	}
 	return n
 }
@@ -125,8 +132,9 @@ func (j *judge) countOthers(drawn []build.Candidate) {
 	}
 }
 
-// countSeats checks Build.Odds.Seats. passed counts the names that were passed over. opened says that some of them were passed
-// over after the results were opened, which adds no seat. countSeats reports whether the farm used up the names to add a seat.
+// countSeats checks Build.Odds.Seats. passed is the number of drawn workers that were skipped. opened is true if some
+// of them were skipped after the results were opened, which adds no seat. countSeats reports whether the farm ran out
+// of drawn workers while it tried to add a seat.
 func (j *judge) countSeats(passed int, opened bool) (usedUp bool) {
 	if !j.has(build.RuleOddsKept) {
 		return false
@@ -146,7 +154,8 @@ func (j *judge) countSeats(passed int, opened bool) (usedUp bool) {
 	return true
 }
 
-// draw returns from whom the validators were drawn. It is zero if none were drawn.
+// draw describes the set of parties from which the validators were drawn. It returns the zero value if no validators
+// were drawn.
 func (j *judge) draw() assurance.Draw {
 	b := j.b
 	if !j.attempts.drawn {

@@ -15,9 +15,9 @@ func (j *judge) owesForfeit(bid *build.Bid) bool {
 	return j.priced(build.RuleBidHoldsNothing) && j.b.RevealsDone && !bid.Revealed && bid.Skipped && j.b.Stake > 0
 }
 
-// ceiling checks Build.Ceiling, the cap on bids that applies when few workers are free. Only an auction that opened soon after the submission may
+// checkCeiling checks Build.Ceiling, the cap on bids that applies when few workers are free. Only an auction that opened soon after the submission may
 // have a ceiling. The winning bid must not exceed it.
-func (j *judge) ceiling() {
+func (j *judge) checkCeiling() {
 	b := j.b
 	_, auctioned := j.proofs[build.PurposeAuctioneer]
 	patience := min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, term)
@@ -33,8 +33,8 @@ func (j *judge) ceiling() {
 	}
 }
 
-// keptBack checks Build.KeptBack, which says that the builder did not deliver. It may be set only if the sampling draw skipped the build.
-func (j *judge) keptBack() {
+// checkKeptBack checks Build.KeptBack, which says that the builder did not deliver. It may be set only if the sampling draw skipped the build.
+func (j *judge) checkKeptBack() {
 	w := j.attempts.winner
 	if !j.b.KeptBack {
 		return
@@ -89,7 +89,7 @@ func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	}
 	k, n := escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)), escrow.Credits(len(losses))
 	for i := range losses {
-		if a := (at{&j.b.Attempts[i], i}); j.staked(i) && !j.hadByAnother(a) {
+		if a := (indexedAttempt{&j.b.Attempts[i], i}); j.staked(i) && !j.hadByAnother(a) {
 			all := (k+1)*j.finedFee(a) + (2*k+1)*j.panelFee(j.finedFee(a))
 			losses[i] = max(losses[i], min(j.b.Stake, (all+n-1)/n))
 		}

@@ -33,7 +33,7 @@ func (j *judge) ownParams() {
 		j.notChecked("that the admin had set the worker timeout to %d ms: only an audit of the log can check this", lease)
 	}
 	j.t = &t
-	j.size()
+	j.checkSize()
 	if j.rated() {
 		j.rateRules()
 		f := j.cost(t.Pool.Rate.ValidatorRate, j.b.Terms.Size.Millis)
@@ -41,8 +41,8 @@ func (j *judge) ownParams() {
 	}
 }
 
-// size checks the ranges of the declared size. A rate pool requires a size.
-func (j *judge) size() {
+// checkSize checks the ranges of the declared size. A rate pool requires a size.
+func (j *judge) checkSize() {
 	s := j.b.Terms.Size
 	if s == (build.Size{}) && !j.rated() {
 		return
@@ -98,7 +98,7 @@ func (j *judge) mostFee() escrow.Credits {
 
 // paidTime returns the run time for which an attempt is paid: the lower median of the declared time and the times that other workers reported. For a
 // cancelled build, it is the time from the run's start to the cancellation, up to the time limit.
-func (j *judge) paidTime(a at) int64 {
+func (j *judge) paidTime(a indexedAttempt) int64 {
 	b := j.b
 	if j.stopped() {
 		if a.StartedAt == 0 {
@@ -111,7 +111,7 @@ func (j *judge) paidTime(a at) int64 {
 
 // othersTimes returns the run times that all workers but a's reported in the first round and on panels. Each time has two caps: the run's time limit,
 // and (farm time from assignment to commitment + 2 s) × the number of rows.
-func (j *judge) othersTimes(a at) (times []int64) {
+func (j *judge) othersTimes(a indexedAttempt) (times []int64) {
 	for _, o := range slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if reported := int64(o.Opening.Work.Millis); o.opened() && o.Worker != a.Worker && reported > 0 {
 			times = append(times, min(reported, j.limit(), int64(max(1, j.b.Terms.Size.Rows))*(o.CommittedAt-o.AssignedAt+2_000)))
@@ -129,7 +129,7 @@ func lowerMedian(times []int64) int64 {
 }
 
 // runFee returns the validator fee for one run of an attempt.
-func (j *judge) runFee(a at) escrow.Credits {
+func (j *judge) runFee(a indexedAttempt) escrow.Credits {
 	if !j.rated() {
 		return j.t.Params.ValidatorFee
 	}
@@ -142,7 +142,7 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 		return
 	}
 	runs := slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin)
-	delivered := j.ending.delivers && !slices.ContainsFunc(runs, func(a at) bool { return a.opened() && a.limited() && a.result() == j.ending.result })
+	delivered := j.ending.delivers && !slices.ContainsFunc(runs, func(a indexedAttempt) bool { return a.opened() && a.limited() && a.result() == j.ending.result })
 	if !delivered && (!j.ending.judged || j.ending.atLimit) {
 		return
 	}
@@ -160,9 +160,9 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 
 // unpaidRecheck reports whether an attempt is a recheck that earns no fee. That is so in a rate pool if the panel found that
 // the command hits a limit, but this worker's first run did not.
-func (j *judge) unpaidRecheck(a at) bool {
+func (j *judge) unpaidRecheck(a indexedAttempt) bool {
 	return j.rated() && a.Round == build.RoundRecheck && j.ending.judged && j.ending.atLimit &&
-		slices.ContainsFunc(j.firstParties(), func(p at) bool { return p.Worker == a.Worker && !p.limited() })
+		slices.ContainsFunc(j.firstParties(), func(p indexedAttempt) bool { return p.Worker == a.Worker && !p.limited() })
 }
 
 // rateAward checks the award in a rate pool: the builder and its rate must follow from the lowest asks, which Build.Bids records.
@@ -174,7 +174,7 @@ func (j *judge) rateAward() {
 	expect(j, "Build.Priced", w != nil, b.Priced)
 	seed, drawn := j.seed(build.PurposeBuilder)
 	if w == nil {
-		j.unauctioned(0)
+		j.checkUnauctioned(0)
 		expect(j, "Build.Epoch", 0, b.Epoch)
 		expect(j, "Build.Share", 0, b.Share)
 		if drawn {
@@ -182,7 +182,7 @@ func (j *judge) rateAward() {
 		}
 		return
 	}
-	j.posted()
+	j.checkPosted()
 	j.noAuctioneer()
 	expect(j, "Build.Sigma", j.proofs[build.PurposeBuilder].Signature, b.Sigma)
 	if b.Epoch == 0 {

@@ -10,7 +10,7 @@ import (
 // This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1).
 
 // same reports whether two first-round results agree. Under RuleLimitsDoNotVote, two runs that hit a limit agree, even if the limits differ.
-func (j *judge) same(a, b at) bool {
+func (j *judge) same(a, b indexedAttempt) bool {
 	if !a.opened() || !b.opened() {
 		return false
 	}
@@ -18,7 +18,7 @@ func (j *judge) same(a, b at) bool {
 }
 
 // differs reports whether a worker's recheck (second) has another result than its first run. Under RuleLimitsDoNotVote, neither may have hit a limit.
-func (j *judge) differs(first, second at) bool {
+func (j *judge) differs(first, second indexedAttempt) bool {
 	if !first.opened() || !second.opened() || first.result() == second.result() {
 		return false
 	}
@@ -26,9 +26,9 @@ func (j *judge) differs(first, second at) bool {
 }
 
 // decideRepeat computes the verdict from the panel's opened results. Runs that hit a limit have no vote.
-func (j *judge) decideRepeat(parties []at) {
+func (j *judge) decideRepeat(parties []indexedAttempt) {
 	opened, _ := j.openedPanel()
-	var voters []at
+	var voters []indexedAttempt
 	for _, a := range opened {
 		if !a.limited() {
 			voters = append(voters, a)
@@ -69,12 +69,12 @@ func (j *judge) decideRepeat(parties []at) {
 			j.withoutJudgement(build.NonDeterministic)
 			return
 		}
-		if j.unrefuted(result) {
+		if j.endIfToolsDiffer(result) {
 			return
 		}
 		j.ending.judged = true
-		j.hearKinds(result)
-		j.guilty(parties, voters, result)
+		j.checkSecondPanel(result)
+		j.slashGuilty(parties, voters, result)
 		j.deliver(build.Judged, result)
 		j.dependsOnKind()
 		return
@@ -86,10 +86,10 @@ func (j *judge) decideRepeat(parties []at) {
 	j.withoutJudgement(build.EnvironmentDependent)
 }
 
-// guilty slashes the workers that got the same wrong result twice. It slashes nobody if any worker's two results differ, or
+// slashGuilty slashes the workers that got the same wrong result twice. It slashes nobody if any worker's two results differ, or
 // if the panel is not unanimous.
-func (j *judge) guilty(parties, voters []at, judged [32]byte) {
-	if j.rowsBelied(judged) {
+func (j *judge) slashGuilty(parties, voters []indexedAttempt, judged [32]byte) {
+	if j.rowDigestsConflict(judged) {
 		return
 	}
 	repeated := map[int]bool{}
@@ -176,7 +176,7 @@ func (j *judge) losses() map[int]escrow.Credits {
 
 // deterrent returns the fine that makes forging unprofitable: twice the profit that a forger could expect at this builder's pay. It uses the same
 // probabilities as the stake. added is the part of the fine that the value at risk causes.
-func (j *judge) deterrent(w at) (all, added escrow.Credits) {
+func (j *judge) deterrent(w indexedAttempt) (all, added escrow.Credits) {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())
 	others := domainsOf(j.peers()) - 1
@@ -192,7 +192,7 @@ func (j *judge) deterrent(w at) (all, added escrow.Credits) {
 }
 
 // wages returns the winner's pay. If other workers confirmed its result, the winner is paid even if every upload failed.
-func (j *judge) wages(w at) escrow.Credits {
+func (j *judge) wages(w indexedAttempt) escrow.Credits {
 	confirmed := j.ending.judged || j.ending.agreed
 	right := w.result() == j.ending.result || w.limited() && j.ending.atLimit
 	switch j.ending.verdict {
@@ -204,11 +204,11 @@ func (j *judge) wages(w at) escrow.Credits {
 		}
 		return j.owedAtLimit(w, confirmed)
 	case build.NonDeterministic, build.EnvironmentDependent:
-		if !j.ending.delivers || !right && !j.ending.displaced || j.skimps(w) {
+		if !j.ending.delivers || !right && !j.ending.displaced || j.builderRowRefuted(w) {
 			return 0
 		}
 		for i := range j.b.Attempts {
-			a := at{&j.b.Attempts[i], i}
+			a := indexedAttempt{&j.b.Attempts[i], i}
 			if a.Worker != w.Worker && a.opened() && a.Opening.Summary.Shape == w.Opening.Summary.Shape {
 				return j.debt(j.bidPrice())
 			}

@@ -6,9 +6,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// roster checks that the transcript's coordinators match one of the cluster's rosters. If the roster changes show which roster had the transcript's
+// checkRoster checks that the transcript's coordinators match one of the cluster's rosters. If the roster changes show which roster had the transcript's
 // group key, only that roster is accepted.
-func (j *judge) roster(f *Founding) {
+func (j *judge) checkRoster(f *Founding) {
 	first, last := 0, len(f.Rosters)
 	for i := range f.Rosters {
 		switch j.t.GroupKey {
@@ -33,9 +33,9 @@ func (j *judge) roster(f *Founding) {
 	j.deviatef("Coordinators", want, "a different list of %d coordinators", len(j.t.Coordinators))
 }
 
-// stranded checks a build that ended because its coordinators were lost. The build has no result, nobody is slashed or paid,
+// checkStranded checks a build that ended because its coordinators were lost. The build has no result, nobody is slashed or paid,
 // and the requester gets the whole escrow back.
-func (j *judge) stranded() {
+func (j *judge) checkStranded() {
 	b := j.b
 	verdict := build.Failed
 	if b.Contest != nil {
@@ -47,14 +47,14 @@ func (j *judge) stranded() {
 	expect(j, "Build.Payment", 0, b.Payment)
 	expect(j, "Build.Draws", 0, len(b.Draws))
 	for i := range b.Attempts {
-		expect(j, at{&b.Attempts[i], i}.field("Slashed"), false, b.Attempts[i].Slashed)
+		expect(j, indexedAttempt{&b.Attempts[i], i}.field("Slashed"), false, b.Attempts[i].Slashed)
 	}
 	first := j.intoEscrow()
 	var last []movement
 	for _, m := range first {
 		last = append(last, movement{"refund", j.escrow, b.Requester, m.amount, 0})
 	}
-	early, settlement := j.split(len(first), len(last))
+	early, settlement := j.splitTransfers(len(first), len(last))
 	j.compare("Build.Transfers", 0, first, b.Transfers[:min(len(first), len(b.Transfers))])
 	j.compare("Build.Transfers", len(b.Transfers)-len(settlement), last, settlement)
 	for i := range early {

@@ -36,20 +36,20 @@ type ending struct {
 	panelSeats uint32
 }
 
-// validation checks the build from its builder's commitment to its verdict.
-func (j *judge) validation() {
+// checkValidation checks the build from its builder's commitment to its verdict.
+func (j *judge) checkValidation() {
 	j.ending.slashed = map[int]bool{}
-	j.mismatches()
+	j.slashMismatches()
 	w := j.attempts.winner
 	if w == nil {
-		j.unbuilt()
+		j.checkUnbuilt()
 		return
 	}
 	if j.stopped() {
-		j.cancelled()
+		j.checkCancelled()
 		return
 	}
-	j.sampling()
+	j.checkSampling()
 	if j.b.Sampling == build.SampledOut {
 		j.noMore(j.attempts.seats, "the build was not sampled")
 		j.noMore(j.attempts.rechecks, "the build was not sampled")
@@ -69,14 +69,14 @@ func (j *judge) validation() {
 		}
 		return
 	}
-	if !j.seats() {
+	if !j.checkSeats() {
 		j.ending.verdict = build.TooFew
 		j.noMore(j.attempts.rechecks, "too few validators were found")
 		j.noMore(j.attempts.panel, "too few validators were found")
 		return
 	}
-	j.firstRound()
-	j.uncontradicted()
+	j.checkFirstRound()
+	j.replaceContradicted()
 }
 
 func (j *judge) deliver(verdict build.State, result [32]byte) {
@@ -92,15 +92,15 @@ func (j *judge) deliverBuilders(verdict build.State) {
 	}
 }
 
-func (j *judge) noMore(list []at, why string) {
+func (j *judge) noMore(list []indexedAttempt, why string) {
 	for _, a := range list {
 		j.deviate(a.field("Round"), "no such attempt ("+why+")", a.Round.String())
 	}
 }
 
-// mismatches slashes workers whose opening does not match their commitment. The slash always applies to the worker's attempt
+// slashMismatches slashes workers whose opening does not match their commitment. The slash always applies to the worker's attempt
 // in the first round or on the panel, because rechecks lock no stake.
-func (j *judge) mismatches() {
+func (j *judge) slashMismatches() {
 	for i := range j.b.Attempts {
 		m := &j.b.Attempts[i]
 		if m.State != build.AttemptMismatched {
@@ -117,8 +117,8 @@ func (j *judge) mismatches() {
 	}
 }
 
-// sampling recomputes the draw that decides whether the build is validated.
-func (j *judge) sampling() {
+// checkSampling recomputes the draw that decides whether the build is validated.
+func (j *judge) checkSampling() {
 	var want build.Sampling
 	if j.b.Terms.SamplePPM < ppm {
 		seed, made := j.seed(build.PurposeSample)
@@ -126,7 +126,7 @@ func (j *judge) sampling() {
 		case !made:
 			j.deviate("Build.Draws", "the sampling draw", "none")
 			return
-		case sampled(seed, j.b.Terms.SamplePPM), j.sampledAnyway(), j.across() && !j.once():
+		case sampled(seed, j.b.Terms.SamplePPM), j.sampledAnyway(), j.mixesClasses() && !j.once():
 			want = build.Sampled
 		default:
 			want = build.SampledOut
@@ -137,8 +137,8 @@ func (j *judge) sampling() {
 	expect(j, "Build.Sampling", want, j.b.Sampling)
 }
 
-// seats checks the validators against the permutation. It reports whether enough seats had a worker at the end of the round.
-func (j *judge) seats() bool {
+// checkSeats checks the validators against the permutation. It reports whether enough seats had a worker at the end of the round.
+func (j *judge) checkSeats() bool {
 	b, k := j.b, j.seatCount()
 	seed, made := j.seed(build.PurposeSeats)
 	if !made {
@@ -147,11 +147,11 @@ func (j *judge) seats() bool {
 	}
 	w := j.attempts.winner
 	others := slices.DeleteFunc(j.peers(), func(c build.Candidate) bool { return c.Domain == w.Domain })
-	drawn := j.suspendedLast(j.gaveUpLast(names(seed, others)))
+	drawn := j.suspendedLast(j.gaveUpLast(drawPermutation(seed, others)))
 	j.countOthers(drawn)
 	j.expectNames(j.addedNames(drawn))
 	first, last := j.firstSeats(), -1
-	holders := map[uint32]at{} // the last holder of each seat
+	holders := map[uint32]indexedAttempt{} // the last holder of each seat
 	for i, a := range j.attempts.seats {
 		late := i >= len(j.attempts.drawnSeats())
 		if late {
@@ -178,12 +178,12 @@ func (j *judge) seats() bool {
 			empty++
 		}
 	}
-	j.ending.passed = j.passes()
+	j.ending.passed = j.checkReplacements()
 	if (empty > 1 || empty == 1 && missing > 0) && !j.has(build.RuleSilentTriedAgain) {
 		j.deviatef("Build.Attempts", "no other empty seat after a silent worker left one empty (the build ends as soon as one seat cannot be filled)", "%d seats left empty by silent workers, and %d seats never filled", empty, missing)
 	}
 	_, extra := holders[k+1] // the extra seat for a builder that hit a limit is filled after the results are opened
-	setAside := slices.ContainsFunc(j.attempts.seats, func(a at) bool { return a.State == build.AttemptLimited })
+	setAside := slices.ContainsFunc(j.attempts.seats, func(a indexedAttempt) bool { return a.State == build.AttemptLimited })
 	vacant, spare := missing+empty, int(k)-int(min(b.Terms.Validators, k))
 	if setAside || extra || j.openedFirst() {
 		spare = 0
@@ -191,8 +191,8 @@ func (j *judge) seats() bool {
 	full := vacant <= spare
 	usedUp := j.countSeats(last+1-(len(holders)-empty), setAside || extra)
 	j.ending.ranOut = full && (vacant > 0 || usedUp || j.ranOut(last))
-	j.nextName(last, !full || j.ending.ranOut)
-	for _, a := range append([]at{*w}, j.attempts.seats...) {
+	j.checkNextName(last, !full || j.ending.ranOut)
+	for _, a := range append([]indexedAttempt{*w}, j.attempts.seats...) {
 		switch {
 		case a.gone() && a.index != w.index:
 		case full && a.State != build.AttemptOpened && a.State != build.AttemptMismatched:
@@ -213,8 +213,8 @@ func (j *judge) seats() bool {
 }
 
 // inOrder checks that an attempt's worker comes after the index `last` in the permutation, and returns the new last index.
-func (j *judge) inOrder(a at, last int) int {
-	here := place(j.b.Names, a.Attempt)
+func (j *judge) inOrder(a indexedAttempt, last int) int {
+	here := indexInPermutation(j.b.Names, a.Attempt)
 	if here <= last {
 		j.deviate(a.field("Worker"), fmt.Sprintf("a worker that the draw put after place %d", last), fmt.Sprintf("%s, place %d", show(a.Worker), here))
 		return last
@@ -222,9 +222,9 @@ func (j *judge) inOrder(a at, last int) int {
 	return here
 }
 
-// nextName checks Build.NextName, the first unused index of the permutation. last is the last validator's index. exhausted says that a seat could not
+// checkNextName checks Build.NextName, the first unused index of the permutation. last is the last validator's index. exhausted says that a seat could not
 // be filled, so the farm went through the whole permutation.
-func (j *judge) nextName(last int, exhausted bool) {
+func (j *judge) checkNextName(last int, exhausted bool) {
 	if len(j.attempts.panel) > 0 || j.b.Panelled {
 		return // j.seatPanel checks Build.NextName in this case
 	}
@@ -236,8 +236,8 @@ func (j *judge) nextName(last int, exhausted bool) {
 }
 
 // firstParties returns the first round's attempts in seat order, builder first. It omits validators that were silent or set aside.
-func (j *judge) firstParties() []at {
-	out := []at{*j.attempts.winner}
+func (j *judge) firstParties() []indexedAttempt {
+	out := []indexedAttempt{*j.attempts.winner}
 	for seat := uint32(1); seat <= j.seatCount()+1; seat++ { // seat k + 1 is the extra seat for a builder that hit a limit
 		for _, a := range j.attempts.seats {
 			if a.Seat == seat && !a.gone() {
@@ -248,8 +248,8 @@ func (j *judge) firstParties() []at {
 	return out
 }
 
-// firstRound compares the results of the first round. If they differ, it checks the rechecks and the panel.
-func (j *judge) firstRound() {
+// checkFirstRound compares the results of the first round. If they differ, it checks the rechecks and the panel.
+func (j *judge) checkFirstRound() {
 	parties := j.firstParties()
 	equal := true
 	for _, a := range parties {
@@ -262,24 +262,24 @@ func (j *judge) firstRound() {
 		j.deliver(build.Agreed, parties[0].result())
 		return
 	}
-	if j.betweenClasses(parties) || j.spared(parties) {
+	if j.betweenClasses(parties) || j.judgeWithoutPanel(parties) {
 		return
 	}
-	if j.madeUp() {
+	if j.addedSeatForBuilder() {
 		j.noMore(j.attempts.rechecks, "if the builder hit a limit and an extra validator was seated, a panel decides without rechecks")
-		j.panel(parties)
+		j.checkPanel(parties)
 		return
 	}
-	if changed := j.recheck(parties); changed {
+	if changed := j.checkRechecks(parties); changed {
 		j.noMore(j.attempts.panel, "every recheck differs from its worker's first result")
 		j.deliverBuilders(build.NonDeterministic)
 		return
 	}
-	j.panel(parties)
+	j.checkPanel(parties)
 }
 
-// recheck checks that each first-round worker that revealed a result ran the build again. It reports whether every worker's result changed.
-func (j *judge) recheck(parties []at) bool {
+// checkRechecks checks that each first-round worker that revealed a result ran the build again. It reports whether every worker's result changed.
+func (j *judge) checkRechecks(parties []indexedAttempt) bool {
 	again := j.attempts.rechecks
 	changed, n := true, 0
 	for _, a := range parties {
@@ -309,11 +309,11 @@ func (j *judge) recheck(parties []at) bool {
 	return changed
 }
 
-// panel checks that the panel consists of the next workers in the permutation, and computes the verdict from their results.
-func (j *judge) panel(parties []at) {
+// checkPanel checks that the panel consists of the next workers in the permutation, and computes the verdict from their results.
+func (j *judge) checkPanel(parties []indexedAttempt) {
 	used := -1
 	for _, a := range j.attempts.seats {
-		used = max(used, place(j.b.Names, a.Attempt))
+		used = max(used, indexInPermutation(j.b.Names, a.Attempt))
 	}
 	if j.attempts.late > 0 || j.ending.ranOut {
 		used = len(j.b.Names) - 1
@@ -403,8 +403,8 @@ func (j *judge) seatPanel(used, size int) int {
 }
 
 // seatBefore returns the previous holder of a panel's seat.
-func (j *judge) seatBefore(a at) *at {
-	var before *at
+func (j *judge) seatBefore(a indexedAttempt) *indexedAttempt {
+	var before *indexedAttempt
 	for _, x := range j.attempts.panel {
 		if x.index < a.index && x.Seat == a.Seat {
 			before = &x

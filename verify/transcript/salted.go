@@ -9,12 +9,12 @@ import (
 
 // This file checks build.RuleSaltedOutputs, by which workers prove that they had the output bytes.
 
-// salted checks Attempt.LackedBytes, which marks a worker that could not prove that it had the outputs. The mark is allowed only in a pool with
+// checkLackedBytes checks Attempt.LackedBytes, which marks a worker that could not prove that it had the outputs. The mark is allowed only in a pool with
 // prices, on an attempt that opened the delivered, non-empty result. It is never allowed on a recheck or on the uploader.
-func (j *judge) salted() {
+func (j *judge) checkLackedBytes() {
 	b, checked := j.b, false
 	for i := range b.Attempts {
-		a := at{&b.Attempts[i], i}
+		a := indexedAttempt{&b.Attempts[i], i}
 		due := j.priced(build.RuleSaltedOutputs) && b.Delivers && a.opened() && a.Round != build.RoundRecheck && a.result() == b.Delivered && a.Opening.Summary.OutputBytes > 0
 		checked = checked || due
 		if !due || i == int(b.Uploader) {
@@ -27,7 +27,7 @@ func (j *judge) salted() {
 }
 
 // lackingFine returns the fine of a worker that could not prove that it had the output bytes.
-func (j *judge) lackingFine(a at) escrow.Credits {
+func (j *judge) lackingFine(a indexedAttempt) escrow.Credits {
 	return min(j.b.Stake, max(j.fineOf(a), j.lapseFine(a)))
 }
 
@@ -47,9 +47,9 @@ func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credit
 
 // builderLacking returns the fine of a builder that lacked the output bytes. The fine is capped at the stake that remains
 // after the builder's debt and the upload fee. A builder that has lost stake for its result pays no more.
-func (j *judge) builderLacking(w at, price escrow.Credits, losses map[int]escrow.Credits) escrow.Credits {
+func (j *judge) builderLacking(w indexedAttempt, price escrow.Credits, losses map[int]escrow.Credits) escrow.Credits {
 	if _, lost := losses[w.index]; lost || !w.LackedBytes {
 		return 0
 	}
-	return min(j.lackingFine(w), j.b.Stake+price-j.carriage())
+	return min(j.lackingFine(w), j.b.Stake+price-j.uploadPenalty())
 }

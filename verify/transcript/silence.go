@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// tries is the maximum number of assignments that one build gives to a worker that stays silent (PROTOCOL 7.12).
-const tries = 3
+// maxTries is the maximum number of assignments that one build gives to a worker that stays silent (PROTOCOL 7.12).
+const maxTries = 3
 
 // mayRetry reports whether the farm may assign the build to a worker again, given the worker's conduct in Build.Attempts[:n].
 func (j *judge) mayRetry(worker [32]byte, n int) bool {
@@ -22,12 +22,12 @@ func (j *judge) mayRetry(worker [32]byte, n int) bool {
 			}
 		}
 	}
-	return j.has(build.RuleSilentTriedAgain) && had < tries
+	return j.has(build.RuleSilentTriedAgain) && had < maxTries
 }
 
 // lateSeat checks a seat that was filled after the permutation was used up. The worker must be Build.Names[name], and its
 // independent party must have no other role in the build. The worker must be new to the pool, or be allowed a retry.
-func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
+func (j *judge) lateSeat(a indexedAttempt, name int, drawn []build.Candidate) {
 	b, c := j.b, j.b.Names[name]
 	expect(j, a.field("Worker"), c.Worker, a.Worker)
 	expect(j, a.field("Domain"), c.Domain, a.Domain)
@@ -37,7 +37,7 @@ func (j *judge) lateSeat(a at, name int, drawn []build.Candidate) {
 	if taken || !j.mayRetry(c.Worker, a.index) || !newcomer && !slices.Contains(drawn, c) {
 		j.deviate(fmt.Sprintf("Build.Names[%d]", name), "a newly joined worker or a drawn worker that may try again, from an independent party with no other role in the build", show(c.Worker))
 	}
-	madeUp := func(x at) bool { return x.State == build.AttemptLimited || x.Seat > j.seatCount() }
+	madeUp := func(x indexedAttempt) bool { return x.State == build.AttemptLimited || x.Seat > j.seatCount() }
 	if !newcomer && (j.openedFirst() || slices.ContainsFunc(j.attempts.seats, madeUp)) {
 		j.deviate(a.field("Worker"), "no retry of a worker after a result was opened", show(a.Worker))
 	}
@@ -67,9 +67,10 @@ func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 }
 
 // drawnSeats returns the seats that were filled from the drawn permutation, without the late ones.
-func (s *sorted) drawnSeats() []at { return s.seats[:len(s.seats)-s.late] }
+func (s *attemptsByRole) drawnSeats() []indexedAttempt { return s.seats[:len(s.seats)-s.late] }
 
-// gaveUpBuilding reports whether a worker's place in the validators' draw is at the end, because it gave up as the builder.
+// gaveUpBuilding reports whether a worker gave up as this build's builder, and therefore moves to the end of the drawn
+// order of validators. It is always false before RuleGaveUpLast.
 func (j *judge) gaveUpBuilding(worker build.ID) bool {
 	for _, a := range j.b.Attempts {
 		if a.Worker == worker && a.Round == build.RoundFirst && a.Seat == 0 && a.GaveUp {
@@ -79,7 +80,8 @@ func (j *judge) gaveUpBuilding(worker build.ID) bool {
 	return false
 }
 
-// gaveUpLast returns a permutation with those workers at its end. Suspended workers keep their order among each other.
+// gaveUpLast returns the drawn order of workers, with the workers that gave up as the builder moved to the end.
+// Suspended workers are not moved.
 func (j *judge) gaveUpLast(names []build.Candidate) []build.Candidate {
 	var front, back []build.Candidate
 	for _, c := range names {

@@ -16,9 +16,9 @@ func (j *judge) colluders(others int) int {
 	return int(min(uint64(others), (uint64(j.t.Params.GammaPPM)*uint64(others)+ppm-1)/ppm))
 }
 
-// present checks Build.Present of a build with a value at risk. The field counts the independent parties that could have
+// checkPresent checks Build.Present of a build with a value at risk. The field counts the independent parties that could have
 // served the build if stake were ignored, so it includes the eligible ones.
-func (j *judge) present() {
+func (j *judge) checkPresent() {
 	b := j.b
 	domains := max(b.Domains, b.Classes.Domains)
 	switch {
@@ -32,8 +32,8 @@ func (j *judge) present() {
 	}
 }
 
-// unstaked checks Build.Unstaked, the attempts whose workers were seated while other builds had locked their stake.
-func (j *judge) unstaked() {
+// checkUnstaked checks Build.Unstaked, the attempts whose workers were seated while other builds had locked their stake.
+func (j *judge) checkUnstaked() {
 	last := int64(-1)
 	for i, n := range j.b.Unstaked {
 		field := fmt.Sprintf("Build.Unstaked[%d]", i)

@@ -8,15 +8,15 @@ func (j *judge) stopped() bool {
 	return j.has(build.RuleCancelRunning) && w != nil && w.State == build.AttemptReleased
 }
 
-// cancelled checks the end of a build whose builder was stopped.
-func (j *judge) cancelled() {
-	j.uncommitted()
+// checkCancelled checks the end of a build whose builder was stopped.
+func (j *judge) checkCancelled() {
+	j.checkUncommitted()
 	expect(j, "Build.Seal", 0, j.b.Seal)
 	j.ending.among = []build.State{build.Cancelled}
 }
 
 // finished returns the time at which the builder's work ended.
-func (j *judge) finished(w at) int64 {
+func (j *judge) finished(w indexedAttempt) int64 {
 	if j.stopped() {
 		return j.b.VerdictAt
 	}

@@ -21,17 +21,17 @@ func disputed(purpose string) bool { return purpose == "recheck" || purpose == "
 
 // leftUpload reports whether a worker was asked to upload the delivered result but did not, so that a later worker was
 // asked. A validator or panel member then earns no fee.
-func (j *judge) leftUpload(a at) bool {
+func (j *judge) leftUpload(a indexedAttempt) bool {
 	if !j.has(build.RuleUploadIsWork) || !j.ending.delivers || !a.UploadTried || a.Stored {
 		return false
 	}
 	holders := j.holders()
-	here := slices.IndexFunc(holders, func(h at) bool { return h.index == a.index })
-	return here >= 0 && slices.ContainsFunc(holders[here+1:], func(h at) bool { return h.UploadTried })
+	here := slices.IndexFunc(holders, func(h indexedAttempt) bool { return h.index == a.index })
+	return here >= 0 && slices.ContainsFunc(holders[here+1:], func(h indexedAttempt) bool { return h.UploadTried })
 }
 
 // forfeited returns the fee of a validator that ran the build but is not paid. The requester pays that fee to the treasury instead.
-func (j *judge) forfeited(a at) escrow.Credits {
+func (j *judge) forfeited(a indexedAttempt) escrow.Credits {
 	if j.has(build.RuleRequesterAlwaysPays) && (a.opened() || a.State == build.AttemptMismatched) {
 		return j.fee(a)
 	}
@@ -39,7 +39,7 @@ func (j *judge) forfeited(a at) escrow.Credits {
 }
 
 // fineOf returns the minimum fine for a result that differs from the judged one.
-func (j *judge) fineOf(a at) escrow.Credits {
+func (j *judge) fineOf(a indexedAttempt) escrow.Credits {
 	times := int64(3)
 	if j.has(build.RuleFineGrowsWithValidators) {
 		k := int64(min(j.b.Terms.Validators, build.MaxSeats))
@@ -61,8 +61,8 @@ func (j *judge) unearned(price escrow.Credits) escrow.Credits {
 	return max(0, j.earned(*w))
 }
 
-// carriage returns the fee that the builder pays if it was asked to upload its result, and another worker had to do it.
-func (j *judge) carriage() escrow.Credits {
+// uploadPenalty returns the fee that the builder pays if it was asked to upload its result, and another worker had to do it.
+func (j *judge) uploadPenalty() escrow.Credits {
 	w, b := j.attempts.winner, j.b
 	if j.house || w == nil || !j.leftUpload(*w) || int64(b.Uploader) >= int64(len(b.Attempts)) {
 		return 0
@@ -73,12 +73,12 @@ func (j *judge) carriage() escrow.Credits {
 	return min(b.Stake, j.t.Params.UploadFee)
 }
 
-// term is the run time that one fee pays for, in milliseconds. A longer run earns one fee for each term that it begins.
+// term is the run time, in milliseconds, that one fee pays for. A longer run earns one fee for each started term.
 const term = 600_000
 
 // supplements returns the extra pay for long runs and for locked stake. It goes to the builder and to earners, the attempts that earn a fee. The
 // total is capped at left, the unspent budget.
-func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
+func (j *judge) supplements(earners []indexedAttempt, left escrow.Credits) []movement {
 	w := j.attempts.winner
 	if !j.has(build.RuleSupplements) || j.house || w == nil {
 		return nil
@@ -94,12 +94,12 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 	held := big.NewInt(int64(j.b.Terms.ValueAtRisk))
 	held.Mul(held, big.NewInt(took/3_600_000+1)).Add(held, big.NewInt(999)).Div(held, big.NewInt(1000))
 	type due struct {
-		to     at
+		to     indexedAttempt
 		amount *big.Int
 	}
 	var dues []due
 	sum := new(big.Int)
-	add := func(a at, amount *big.Int) {
+	add := func(a indexedAttempt, amount *big.Int) {
 		dues = append(dues, due{a, amount})
 		sum.Add(sum, amount)
 	}
@@ -128,14 +128,14 @@ func (j *judge) supplements(earners []at, left escrow.Credits) []movement {
 // worked returns the median of the run times that the builder and the validators measured. Each time is capped at the farm
 // time between the attempt's start and its commitment.
 func (j *judge) worked() int64 {
-	took, _ := j.medianOf(func(a at) int64 { return a.CommittedAt - a.StartedAt })
+	took, _ := j.medianOf(func(a indexedAttempt) int64 { return a.CommittedAt - a.StartedAt })
 	return took
 }
 
 // median returns the median of the run times that the builder and the validators measured. Each time is capped at the
 // timeout. Since rules version 9, it is also capped at the farm time between the attempt's start and its commitment.
 func (j *judge) median() (took int64, measured bool) {
-	return j.medianOf(func(a at) int64 {
+	return j.medianOf(func(a indexedAttempt) int64 {
 		if j.has(build.RuleMeteredByFarmTime) {
 			return min(a.CommittedAt-a.StartedAt, j.b.Terms.TimeoutMillis)
 		}
@@ -143,7 +143,7 @@ func (j *judge) median() (took int64, measured bool) {
 	})
 }
 
-func (j *judge) medianOf(most func(at) int64) (took int64, measured bool) {
+func (j *judge) medianOf(most func(indexedAttempt) int64) (took int64, measured bool) {
 	var times []int64
 	for _, a := range j.firstParties() {
 		if a.opened() {

@@ -23,8 +23,8 @@ const (
 	ppm        = 1_000_000
 )
 
-// bounds checks that the parameters are in their ranges, so that later sums cannot overflow.
-func (j *judge) bounds() {
+// checkBounds checks that the parameters are in their ranges, so that later sums cannot overflow.
+func (j *judge) checkBounds() {
 	p := &j.t.Params
 	for _, v := range []struct {
 		name   string
@@ -67,8 +67,8 @@ func (j *judge) between(field string, v, low, high int64) bool {
 	return true
 }
 
-// terms checks that the terms match the build's id, and that they are valid.
-func (j *judge) terms() {
+// checkTerms checks that the terms match the build's id, and that they are valid.
+func (j *judge) checkTerms() {
 	t := &j.b.Terms
 	id := wire.NewHasher("build").Fixed(j.t.Cluster).Fixed(j.b.Requester).Var(j.b.Request[:]).Var(wire.Encode(t)).Sum()
 	expect(j, "Build.ID", id, j.b.ID)
@@ -189,8 +189,8 @@ func cleanPath(p string) bool {
 	return p != "" && utf8.ValidString(p) && !strings.ContainsRune(p, 0) && !path.IsAbs(p) && path.Clean(p) == p && p != "." && p != ".." && !strings.HasPrefix(p, "../")
 }
 
-// field checks the field of candidates: the eligible workers, their number of independent parties, and the stake. It fills j.eligible.
-func (j *judge) field() {
+// checkEligible checks the build's eligible workers, their number of independent parties, and the stake. It fills j.eligible.
+func (j *judge) checkEligible() {
 	b := j.b
 	j.eligible = map[[32]byte]string{}
 	domains := map[string]bool{}
@@ -221,13 +221,13 @@ func (j *judge) field() {
 	}
 	n := len(domains)
 	expect(j, "Build.Domains", uint32(n), b.Domains)
-	j.present()
+	j.checkPresent()
 	switch {
 	case b.Contest != nil: // a challenge inherits the challenged build's stake, which j.challenged checks
 	case n == 0:
 		expect(j, "Build.Stake", 0, b.Stake)
 	default:
-		j.stake(n)
+		j.checkStake(n)
 	}
 }
 
@@ -240,8 +240,8 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// stake recomputes the build's stake for n eligible independent parties (PROTOCOL section 9).
-func (j *judge) stake(n int) {
+// checkStake recomputes the build's stake for n eligible independent parties (PROTOCOL section 9).
+func (j *judge) checkStake(n int) {
 	t := &j.b.Terms
 	k := int(t.Validators)
 	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // j.terms or the decoder reports this violation

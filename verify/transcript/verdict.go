@@ -8,7 +8,7 @@ import (
 )
 
 // openedPanel returns the panel's opened seats, and how many have each result.
-func (j *judge) openedPanel() (opened []at, count map[[32]byte]int) {
+func (j *judge) openedPanel() (opened []indexedAttempt, count map[[32]byte]int) {
 	count = map[[32]byte]int{}
 	for _, a := range j.attempts.panel {
 		if a.opened() {
@@ -20,7 +20,7 @@ func (j *judge) openedPanel() (opened []at, count map[[32]byte]int) {
 }
 
 // decide computes the verdict from the panel's opened results (PROTOCOL section 8).
-func (j *judge) decide(parties []at) {
+func (j *judge) decide(parties []indexedAttempt) {
 	if j.has(build.RuleLimitsDoNotVote) {
 		j.decideRepeat(parties)
 		return
@@ -58,7 +58,7 @@ func (j *judge) decide(parties []at) {
 
 // slash slashes every attempt in list whose result differs from decided, unless the attempt hit a limit. Under RuleGuiltNeedsRepeat it slashes
 // nobody, and only stores the decided result in j.ending.
-func (j *judge) slash(list []at, decided [32]byte) {
+func (j *judge) slash(list []indexedAttempt, decided [32]byte) {
 	if j.has(build.RuleGuiltNeedsRepeat) { // a slash needs a repeated wrong result, and a challenge's panel builds only once
 		j.ending.judged, j.ending.found = true, decided
 		for _, a := range list {
@@ -73,10 +73,10 @@ func (j *judge) slash(list []at, decided [32]byte) {
 	}
 }
 
-// uncommitted checks that the record has none of the steps that come after a builder's commitment.
-func (j *judge) uncommitted() {
+// checkUncommitted checks that the record has none of the steps that come after a builder's commitment.
+func (j *judge) checkUncommitted() {
 	b := j.b
-	for _, list := range [][]at{j.attempts.seats, j.attempts.rechecks, j.attempts.panel} {
+	for _, list := range [][]indexedAttempt{j.attempts.seats, j.attempts.rechecks, j.attempts.panel} {
 		j.noMore(list, "no builder committed to a result")
 	}
 	expect(j, "Build.Sampling", 0, b.Sampling)
@@ -86,7 +86,7 @@ func (j *judge) uncommitted() {
 		}
 	}
 	if _, made := j.proofs[build.PurposeBuilder]; !made || j.rated() {
-		if j.stale() {
+		if j.namesMayBeStale() {
 			j.notChecked("the drawn order of workers: it comes from an earlier draw, which the record does not keep")
 		} else {
 			expect(j, "Build.Names", 0, len(b.Names))
@@ -95,10 +95,10 @@ func (j *judge) uncommitted() {
 	}
 }
 
-// unbuilt checks the verdict of a build that nobody built.
-func (j *judge) unbuilt() {
+// checkUnbuilt checks the verdict of a build that nobody built.
+func (j *judge) checkUnbuilt() {
 	b := j.b
-	j.uncommitted()
+	j.checkUncommitted()
 	j.ending.among = j.unbuiltEnds()
 	if b.Verdict == build.NoBids && (len(b.Attempts) > build.MaxAttempts-build.MaxWorkers || len(b.Transfers) > build.MaxTransfers-2*build.MaxWorkers) {
 		j.ending.among = append(j.ending.among, build.NoBids) // the farm gave up after too many auctions
@@ -115,8 +115,8 @@ func (j *judge) unbuilt() {
 	}
 }
 
-// quiet is how many auctions without a bid it takes to end a build.
-const quiet = 4
+// maxEmptyAuctions is the number of auctions without a bid after which a build ends.
+const maxEmptyAuctions = 4
 
 // unbuiltEnds returns the verdicts that the record allows for a build that nobody built.
 func (j *judge) unbuiltEnds() []build.State {
@@ -150,7 +150,7 @@ func (j *judge) unbuiltEnds() []build.State {
 		return []build.State{build.NoBids}
 	case len(b.Bids) > 0:
 		return []build.State{build.Cancelled}
-	case b.BiddingDone && b.AuctionNumber+1 >= quiet:
+	case b.BiddingDone && b.AuctionNumber+1 >= maxEmptyAuctions:
 		return []build.State{build.Cancelled, build.NoBids}
 	case b.BiddingDone:
 		return []build.State{build.Cancelled}
@@ -158,8 +158,8 @@ func (j *judge) unbuiltEnds() []build.State {
 	return []build.State{build.Cancelled, build.Expired}
 }
 
-// settled checks the verdict, the delivered result, and the fields that must be empty after the settlement.
-func (j *judge) settled() {
+// checkSettled checks the verdict, the delivered result, and the fields that must be empty after the settlement.
+func (j *judge) checkSettled() {
 	b, e := j.b, &j.ending
 	expect(j, "Build.State", build.Settled, b.State)
 	expect(j, "Build.Deadline", 0, b.Deadline)
@@ -186,7 +186,7 @@ func (j *judge) settled() {
 		expect(j, attemptField(i, "Slashed"), e.slashed[i], b.Attempts[i].Slashed)
 	}
 	if e.delivers && b.Verdict == build.Failed {
-		j.undelivered()
+		j.checkUndelivered()
 		return
 	}
 	if expect(j, "Build.Verdict", e.verdict, b.Verdict) && len(e.among) == 0 {
@@ -201,14 +201,14 @@ func (j *judge) settled() {
 		}
 		return
 	}
-	j.delivered()
+	j.checkDelivered()
 }
 
 // holders returns the attempts with the delivered result, in the order in which they are asked to upload: builder, validators, panel. The first
 // holder is asked last if its stdout and stderr differ from those on which the next two agree (PROTOCOL 7.10).
-func (j *judge) holders() []at {
-	var out []at
-	add := func(a at) {
+func (j *judge) holders() []indexedAttempt {
+	var out []indexedAttempt
+	add := func(a indexedAttempt) {
 		if a.opened() && !j.ending.slashed[a.index] && a.result() == j.ending.result {
 			out = append(out, a)
 		}
@@ -216,9 +216,9 @@ func (j *judge) holders() []at {
 	if w := j.attempts.winner; w != nil {
 		add(*w)
 	}
-	for _, list := range [][]at{j.attempts.seats, j.attempts.panel} {
+	for _, list := range [][]indexedAttempt{j.attempts.seats, j.attempts.panel} {
 		list = slices.Clone(list)
-		slices.SortStableFunc(list, func(a, b at) int { return int(a.Seat) - int(b.Seat) })
+		slices.SortStableFunc(list, func(a, b indexedAttempt) int { return int(a.Seat) - int(b.Seat) })
 		for _, a := range list {
 			add(a)
 		}
@@ -230,8 +230,8 @@ func (j *judge) holders() []at {
 	return out
 }
 
-// asked checks that the workers asked to upload are exactly the first few of j.holders. It returns the holders, and how many were asked.
-func (j *judge) asked() (holders []at, tried int) {
+// checkUploadRequests checks that the workers asked to upload are exactly the first few of j.holders. It returns the holders, and how many were asked.
+func (j *judge) checkUploadRequests() (holders []indexedAttempt, tried int) {
 	holders = j.holders()
 	asked := map[int]bool{}
 	for _, a := range holders {
@@ -248,11 +248,11 @@ func (j *judge) asked() (holders []at, tried int) {
 	return holders, tried
 }
 
-// delivered checks that the uploader has the delivered result. No other worker's upload may be marked as stored, because the
+// checkDelivered checks that the uploader has the delivered result. No other worker's upload may be marked as stored, because the
 // first stored upload settles the build.
-func (j *judge) delivered() {
+func (j *judge) checkDelivered() {
 	b := j.b
-	if _, tried := j.asked(); tried == 0 {
+	if _, tried := j.checkUploadRequests(); tried == 0 {
 		j.deviate("Build.Attempts", "an upload request to a worker that has the result", "none")
 	}
 	if int64(b.Uploader) >= int64(len(b.Attempts)) {
@@ -260,7 +260,7 @@ func (j *judge) delivered() {
 		return
 	}
 	for i := range b.Attempts {
-		a := at{&b.Attempts[i], i}
+		a := indexedAttempt{&b.Attempts[i], i}
 		switch holds := a.opened() && a.Round != build.RoundRecheck && a.result() == j.ending.result; {
 		case i == int(b.Uploader) && !holds:
 			j.deviatef("Build.Uploader", "an attempt that has the delivered result", "%d", i)
@@ -271,10 +271,10 @@ func (j *judge) delivered() {
 	j.notProven("that the outputs are stored: enough coordinators confirmed it, but their signatures are only in the log")
 }
 
-// undelivered checks a build that failed because no worker with the result uploaded it.
-func (j *judge) undelivered() {
+// checkUndelivered checks a build that failed because no worker with the result uploaded it.
+func (j *judge) checkUndelivered() {
 	b := j.b
-	holders, tried := j.asked()
+	holders, tried := j.checkUploadRequests()
 	if tried < len(holders) || len(holders) == 0 {
 		j.deviatef("Build.Verdict", j.ending.verdict.String(), "%v, although only %d of the %d workers with the result were asked to upload it", b.Verdict, tried, len(holders))
 	} else {

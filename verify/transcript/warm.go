@@ -29,9 +29,9 @@ func (j *judge) warmTerms() {
 
 // blamesCache reports whether a warm cache may explain an attempt's result: the attempt was warm, and its cold recheck did
 // not repeat the result.
-func (j *judge) blamesCache(a at) bool {
+func (j *judge) blamesCache(a indexedAttempt) bool {
 	if !a.Opening.Warm || len(j.b.Terms.Warm) == 0 || j.b.Isolated || a.Round != build.RoundFirst {
 		return false
 	}
-	return !slices.ContainsFunc(j.attempts.rechecks, func(r at) bool { return r.Worker == a.Worker && r.opened() && r.result() == a.result() })
+	return !slices.ContainsFunc(j.attempts.rechecks, func(r indexedAttempt) bool { return r.Worker == a.Worker && r.opened() && r.result() == a.result() })
 }

@@ -11,8 +11,8 @@ import (
 // ErrTooLong says that a duration is longer than time.Duration can hold, some 292 years.
 var ErrTooLong = errors.New("the duration is longer than 290 years")
 
-// units are the units that people write, with Go's name for each. times is the number of hours for
-// units that Go does not have.
+// units lists the units of time that people write, with Go's name for each. For a unit that Go lacks, the field times
+// is its length in hours.
 var units = map[string]struct {
 	name  string
 	times time.Duration

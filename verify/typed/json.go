@@ -13,7 +13,7 @@ import (
 	"unicode"
 )
 
-// Options say how strictly a kind of file is read.
+// Options controls how strictly a JSON file is read.
 type Options struct {
 	ExactCase bool // a key with other capitals is unknown
 	NoNull    bool // refuse null; otherwise it means that the key was left out
@@ -54,7 +54,7 @@ func (l Lines) Place(err error) error {
 	return err
 }
 
-// wanter is a type that can say what people must write for it.
+// wanter is implemented by types that can describe their expected input, for use in an error message.
 type wanter interface{ Wants() string }
 
 // JSON reads a file with one JSON object into a pointer to a struct. It refuses unknown and
@@ -227,7 +227,8 @@ func (w *walker) leaf(t reflect.Type, place string, raw json.RawMessage) error {
 	return bad("is %.80s, want %s", raw, wants(t, raw))
 }
 
-// wants says what to write for a type, with the value in the form that was probably meant.
+// wants returns a hint for an error message, which says what to write for a value of the given type. The hint may show
+// the given value in the form that was probably meant.
 func wants(t reflect.Type, raw json.RawMessage) string {
 	example := func(value string) string {
 		if len(value) > 80 || !json.Valid([]byte(value)) || json.Unmarshal([]byte(value), reflect.New(t).Interface()) != nil {

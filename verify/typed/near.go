@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// maxWord limits the words that are compared. No known word is as long.
+// maxWord limits the length of the words that are compared for similarity. Every known word is shorter.
 const maxWord = 64
 
 // Nearest returns the known word that was probably meant, or "" if none is similar. It ignores
@@ -35,7 +35,8 @@ func Nearest(word string, known []string) string {
 	return known[at]
 }
 
-// Meant returns the question to add after an unknown word, or "" if no known word is similar.
+// Meant returns a question that suggests the most similar known word, to append to an error about an unknown word. It
+// returns "" if no known word is similar.
 func Meant(word string, known []string) string {
 	if near := Nearest(word, known); near != "" {
 		return "; did you mean " + near + "?"
@@ -43,7 +44,8 @@ func Meant(word string, known []string) string {
 	return ""
 }
 
-// Word returns a value of a fixed set in its usual form: lower-case, without blanks.
+// Word normalises a value that must be one of a fixed set of words. It converts the value to lower case and removes
+// blanks.
 func Word(text string) string { return strings.ToLower(strings.TrimSpace(text)) }
 
 func plain(word string) string {
@@ -75,7 +77,7 @@ func distance(a, b string) int {
 	return last[len(b)]
 }
 
-// Choice names the words from which somebody can choose: "a, b or c".
+// Choice formats a list of alternatives for a message, as in "a, b or c".
 func Choice(known []string) string {
 	last := len(known) - 1
 	if last < 1 {

@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// PEM finds the first PEM block of a key's file, however that was saved: with any line
-// ends, a byte-order mark, in UTF-16, indented, or with small letters in the lines around
-// the block.
+// PEM finds the first PEM block in a key file. It tolerates any line endings, a byte-order mark, UTF-16, indentation,
+// and lower-case letters in the BEGIN and END lines.
 func PEM(content []byte) (*pem.Block, error) {
 	text, err := Text(content)
 	if err != nil {

@@ -16,19 +16,19 @@ type Sum struct {
 }
 
 var (
-	// sha256sum writes two blanks, or a blank and an asterisk for binary. A backslash at the
-	// beginning says that the name contains escapes.
+	// This pattern matches a line of sha256sum. The digest is followed by two blanks, or by a blank and an asterisk for
+	// binary mode. A leading backslash means that the name contains escapes.
 	gnuSum = regexp.MustCompile(`^(\\?)([0-9a-fA-F]+)[ \t]+\*?(.+)$`)
-	// BSD's and OpenSSL's.
+	// This pattern matches a line as BSD's sha256 and OpenSSL print it.
 	bsdSum = regexp.MustCompile(`^(?i:SHA2?-?256) ?\((.+)\) ?= ?([0-9a-fA-F]+)$`)
-	// PowerShell's Get-FileHash, with a heading of two lines above.
+	// This pattern matches a line of PowerShell's Get-FileHash, whose output has a heading of two lines.
 	shellSum     = regexp.MustCompile(`^SHA256[ \t]+([0-9a-fA-F]+)[ \t]+(.+)$`)
 	shellHeading = regexp.MustCompile(`^(Algorithm\s+Hash\s+Path|-+\s+-+\s+-+)$`)
 	sheetSum     = regexp.MustCompile(`^"?[0-9a-fA-F]{64}"?[;,]|[;,]"?[0-9a-fA-F]{64}"?$`)
 	otherSum     = regexp.MustCompile(`^(?i:SHA(512|384|224|1)|MD5|BLAKE2b) ?\(`)
 )
 
-// otherDigests are other hash functions, by their number of hex digits.
+// otherDigests names the hash functions other than SHA-256, by the number of hex digits in their digests.
 var otherDigests = map[int]string{32: "MD5", 40: "SHA-1", 56: "SHA-224", 96: "SHA-384", 128: "SHA-512"}
 
 // Sums reads a list of SHA-256 digests as printed by sha256sum, shasum, BSD's sha256, openssl dgst

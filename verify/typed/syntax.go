@@ -84,8 +84,8 @@ var (
 	elseWords = map[string]string{"True": "true", "TRUE": "true", "False": "false", "FALSE": "false", "None": "null", "nil": "null", "yes": "true", "no": "false"}
 )
 
-// cause returns the likely mistake if JSON is invalid at a byte, or "". says is encoding/json's
-// error text.
+// cause returns the likely mistake that made the JSON invalid at a byte offset, or "". says is the error text of
+// encoding/json.
 func cause(text []byte, at int, says string) string {
 	if why := causeOfFile(text, at); why != "" {
 		return why
@@ -134,8 +134,8 @@ func cause(text []byte, at int, says string) string {
 	return ""
 }
 
-// causeOfFile returns a mistake in how the whole file, or the line with a byte, was written, or
-// "".
+// causeOfFile returns a likely mistake that affects the whole file, or the whole line at a byte offset. It returns ""
+// if it recognises none.
 func causeOfFile(text []byte, at int) string {
 	line := text[bytes.LastIndexByte(text[:at], '\n')+1:]
 	line, _, _ = bytes.Cut(line, []byte("\n"))

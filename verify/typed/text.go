@@ -13,8 +13,8 @@ import (
 // ErrNotText says that a file is not a text file.
 var ErrNotText = errors.New("it is not plain text")
 
-// beginnings are the first bytes of other kinds of files that people give by mistake.
-var beginnings = []struct{ magic, what string }{
+// otherFileMagics lists the first bytes of non-text files that people supply by mistake.
+var otherFileMagics = []struct{ magic, what string }{
 	{"\xff\xfe\x00\x00", inUTF32}, {"\x00\x00\xfe\xff", inUTF32},
 	{"PK\x03\x04", "it is a zip archive, which Word and Excel documents are too: save it as plain text"},
 	{"PK\x05\x06", "it is an empty zip archive: give the text file itself"},
@@ -39,7 +39,7 @@ const (
 // clean text itself, not a copy. It keeps bytes that are not UTF-8, because file names may have
 // them. Errors wrap ErrNotText.
 func Text(raw []byte) ([]byte, error) {
-	for _, b := range beginnings {
+	for _, b := range otherFileMagics {
 		if bytes.HasPrefix(raw, []byte(b.magic)) {
 			return nil, fmt.Errorf("%w: %s", ErrNotText, b.what)
 		}
@@ -59,9 +59,8 @@ func Text(raw []byte) ([]byte, error) {
 	return lineFeeds(withoutMarks(raw)), nil
 }
 
-// utf16Order returns the byte order of UTF-16 text, or nil for other text. Without a byte-order
-// mark it looks for NULs: in each pair of bytes, Latin letters and digits have one at the same
-// place.
+// utf16Order returns the byte order of UTF-16 text, or nil for other text. If there is no byte-order mark, it looks at
+// the NUL bytes: in UTF-16, Latin letters and digits have a NUL at the same position in each pair of bytes.
 func utf16Order(raw []byte) binary.ByteOrder {
 	switch {
 	case bytes.HasPrefix(raw, []byte("\xff\xfe")):
@@ -103,7 +102,7 @@ func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
 	return out, nil
 }
 
-// withNULs explains a text with NUL bytes. at is the index of the first.
+// withNULs returns an error that explains why a text contains NUL bytes. at is the index of the first NUL.
 func withNULs(raw []byte, at int) error {
 	if bytes.Contains(raw[:min(len(raw), 64)], []byte("\x00\x00\x00")) && len(raw)%4 == 0 && at < 4 {
 		return fmt.Errorf("%w: %s", ErrNotText, inUTF32)

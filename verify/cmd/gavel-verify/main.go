@@ -1,14 +1,14 @@
-// Gavel-verify checks what a build farm leaves behind, without the farm and
-// without a network: a file with its proof, one bundle against a file, or a whole log.
+// Gavel-verify checks a build farm's evidence offline, without the farm. It checks a file against its
+// proof, a file against one bundle, or a whole transparency log.
 //
 //	gavel-verify FILE --proof PROOF [flags]
 //	gavel-verify bundle [flags] BUNDLE FILE
 //	gavel-verify audit [flags] --dir DIR | --url URL
 //	gavel-verify page [FILE]
 //
-// It is gavel verify and gavel audit in a program of their own, built from verify/
-// and the state machine alone, so that who audits a farm need not run its code.
-// Exit status: 0 all is well, 1 it is not, 2 there is nothing that could be checked.
+// It offers the commands gavel verify and gavel audit as a separate program. It is built only from verify/
+// and the state machine, so an auditor need not run the rest of the farm's code.
+// The exit status is 0 if the check passes, 1 if it fails, and 2 if nothing could be checked.
 package main
 
 import (

@@ -1,12 +1,12 @@
 //go:build !js
 
-// Package openflag names the flags of os.OpenFile that package syscall lacks in a browser. It opens
-// nothing itself. In a browser, which has neither pipes nor terminals, each flag is zero.
+// Package openflag defines the flags for os.OpenFile that package syscall lacks when it is built for a browser. In a
+// browser each flag is zero, because a browser has neither pipes nor terminals. The package opens nothing itself.
 package openflag
 
 import "syscall"
 
-// The flags.
+// These are flags for os.OpenFile.
 const (
 	NonBlocking = syscall.O_NONBLOCK // do not wait for the writer of a pipe
 	NoTerminal  = syscall.O_NOCTTY   // do not make the file the controlling terminal

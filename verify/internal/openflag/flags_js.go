@@ -1,6 +1,6 @@
 package openflag
 
-// The flags, which mean nothing in a browser.
+// These flags for os.OpenFile are zero, because they have no meaning in a browser.
 const (
 	NonBlocking = 0
 	NoTerminal  = 0
