@@ -69,7 +69,7 @@ type debugPair struct {
 	tables int
 }
 
-// relocation is the target of a relocation on each side.
+// relocation contains the targets of one ELF relocation in the two compared files.
 type relocation struct{ a, b uint64 }
 
 // compare returns nil if the debugging information of both programs is equivalent.
@@ -95,8 +95,9 @@ func (d *debugPair) open(section string) *pairReader {
 	return &pairReader{x: pair[0], y: pair[1], order: d.order}
 }
 
-// length reads a unit's length, and returns the size of its offsets.
-func length(b *pairReader) (n, m uint64, offset int) {
+// readUnitLength reads the length of a DWARF unit from both sides. It also returns the size of the unit's offsets, which is 4
+// or 8 bytes.
+func readUnitLength(b *pairReader) (n, m uint64, offset int) {
 	if n, m = b.numberPair(4); n != 0xffffffff || m != 0xffffffff {
 		return n, m, 4
 	}
@@ -104,12 +105,12 @@ func length(b *pairReader) (n, m uint64, offset int) {
 	return n, m, 8
 }
 
-// info reads the entries of all units.
+// info reads and compares the entries of all units in .debug_info.
 func (d *debugPair) info() error {
 	b := d.open(".debug_info")
 	tables := make(map[uint64]abbreviations)
 	for !b.done() {
-		n, m, offset := length(b)
+		n, m, offset := readUnitLength(b)
 		if n != m {
 			b.fail(false)
 		}
@@ -357,7 +358,7 @@ func readAbbreviations(raw []byte, at uint64) (out abbreviations, n int) {
 func (d *debugPair) stringOffsets() error {
 	b := d.open(".debug_str_offsets")
 	for !b.done() {
-		n, m, offset := length(b)
+		n, m, offset := readUnitLength(b)
 		if n != m {
 			b.fail(false)
 		}

@@ -11,7 +11,7 @@ func (d *debugPair) lines() error {
 	b := d.open(".debug_line")
 	for !b.done() {
 		d.units[0], d.units[1] = append(d.units[0], uint64(b.i)), append(d.units[1], uint64(b.j))
-		n, m, offset := length(b)
+		n, m, offset := readUnitLength(b)
 		unit := b.part(n, m)
 		d.lineUnit(unit, offset)
 		if unit.err != nil {

@@ -24,7 +24,8 @@ const (
 	goHeaderWords
 )
 
-// compareGoTable compares two tables that are loaded at these addresses.
+// compareGoTable compares the function tables (.gopclntab) of two Go programs. The tables are loaded at the addresses
+// atA and atB.
 func (r *roots) compareGoTable(b *pairReader, atA, atB uint64) (*goTable, error) {
 	head := b.raw(8)
 	if b.err != nil {
@@ -88,7 +89,8 @@ func (b *pairReader) rawTo(p, q uint64) {
 	b.raw(p - uint64(b.i))
 }
 
-// compareGoUnits compares the offsets of each unit's files.
+// compareGoUnits compares the tables in two Go programs that map each compilation unit to the offsets of its file
+// names.
 func (r *roots) compareGoUnits(b, names *pairReader) error {
 	const none = 0xffffffff
 	x, y := names.x[names.i:], names.y[names.j:]

@@ -40,8 +40,8 @@ type EpochEntries []raftfsm.Entry
 // Code is the canonical encoding.
 func (e *EpochEntries) Code(c *wire.Coder) { wire.Records(c, (*[]raftfsm.Entry)(e), maxEpochEntries) }
 
-// CheckEntries checks that an epoch's entries match the epoch's item or leaf in their indexes, epoch number and hash
-// chain. The error says what differs.
+// CheckEntries checks an epoch's entries against the values in the epoch's item or leaf: the first and last index, the
+// number of entries, and the hash chain. The error says what differs.
 func CheckEntries(entries EpochEntries, first, last, count uint64, before, chain ID) error {
 	if uint64(len(entries)) != count {
 		return fmt.Errorf("the epoch has %d entries, but the log says %d", len(entries), count)

@@ -59,7 +59,7 @@ func (j *judge) checkReplacements() (passed int) {
 	for next := first; next < len(seats); {
 		a := seats[next]
 		if a.Seat < 1 || int64(a.Seat) > int64(k)+1 {
-			return passed // j.seats reports this violation
+			return passed // j.checkSeats reports this violation
 		}
 		if int(a.Seat) < len(holders) && holders[a.Seat].State != build.AttemptLimited {
 			holders[a.Seat] = a

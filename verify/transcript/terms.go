@@ -223,7 +223,7 @@ func (j *judge) checkEligible() {
 	expect(j, "Build.Domains", uint32(n), b.Domains)
 	j.checkPresent()
 	switch {
-	case b.Contest != nil: // a challenge inherits the challenged build's stake, which j.challenged checks
+	case b.Contest != nil: // a challenge inherits the challenged build's stake, which j.checkChallengedBuild checks
 	case n == 0:
 		expect(j, "Build.Stake", 0, b.Stake)
 	default:
@@ -244,7 +244,7 @@ func contains(list []string, s string) bool {
 func (j *judge) checkStake(n int) {
 	t := &j.b.Terms
 	k := int(t.Validators)
-	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // j.terms or the decoder reports this violation
+	if k < 1 || k > build.MaxSeats || n > build.MaxWorkers { // j.checkTerms or the decoder reports this violation
 		return
 	}
 	least := 1 + k

@@ -46,7 +46,7 @@ func At(field, format string, args ...any) error {
 	return &Problem{Field: field, What: fmt.Sprintf(format, args...)}
 }
 
-// Place adds the line number to an error from At.
+// Place sets the line number in an error that At returned, and returns that error.
 func (l Lines) Place(err error) error {
 	if p := new(Problem); errors.As(err, &p) && p.Line == 0 {
 		p.Line = l[p.Field]

@@ -44,8 +44,8 @@ func Meant(word string, known []string) string {
 	return ""
 }
 
-// Word normalises a value that must be one of a fixed set of words. It converts the value to lower case and removes
-// blanks.
+// Word normalises a value that must be one of a fixed set of words. It converts the value to lower case, and removes
+// surrounding white space.
 func Word(text string) string { return strings.ToLower(strings.TrimSpace(text)) }
 
 func plain(word string) string {

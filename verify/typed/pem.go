@@ -41,9 +41,9 @@ func PEM(content []byte) (*pem.Block, error) {
 	return nil, errors.New("it holds no PEM block")
 }
 
-// DamagedPEM is err, which a parser gave for a key's block, or where the block is damaged
-// an error that says so. Before a parser was asked err is nil, and only letters that were
-// made capitals or small show.
+// DamagedPEM returns an error that explains the damage if a key's PEM block is corrupt, and err otherwise. err is the
+// error from parsing the block. Pass nil to check a block before parsing it. DamagedPEM then detects only that all its
+// letters were converted to upper or lower case.
 func DamagedPEM(block *pem.Block, err error) error {
 	text := pem.EncodeToMemory(&pem.Block{Type: "X", Bytes: block.Bytes})
 	defer clear(text)

@@ -14,7 +14,8 @@ import (
 
 const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. If other builds made some of the inputs, get this file with gavel download"
 
-// Bundle is the result of two checks: of a file against one build's attestations, and of the steps that made that build's inputs.
+// Bundle is the combined result of two checks. The first checks a file against one build's attestations. The second
+// checks the steps that made that build's inputs.
 type Bundle struct {
 	// Report is the result of the first check. Its failures include those of Below.
 	*dossier.Report

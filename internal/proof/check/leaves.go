@@ -56,8 +56,9 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 	return steps, inputs
 }
 
-// adoptLinks explains the links that Bazel puts below bazel-out/, for example to run a script. An unexplained input there gets the class
-// of an input with the same content outside bazel-out/. This hides nothing, because the report lists that original.
+// adoptLinks classifies the links that Bazel creates below bazel-out/, for example to run a script. An unexplained
+// input below bazel-out/ gets the class of an input with the same content outside bazel-out/. No input is hidden by
+// this, because the report lists that original.
 func adoptLinks(inputs []*input) {
 	originals := map[identity]class{}
 	for _, in := range inputs {
@@ -109,9 +110,12 @@ func (in *input) classifyAsLeaf(checkout *Checkout) class {
 	return classUncompared
 }
 
-// breakCycle chooses which inputs of a dependency cycle count as leaves. A step that copies a source forms such a cycle, because its input
-// equals its output. The first choice is inputs that a faulty step also made, so that a copy cannot hide a fault. The second choice is
-// inputs that are acceptable without a step, such as sources. If there are neither, all waiting inputs become failures.
+// breakCycle chooses which inputs of a dependency cycle count as leaves. A step that copies a source forms such a
+// cycle, because its input equals its output.
+//
+// It prefers inputs that a faulty step also made, so that a copy cannot hide a fault. Otherwise it picks the inputs
+// that are acceptable without a step, such as sources. If there are none of either kind, all waiting inputs become
+// failures.
 func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 	var faulty, harmless []*input
 	for _, in := range waiting {

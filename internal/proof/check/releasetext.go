@@ -115,8 +115,8 @@ func (r *Report) trustedInputs() []string {
 	return []string{line + strings.Join(paths, ", ")}
 }
 
-// recipe returns the start of the "from" line in a release report.
-func (r *Report) recipe() string {
+// describeRecipe returns the start of the "from" line in a release report.
+func (r *Report) describeRecipe() string {
 	x := r.Release
 	if !r.Verified() {
 		return fmt.Sprintf("compared with the recipe in %s of commit %.12s", x.File, x.Commit)

@@ -49,7 +49,8 @@ func (q *inquiry) checkRevokedKeys() {
 // KeyRevoked reports whether the newest status list revokes a key (in PKIX DER), or a later key that replaced it by rotation.
 func (r *Report) KeyRevoked(pkix []byte) bool { return r.farm != nil && r.farm.Revocation(pkix) != nil }
 
-// refuseRevoked marks a release's step as faulty if the worker with the revoked key built it, or if too few confirmations remain.
+// refuseRevoked marks a release's step as faulty if a worker with a revoked key was its builder, or if too few
+// confirmations remain without that worker.
 func (s *step) refuseRevoked(worker, fact string) {
 	switch {
 	case s.fault != "":

@@ -78,7 +78,7 @@ func (r *Report) origin() string {
 	sources := r.countSources()
 	switch {
 	case r.byRecipe():
-		parts = append(parts, r.recipe())
+		parts = append(parts, r.describeRecipe())
 	case r.Compared && r.Rewritten > 0:
 		parts = append(parts, fmt.Sprintf("%s of commit %.12s (%d with CRLF or from Git LFS)", sources, r.Commit, r.Rewritten))
 	case r.Compared:

@@ -101,7 +101,7 @@ func (d *Dir) ranges(folder uint64) ([]uint64, error) {
 	return d.listNumbered(folderPath(folder), RangeLeaves, Path)
 }
 
-// bundle is an open bundle.
+// bundle is an opened bundle file, with its trailer and index.
 type bundle struct {
 	trailer
 	*index

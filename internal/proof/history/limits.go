@@ -11,7 +11,7 @@ const (
 
 	// maxFiles limits the number of files in a bundle. Each leaf adds at most a transcript, a manifest and a summary.
 	maxFiles = 3 * RangeLeaves
-	// maxNameBytes and maxFileBytes are the limits of verify/tlog.
+	// maxNameBytes and maxFileBytes limit the name and the size of a packed file. They match the limits of verify/tlog.
 	maxNameBytes = 256
 	maxFileBytes = 128 << 20
 	// maxIndexBytes limits the size of a bundle's index. It is enough for maxFiles files, even if each has its own block.

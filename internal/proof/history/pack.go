@@ -49,7 +49,7 @@ func (d *Dir) Pack(end uint64, fill func(add func(name string, content []byte) e
 	return nil
 }
 
-// write replaces a file of a folder durably.
+// write durably replaces a file in a folder of bundles with the bytes that fill writes.
 func (d *Dir) write(path string, fill func(io.Writer) error) error {
 	folder := filepath.Dir(d.at(path))
 	for _, dir := range []string{filepath.Dir(folder), folder} {

@@ -76,7 +76,8 @@ func (k *Keeper) Observe(a *raftfsm.Applied) {
 	}
 }
 
-// Capture calls snapshot if the state after the last entry is to be saved.
+// Capture calls snapshot if Observe has found that the state after the last entry must be saved. The snapshot stays in
+// memory until Write stores it.
 func (k *Keeper) Capture(snapshot func() (index uint64, raw []byte)) {
 	if !k.due {
 		return

@@ -46,7 +46,8 @@ func lacksValidators(given *dossier.Given, r *dossier.Report) bool {
 	return err == nil && len(contradictions(again)) == 0
 }
 
-// ofBundle checks the attestations of one build. Its graph has one step. asked has the same meaning as for ofProof.
+// ofBundle checks the attestations of one build. The answer's graph has one step. asked is true if the evidence came
+// from the farm at the reader's address, which then counts as named.
 func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	b, err := check.Given(given)
 	if err != nil {
@@ -94,8 +95,8 @@ func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	return a, nil
 }
 
-// OfPublicRecord checks the record that a farm gives to a reader who may not have the file's proof. The answer is never
-// Genuine, because an earlier step may have failed or been forged.
+// OfPublicRecord checks the record of a file's last step, which a farm gives to a reader who is not allowed to get the
+// full proof. The answer is never Genuine, because an earlier step may have failed or been forged.
 func OfPublicRecord(given *dossier.Given) (*Answer, error) {
 	a, err := ofBundle(given, true)
 	if err != nil || a.Nodes == nil {

@@ -26,7 +26,8 @@ type Drop struct {
 	// Files contains the dropped files by path. A file that was selected on its own has no directory in its path. If
 	// several such files have the same name, the later ones get the prefix "./".
 	Files map[string]io.ReaderAt
-	// Reader says which farm the reader trusts, and how many validators the reader demands. Its fields for files are ignored.
+	// Reader contains the user's settings: which farm to trust, and how many validators to require. Its fields that specify
+	// files are ignored.
 	Reader dossier.Given
 	// Record, File and Key are the user's choices of the evidence, the file to check and the key. Each is a path, or None,
 	// or "" to choose automatically by the files' names.
@@ -121,7 +122,8 @@ func (d *Drop) split(names, records []string) (files, evidence []string) {
 	return files, evidence
 }
 
-// checkEach returns an answer for each file with each of its records, and for each record without a file.
+// checkEach checks each file against each of its records (proofs and bundles), and returns all answers. A record that
+// belongs to no file gets an answer of its own.
 func (d *Drop) checkEach(files, records []string) (answers []*Answer, _ error) {
 	switch {
 	case len(records) == 0 && (d.LookUp == nil || len(files) == 0):

@@ -154,8 +154,8 @@ func (f *folder) findSwaps() {
 	}
 }
 
-// releasedJobs returns the jobs that SHA256SUMS shows to be released. A job counts if a listed output was made by that
-// job alone.
+// releasedJobs returns the jobs that SHA256SUMS shows to be released. A job counts if one of its outputs is listed,
+// unless another job has an identical output that is not listed. The line could then belong to either job.
 func (f *folder) releasedJobs() map[string]bool {
 	jobs := map[string]bool{}
 	for o := range f.placed {

@@ -90,7 +90,7 @@ const emptyFile = "The file has no bytes, so it equals every other empty file. A
 
 func (a *Answer) empty() bool { return a.SHA256 == fmt.Sprintf("%x", sha256.Sum256(nil)) }
 
-// NotFound is the answer about a file that the farm does not know.
+// NotFound returns the answer for a file that no build of the farm has made.
 func NotFound(file [32]byte) *Answer {
 	a := &Answer{SHA256: fmt.Sprintf("%x", file)}
 	a.setEnding(Unknown, "Unknown file", "This farm knows no build that made these bytes.")

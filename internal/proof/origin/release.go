@@ -108,7 +108,8 @@ func (d *Drop) ofRelease(proof string, files []string) (*Answer, error) {
 	return d.ofFolder(proof, files)
 }
 
-// ofProgram checks one file with the proof of its release. The file must not have the name of another output.
+// ofProgram checks a single file against the proof of its release. The check fails if the file has the name of a
+// different output of the release.
 func (d *Drop) ofProgram(proof, file string) (*Answer, error) {
 	p, err := d.proof(proof)
 	if errors.Is(err, lineage.ErrProof) {

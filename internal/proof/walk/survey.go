@@ -61,7 +61,8 @@ func (s *Step) RefutedBelow() iter.Seq[*Flaw] {
 	}
 }
 
-// Flaw is a step that was refuted or withdrawn, or else one that fails --strict.
+// Flaw is a problematic step among a step's dependencies: one that was refuted or withdrawn or, if there is no such
+// step, one that fails --strict.
 type Flaw struct {
 	lineage.Producer
 	Input string // the path at which a step read its file
@@ -166,7 +167,8 @@ func (v *Survey) Below(steps []*Step) iter.Seq[*Step] {
 	}
 }
 
-// unconfirmedFiles returns the outputs of a step that another run may still confirm or refute.
+// unconfirmedFiles returns the non-empty output files of a step if the step is still unconfirmed, so that another run
+// could confirm or refute it.
 func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
 	if s.Assurance.Verdict == assurance.NotReproducible || s.Assurance.Meets(assurance.Confirmed().Counting(w.validators)) == nil {
 		return nil

@@ -93,8 +93,8 @@ type walker struct {
 	validators int
 }
 
-// stepKey identifies a step. It includes a file's digest, because one row can have several refuted results that differ
-// in their files.
+// stepKey identifies a step. For a refuted result it also includes a file's digest, because one row can have several
+// refuted results that differ in their files.
 type stepKey struct {
 	lineage.Step
 	refuted lineage.Sum
@@ -231,7 +231,7 @@ func (w *walker) assignProducers(found []lineage.Producer) (made []*file) {
 	}
 	for _, f := range w.unasked {
 		if len(f.untried) == 0 {
-			if f.stray = w.Committed != nil && !byBazel(f.path); !f.stray {
+			if f.stray = w.Committed != nil && !mayComeFromBazel(f.path); !f.stray {
 				f.settle(nil)
 			}
 			continue
@@ -243,8 +243,8 @@ func (w *walker) assignProducers(found []lineage.Producer) (made []*file) {
 	return made
 }
 
-// byBazel reports whether Bazel may have put a file at a path by itself.
-func byBazel(path string) bool {
+// mayComeFromBazel reports whether Bazel itself may have created or fetched the file at this path.
+func mayComeFromBazel(path string) bool {
 	return lineage.Generated(path) || strings.HasPrefix(path, lineage.External)
 }
 

@@ -2,8 +2,9 @@ package check
 
 import "slices"
 
-// node is a step, a directory, an input or a content. A node is "settled" once the nodes that it needs are settled. So a step is accepted
-// as a file's origin only after the origins of its own inputs are known.
+// node is a vertex of a proof's dependency graph: a step, a directory, an input, or the content of a produced file. A
+// node is "settled" once the nodes that it needs are settled. So a step is accepted as a file's origin only after the
+// origins of its own inputs are known.
 type node struct {
 	needs    []*node
 	either   bool // one settled dependency is enough to settle this node

@@ -36,7 +36,7 @@ func (a *auditor) startAtZero(marks []uint64) {
 	a.leaves = &leafReader{walk: tlog.NewWalk(a.src, a.checkpoint.Size, marks...)}
 }
 
-// saveProgress calls a.memory.saveProgress, which may save the audit's progress. If ctx has ended, saveProgress returns ctx's error.
+// saveProgress gives a.memory a chance to save the audit's progress. If ctx has ended, it returns ctx's error.
 func (a *auditor) saveProgress(ctx context.Context, s *segment) error {
 	interrupted := ctx.Err() // read first, so that an interruption is reported only after memory.saveProgress had a chance to save
 	return cmp.Or(a.memory.saveProgress(ctx, a, s), interrupted)
